@@ -23,10 +23,6 @@ if get_option('fuzzing') # every room tells the fuzzer where it has been
   add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
-if get_option('planted_bugs') # wrong on request: only for tests/sim/planted
-  add_project_arguments('-DKRAFT_PLANTED_BUGS', language: 'c')
-endif
-
 threads_dep = dependency('threads')
 raft_dep = dependency('raft', version: '>= 0.22.1',
   not_found_message: 'libraft 0.22.1 or later is needed (older ones lose committed entries). Debian 13: apt install libraft-dev; Debian 12: it is in bookworm-backports. deploy/setup.sh installs it.')

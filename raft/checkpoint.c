@@ -7,7 +7,6 @@
 #include "core/base/arena.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
@@ -185,7 +184,7 @@ static int write_all(struct writer *w, const struct image *image, const struct s
         err = write_value(w, values[i], msg);
     if (!err)
         err = write_footer(w, msg);
-    if (!err && !PLANTED(RAFT_SNAPSHOT_DATA_UNSYNCED))
+    if (!err)
         err = w->file->fs->ops->sync(w->file);
     return err;
 }
@@ -209,7 +208,7 @@ int checkpoint_write(struct vfs *fs, const char *dir, const struct checkpoint_in
         vfs_file_unref(w.file);
         if (!err)
             err = fs->ops->rename(fs, part, path);
-        if (!err && !PLANTED(RAFT_SNAPSHOT_NAME_UNSYNCED))
+        if (!err)
             err = fs->ops->sync_dir(fs, dir);
         if (err) {
             (void)err_set(msg, err, "%s: %s", path, err_text(err));
@@ -340,14 +339,14 @@ static int read_file(struct reader *r, struct vfs_file *f, struct errmsg *msg)
         // No release wrote a batch of another format. A record of a later release is another matter.
         if (err == ERR_UNSUPPORTED)
             err = corrupt(msg, "a batch has another format");
-        if (!err && !PLANTED(RAFT_SNAPSHOT_CRC_UNCHECKED))
+        if (!err)
             err = batch_check_crc(buf, msg);
         if (!err)
             err = read_batch(r, buf, msg);
         pos += whole;
     }
     mem_free(buf);
-    if (!err && (!r->header || !r->footer) && !PLANTED(RAFT_SNAPSHOT_FOOTER_UNCHECKED))
+    if (!err && (!r->header || !r->footer))
         err = corrupt(msg, "header or footer is missing");
     return err;
 }

@@ -4,7 +4,6 @@
 
 #include "core/base/arena.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/kraft_version_record.h"
 #include "core/protocol/gen/leader_change_message.h"
 #include "core/protocol/gen/metadata_records.h"
@@ -74,7 +73,7 @@ int entry_batch_parse(struct slice bytes, struct entry_batch *out, struct errmsg
         return err_set(msg, ERR_CORRUPT, "a batch of %zu bytes is over the limit", size);
     if (err)
         return err;
-    err = PLANTED(RAFT_ENTRY_CRC_UNCHECKED) ? 0 : batch_check_crc(bytes.data, msg);
+    err = batch_check_crc(bytes.data, msg);
     if (err)
         return err;
     const uint8_t *b = bytes.data;

@@ -4,7 +4,6 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "raft/checkpoint.h"
 
 int raft_make_directory(struct vfs *fs, const char *dir, struct errmsg *msg)
@@ -17,7 +16,7 @@ int raft_make_directory(struct vfs *fs, const char *dir, struct errmsg *msg)
     err = 0;
     if (slash && slash != parent) {
         *slash = 0;
-        err = PLANTED(RAFT_DIRECTORY_NAME_UNSYNCED) ? 0 : fs->ops->sync_dir(fs, parent);
+        err = fs->ops->sync_dir(fs, parent);
     }
     mem_free(parent);
     return err ? err_set(msg, err, "%s: %s", dir, err_text(err)) : 0;

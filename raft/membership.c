@@ -13,7 +13,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "raft/quorum_impl.h"
 
 static void answer(struct quorum *q, quorum_change_cb cb, void *data, int err, const char *fmt, ...)
@@ -82,8 +81,6 @@ static bool step(struct quorum *q, enum change_step next)
         rv = raft_add(&q->raft, &c->request, c->server.id, address, NULL);
     else if (next == CHANGE_PROMOTE)
         rv = raft_assign(&q->raft, &c->request, c->server.id, RAFT_VOTER, NULL);
-    else if (next == CHANGE_REMOVE && PLANTED(RAFT_VOTER_DEMOTED))
-        rv = raft_assign(&q->raft, &c->request, c->server.id, RAFT_SPARE, NULL);
     else
         rv = raft_remove(&q->raft, &c->request, next == CHANGE_CLEAR ? c->left_over : c->server.id, NULL);
     if (rv && next == CHANGE_PROMOTE && q->raft.legacy.change == &c->request)
@@ -152,7 +149,7 @@ void quorum__change_settle(struct quorum *q)
             q, ERR_CANCELED, "leadership was lost meanwhile: the quorum's description tells what came of it");
         return;
     }
-    if (!library_is_changing(q) || PLANTED(RAFT_CHANGE_ANSWERED_EARLY))
+    if (!library_is_changing(q))
         step_is_over(q);
 }
 
@@ -248,7 +245,7 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
         answer(q, cb, data, ERR_NOTFOUND, "node %d with that directory id is not a voter", (int)id);
     } else if (s->role == RAFT_VOTER && voter_set_voters(set) == 1) {
         answer(q, cb, data, ERR_STATE, "node %d is the last voter: add another one first", (int)id);
-    } else if (s->id == q->self && !PLANTED(RAFT_LEADER_REMOVES_ITSELF)) {
+    } else if (s->id == q->self) {
         (void)quorum_transfer_leadership(q, -1);
         answer(q, cb, data, ERR_NOTLEADER,
                "node %d is the active controller: it hands over first; ask the new one again", (int)id);
@@ -365,10 +362,9 @@ int quorum_transfer_leadership(struct quorum *q, node_id to)
 
 void quorum__replaced_settle(struct quorum *q)
 {
-    if (q->replaced_peer == 0 || PLANTED(RAFT_REPLACED_PEER_KEPT))
+    if (q->replaced_peer == 0)
         return;
-    if (q->raft.state != RAFT_LEADER ||
-        (q->raft.current_term != q->replaced_term && !PLANTED(RAFT_REPLACED_TERM_KEPT))) {
+    if (q->raft.state != RAFT_LEADER || q->raft.current_term != q->replaced_term) {
         q->replaced_peer = 0; // whoever leads a later term begins with an open mind
         return;
     }

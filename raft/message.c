@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encoding and decoding of what passes over a quorum connection.
 #include "raft/message.h"
-#include "core/base/planted.h"
 
 #include <limits.h>
 #include "raft/cursor.h"
@@ -164,7 +163,7 @@ void wire_put_small(struct rope *out, const struct raft_message *m)
 static raft_term get_term(struct cursor *c, bool zero_allowed)
 {
     raft_term t = cursor_u64(c);
-    if ((t > TERM_MAX && !PLANTED(RAFT_TERM_UNBOUNDED)) || (t == 0 && !zero_allowed))
+    if (t > TERM_MAX || (t == 0 && !zero_allowed))
         c->bad = true;
     return t;
 }

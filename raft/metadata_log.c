@@ -5,7 +5,6 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "raft/limits.h"
 
@@ -414,8 +413,7 @@ void mlog__finished(struct mlog *m)
     list_splice_tail(&done, &m->flight);
     for (struct list_node *n = done.head.next; n != &done.head; n = n->next) {
         const struct mlog_op *op = LIST_ENTRY(n, struct mlog_op, link);
-        if (op->generation == m->generation ||
-            PLANTED(RAFT_CUT_ENTRIES_COUNTED)) { // what was cut since is not counted
+        if (op->generation == m->generation) { // what was cut since is not counted
             m->synced_end = op->end;
             m->synced_index = op->end_index;
         }

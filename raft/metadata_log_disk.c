@@ -15,7 +15,6 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/crc32c.h"
 #include "raft/limits.h"
 
@@ -30,7 +29,7 @@ int mlog__write_file(struct mlog *m, const char *path, const void *data, size_t 
         return err;
     struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = size};
     err = size ? fs->ops->pwritev(f, &iov, 1, 0) : 0;
-    if (!err && !PLANTED(RAFT_SIDECAR_UNSYNCED))
+    if (!err)
         err = fs->ops->sync(f);
     vfs_file_unref(f);
     return err ? err_set(msg, err, "%s: %s", path, err_text(err)) : 0;
@@ -67,7 +66,7 @@ int mlog__create_files(struct mlog *m, struct mlog_segment *s, struct errmsg *ms
         if (err)
             return err;
     }
-    err = PLANTED(RAFT_SEGMENT_NAME_UNSYNCED) ? 0 : fs->ops->sync_dir(fs, m->opts.dir);
+    err = fs->ops->sync_dir(fs, m->opts.dir);
     return err ? err_set(msg, err, "%s: %s", m->opts.dir, err_text(err)) : 0;
 }
 
@@ -156,10 +155,10 @@ static int do_writes(struct mlog *m, struct list_node **at, struct list *ops, st
 
 static int lower_mark(struct mlog *m, log_offset end, struct errmsg *msg)
 {
-    if (m->mark.end <= end || PLANTED(RAFT_MARK_NOT_LOWERED))
+    if (m->mark.end <= end)
         return 0;
     int err = mark_write(&m->mark, end, msg);
-    return err || PLANTED(RAFT_LOWERED_MARK_UNSYNCED) ? err : mark_sync(&m->mark, msg);
+    return err ? err : mark_sync(&m->mark, msg);
 }
 
 static int remove_dropped(struct mlog *m, struct mlog_op *op, bool newest_first, struct errmsg *msg)
@@ -170,7 +169,7 @@ static int remove_dropped(struct mlog *m, struct mlog_op *op, bool newest_first,
         if (err)
             return err;
     }
-    bool names = op->dropped_count && !PLANTED(RAFT_REMOVED_NAMES_UNSYNCED);
+    bool names = op->dropped_count;
     int err = names ? m->opts.fs->ops->sync_dir(m->opts.fs, m->opts.dir) : 0;
     return err ? err_set(msg, err, "%s: %s", m->opts.dir, err_text(err)) : 0;
 }
@@ -186,7 +185,7 @@ static int do_cut(struct mlog *m, struct mlog_op *op, struct errmsg *msg)
     if (err)
         return err_set(msg, err, "segment %lld: truncate: %s", (long long)op->segment->base, err_text(err));
     op->segment->reserved = 0;
-    return PLANTED(RAFT_CUT_UNSYNCED) ? 0 : sync_file(m, op->segment, msg);
+    return sync_file(m, op->segment, msg);
 }
 
 // A group that found the disk full is done again: its cut then removes by name what this made the first time.
@@ -260,7 +259,7 @@ static int do_group(struct mlog *m, struct errmsg *msg)
     for (struct list_node *it = m->flight.head.next; !err && it != &m->flight.head; it = it->next) {
         struct mlog_op *op = LIST_ENTRY(it, struct mlog_op, link);
         if (dirty && op->segment != dirty) {
-            err = PLANTED(RAFT_ROLLED_SEGMENT_UNSYNCED) ? 0 : sync_file(m, dirty, msg);
+            err = sync_file(m, dirty, msg);
             dirty = NULL;
         }
         if (err)
@@ -273,14 +272,14 @@ static int do_group(struct mlog *m, struct errmsg *msg)
         }
         last = LIST_ENTRY(it, struct mlog_op, link);
     }
-    if (!err && dirty && !PLANTED(RAFT_LOG_UNSYNCED))
+    if (!err && dirty)
         err = sync_file(m, dirty, msg);
     if (!err && last && last->end != m->mark.end)
         err = mark_write(&m->mark, last->end, msg);
     mono_us now = node_clock(m->opts.node);
     bool closing = last && last->kind == MLOG_CLOSE;
     if (!err && (closing || now - m->mark_synced_at >= RAFT_MARK_SYNC_MS * 1000ull)) {
-        err = PLANTED(RAFT_MARK_UNSYNCED) ? 0 : mark_sync(&m->mark, msg);
+        err = mark_sync(&m->mark, msg);
         m->mark_synced_at = now;
     }
     return err;
@@ -291,10 +290,6 @@ static void group_work(struct node_job *j)
     struct mlog *m = LIST_ENTRY(j, struct mlog, job);
     struct errmsg msg = {{0}};
     m->job_err = do_group(m, &msg);
-    if (PLANTED(RAFT_LOG_ERROR_IGNORED) && m->job_err != ERR_NOSPACE)
-        m->job_err = 0;
-    if (PLANTED(RAFT_FULL_DISK_IGNORED) && m->job_err == ERR_NOSPACE)
-        m->job_err = 0;
     if (m->job_err && m->job_err != ERR_NOSPACE)
         node_stop(m->opts.node,
                   "metadata log %s: %s. Nothing more is answered from memory that the disk does not hold; "

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "raft/limits.h"
 
@@ -107,8 +106,7 @@ static int take_entry(struct scan *s, struct mlog_segment *seg, uint64_t pos, co
     m->end = s->next;
     if (s->next == s->base.offset) {
         s->at_base = true;
-        s->disagrees =
-            s->index != s->base.index || (e->epoch != s->base.epoch && !PLANTED(RAFT_BASE_EPOCH_UNCHECKED));
+        s->disagrees = s->index != s->base.index || e->epoch != s->base.epoch;
     }
     if (e->base < s->base.offset || s->disagrees)
         return 0;
@@ -153,10 +151,6 @@ static int cut_torn(struct scan *s, struct mlog_segment *seg, uint64_t pos, cons
                  "segment=%lld position=%llu bytes=%llu kept=%s why=%s", (long long)seg->base,
                  (unsigned long long)pos, (unsigned long long)(size - pos), path, why);
         uint64_t cut = pos;
-        if (PLANTED(RAFT_TORN_CUT_EARLY) && m->count && m->entries[m->head + m->count - 1].segment == seg)
-            cut = m->entries[m->head + m->count - 1].pos;
-        if (PLANTED(RAFT_TORN_CUT_LATE))
-            cut = size;
         err = ops->truncate(seg->file, cut);
         if (!err)
             err = ops->sync(seg->file);
@@ -170,7 +164,7 @@ static int bad_batch(struct scan *s, struct mlog_segment *seg, uint64_t pos, con
 {
     char path[MLOG_PATH_BYTES];
     mlog__path(s->m, seg->base, ".log", path);
-    if (s->next < s->mark && !PLANTED(RAFT_DAMAGE_BELOW_MARK_CUT))
+    if (s->next < s->mark)
         return err_set(msg, ERR_CORRUPT,
                        "%s is damaged at position %llu (offset %lld, synced up to %lld): %s. " REJOIN, path,
                        (unsigned long long)pos, (long long)s->next, (long long)s->mark, why);
@@ -182,7 +176,7 @@ static const char *unfit(const struct scan *s, const struct entry_batch *e)
 {
     if (e->base != s->next)
         return "the base offset does not follow";
-    if (e->epoch < s->epoch && !PLANTED(RAFT_LOAD_EPOCH_UNCHECKED))
+    if (e->epoch < s->epoch)
         return "the leader epoch falls";
     return NULL;
 }
@@ -235,7 +229,7 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
             return bad_batch(s, seg, pos, reason, msg);
         }
         err = take_entry(s, seg, pos, &e);
-        if (!err && s->next > s->mark && !PLANTED(RAFT_TAIL_NOT_REWRITTEN))
+        if (!err && s->next > s->mark)
             err = write_again(seg, pos, e.bytes, msg);
         voter_set_unref(e.voters);
         if (err)
@@ -316,7 +310,7 @@ static int empty_log(struct scan *s, struct errmsg *msg)
     int err = 0;
     if (m->mark.end > 0)
         err = mark_write(&m->mark, 0, msg);
-    if (!err && !PLANTED(RAFT_EMPTIED_MARK_UNSYNCED))
+    if (!err)
         err = mark_sync(&m->mark, msg);
     while (m->count) {
         struct mlog_entry *e = &m->entries[m->head + --m->count];
@@ -330,7 +324,7 @@ static int empty_log(struct scan *s, struct errmsg *msg)
     }
     m->epochs_count = 0;
     m->end = s->base.offset;
-    if (!err && !PLANTED(RAFT_OPENED_NAMES_UNSYNCED))
+    if (!err)
         err = m->opts.fs->ops->sync_dir(m->opts.fs, m->opts.dir);
     return err;
 }
@@ -351,11 +345,11 @@ static int judge(struct scan *s, struct errmsg *msg)
                        "%s: the log begins at offset %lld and no snapshot reaches it (the newest good one "
                        "ends at %lld). " REJOIN,
                        m->opts.dir, (long long)s->bases[0], (long long)s->base.offset);
-    if (m->end < s->mark && s->base.offset < s->mark && !PLANTED(RAFT_LOST_TAIL_ACCEPTED))
+    if (m->end < s->mark && s->base.offset < s->mark)
         return err_set(msg, ERR_CORRUPT,
                        "%s: the log ends at offset %lld, but was synced up to %lld. " REJOIN, m->opts.dir,
                        (long long)m->end, (long long)s->mark);
-    if ((s->at_base && !s->disagrees) || PLANTED(RAFT_SHORT_LOG_KEPT))
+    if (s->at_base && !s->disagrees)
         return 0;
     log_info(m->opts.log, "raft", "metadata log begins anew at the snapshot",
              "log_end=%lld snapshot_end=%lld", (long long)m->end, (long long)s->base.offset);
@@ -379,7 +373,7 @@ int mlog_open(const struct mlog_opts *opts, const struct mlog_base *base, mlog_e
     if (!err) {
         s.mark = m->mark.end;
         // What a killed process left may be in the page cache only.
-        m->mark.dirty = found && !PLANTED(RAFT_OPENED_MARK_UNSYNCED);
+        m->mark.dirty = found;
         err = opts->fs->ops->list(opts->fs, opts->dir, found_file, &s);
     }
     if (!err) {
@@ -396,8 +390,8 @@ int mlog_open(const struct mlog_opts *opts, const struct mlog_base *base, mlog_e
     }
     for (uint32_t i = 0; !err && i < m->segments_count;
          i++) // what a killed process left may be in the page cache only
-        err = PLANTED(RAFT_OPENED_LOG_UNSYNCED) ? 0 : opts->fs->ops->sync(m->segments[i]->file);
-    if (!err && !PLANTED(RAFT_OPENED_NAMES_UNSYNCED))
+        err = opts->fs->ops->sync(m->segments[i]->file);
+    if (!err)
         err = opts->fs->ops->sync_dir(opts->fs, opts->dir);
     m->synced_end = m->end;
     m->synced_index = mlog_last_index(m);

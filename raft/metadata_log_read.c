@@ -4,7 +4,6 @@
 // What is checked is what is sent: one read fills a chunk, and the answer points into it. Besides the
 // checksum each batch must have the base offset and the epoch that are known in memory, which no checksum
 // covers. Good batches before a damaged one are given; the one who asks on from there gets ERR_CORRUPT.
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "raft/limits.h"
 #include "raft/metadata_log.h"
@@ -72,7 +71,7 @@ static int check_batch(const struct mlog *m, const struct place *at, struct slic
             return ERR_AGAIN;
         return err_set(why, ERR_CORRUPT, "its length cannot be");
     }
-    if (err || PLANTED(RAFT_SERVED_LOG_UNCHECKED))
+    if (err)
         return err;
     err = batch_check_crc(bytes.data, why);
     if (!err && (batch_base_offset(bytes.data) != at->base ||

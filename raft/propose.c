@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Proposing batches and barriers, and answering them: by index and term, never by libraft's callbacks.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "core/protocol/gen/metadata_records.h"
 #include "raft/quorum_impl.h"
@@ -14,11 +13,10 @@ log_offset quorum_next_offset(const struct quorum *q)
 // Own space and that of a majority of voters (rule 22).
 static bool space_is_enough(struct quorum *q)
 {
-    uint64_t reserve_kib = PLANTED(RAFT_MAJORITY_SPACE_UNCHECKED) ? 0 : q->opts.reserve_bytes / 1024;
+    uint64_t reserve_kib = q->opts.reserve_bytes / 1024;
     uint32_t voters = 0, short_of = 0;
     const struct voter_set *set = quorum__voters(q);
-    if ((q->free_bytes < q->opts.reserve_bytes || atomic_load(&q->log_store->waiting_space)) &&
-        !PLANTED(RAFT_OWN_SPACE_UNCHECKED))
+    if (q->free_bytes < q->opts.reserve_bytes || atomic_load(&q->log_store->waiting_space))
         return false;
     if (reserve_kib > UINT16_MAX)
         reserve_kib = UINT16_MAX;
@@ -70,13 +68,6 @@ int quorum__submit_batch(struct quorum *q, uint8_t *batch, size_t size, quorum_p
     if (rv)
         node_stop(q->opts.node, "libraft could not append: %s", raft_strerror(rv));
     MUST(p->request.apply.index == p->index);
-    if (PLANTED(RAFT_ANSWER_WRONG_OFFSET))
-        p->base = q->log_store->end;
-    if (PLANTED(RAFT_REQUEST_MOVED)) {
-        struct proposal *moved = mem_dup(p, sizeof *p);
-        mem_free(p);
-        p = moved;
-    }
     remember(q, p, size);
     quorum__leave(q);
     return 0;
@@ -158,13 +149,11 @@ void quorum__proposals_settle(struct quorum *q)
         struct proposal *p = LIST_ENTRY(n, struct proposal, link);
         bool lost = !leads || q->raft.current_term != p->term;
         bool early = !lost && q->raft.last_applied < p->index;
-        if (early && !PLANTED(RAFT_ANSWER_BEFORE_COMMIT))
+        if (early)
             return;
-        p->err = lost && !PLANTED(RAFT_LOST_PROPOSAL_ACKED) ? ERR_CANCELED : 0;
+        p->err = lost ? ERR_CANCELED : 0;
         q->outstanding -= p->bytes;
         list_remove(n);
-        if (early) // of the planted bug alone: the library still uses the request
-            p = mem_dup(p, sizeof *p);
         list_add_tail(&q->answers, &p->link);
         quorum__publish_soon(q);
     }

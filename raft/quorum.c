@@ -4,7 +4,6 @@
 #include "raft/quorum.h"
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/metadata/replay.h"
 #include "raft/quorum_impl.h"
@@ -96,7 +95,7 @@ static void check_leadership(struct quorum *q)
     raft_leader(&q->raft, &leader, &address);
     if (q->raft.state == RAFT_LEADER)
         leader = q->self; // the library says nobody while it transfers
-    else if (q->heard_term != q->raft.current_term && !PLANTED(RAFT_OLD_LEADER_NAMED))
+    else if (q->heard_term != q->raft.current_term)
         leader = 0; // the one it names led an older term
     bool turned = q->seen_state != q->raft.state || q->seen_term != q->raft.current_term;
     if (turned) {
@@ -104,15 +103,14 @@ static void check_leadership(struct quorum *q)
                  raft_state_name(q->raft.state), q->raft.current_term);
         q->active = false;
         q->barrier_term = 0;
-        if (!PLANTED(RAFT_TAKE_OVER_KEPT))
-            quorum__take_over_stop(q);
+        quorum__take_over_stop(q);
         transport_forget_offers(q);
     }
     q->seen_state = q->raft.state;
     q->seen_term = q->raft.current_term;
     q->seen_leader = leader;
     if (q->raft.state == RAFT_LEADER && q->barrier_term == q->raft.current_term && q->barrier_index != 0 &&
-        (q->raft.last_applied >= q->barrier_index || PLANTED(RAFT_ACTIVE_BEFORE_BARRIER)))
+        q->raft.last_applied >= q->barrier_index)
         q->active = !q->closing;
 }
 
@@ -121,10 +119,6 @@ static void advance_high_watermark(struct quorum *q)
 {
     raft_index index =
         q->raft.last_applied < q->log_store->synced_index ? q->raft.last_applied : q->log_store->synced_index;
-    if (PLANTED(RAFT_WATERMARK_UNSYNCED))
-        index = q->raft.last_applied;
-    if (PLANTED(RAFT_WATERMARK_UNCOMMITTED))
-        index = q->log_store->synced_index;
     log_offset end = mlog_end_of_index(q->log_store, index);
     if (end > q->high_watermark) {
         q->high_watermark = end;
@@ -164,8 +158,7 @@ void quorum__leave(struct quorum *q)
     }
     if (q->told_active != q->active || q->told_leader != q->seen_leader || q->told_term != q->seen_term)
         quorum__publish_soon(q);
-    if (q->raft.state == RAFT_LEADER && q->barrier_term != q->raft.current_term && !q->closing &&
-        !PLANTED(RAFT_NO_BARRIER))
+    if (q->raft.state == RAFT_LEADER && q->barrier_term != q->raft.current_term && !q->closing)
         quorum__barrier(q); // a bracket of its own
     if (q->closing)
         quorum__close_settle(q);
@@ -350,16 +343,13 @@ static void configure(struct quorum *q)
     unsigned election =
         q->opts.election_timeout_ms ? q->opts.election_timeout_ms : ELECTION_TIMEOUT_MS_DEFAULT;
     unsigned heartbeat = election / 10;
-    if (!PLANTED(RAFT_CAPACITY_THRESHOLD_KEPT))
-        raft_set_capacity_threshold(&q->raft, 0);
-    raft_set_pre_vote(&q->raft, !PLANTED(RAFT_NO_PRE_VOTE));
+    raft_set_capacity_threshold(&q->raft, 0);
+    raft_set_pre_vote(&q->raft, true);
     raft_set_election_timeout(&q->raft, election);
     raft_set_heartbeat_timeout(&q->raft, heartbeat);
     raft_set_max_inflight_entries(&q->raft, RAFT_INFLIGHT_ENTRIES);
-    if (!PLANTED(RAFT_CATCH_UP_ROUND_KEPT))
-        raft_set_max_catch_up_round_duration(&q->raft, RAFT_CATCH_UP_ROUND_MS);
-    if (!PLANTED(RAFT_OFFER_TIMEOUT_KEPT))
-        raft_set_install_snapshot_timeout(&q->raft, election);
+    raft_set_max_catch_up_round_duration(&q->raft, RAFT_CATCH_UP_ROUND_MS);
+    raft_set_install_snapshot_timeout(&q->raft, election);
     raft_set_snapshot_threshold(&q->raft, UINT32_MAX);
     raft_set_snapshot_trailing(&q->raft, 128);
     q->tick_ms = heartbeat;

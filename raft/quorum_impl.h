@@ -14,7 +14,6 @@
 #include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/node.h"
-#include "core/base/planted.h"
 #include "raft/checkpoint.h"
 #include "raft/limits.h"
 #include "raft/message.h"
@@ -85,20 +84,19 @@ enum fetch_state { FETCH_NONE, FETCH_READING, FETCH_CHECKING };
 // A snapshot that a leader offered: its message is held until the file is here and its image is built (rule
 // 13).
 struct snapshot_fetch {
-    enum fetch_state state;              // what is going on
-    struct node_job job;                 // check on the short pool
-    struct quorum *q;                    // owner
-    struct link *link;                   // connection it came over; NULL: lost, the message is forgotten
-    raft_id from;                        // who offered it
-    struct wire_install offer;           // the message; owns offer.voters
-    const struct raft_snapshot *install; // of a planted bug: what the library waits for
-    struct vfs_file *part;               // file being filled
-    uint64_t pos;                        // bytes that are there
-    struct manifest begun;               // partial file that a later offer may go on with; size 0: none
-    struct checkpoint_info info;         // result of the check
-    struct image *image;                 // the same
-    int err;                             // the same
-    struct errmsg msg;                   // the same
+    enum fetch_state state;      // what is going on
+    struct node_job job;         // check on the short pool
+    struct quorum *q;            // owner
+    struct link *link;           // connection it came over; NULL: lost, the message is forgotten
+    raft_id from;                // who offered it
+    struct wire_install offer;   // the message; owns offer.voters
+    struct vfs_file *part;       // file being filled
+    uint64_t pos;                // bytes that are there
+    struct manifest begun;       // partial file that a later offer may go on with; size 0: none
+    struct checkpoint_info info; // result of the check
+    struct image *image;         // the same
+    int err;                     // the same
+    struct errmsg msg;           // the same
 };
 
 enum change_step {
@@ -253,7 +251,7 @@ static inline struct quorum *quorum_of_io(struct raft_io *io)
 // leader lies where a leader keeps its own state.
 static inline bool quorum__leads_in(const struct quorum *q, raft_term term)
 {
-    return q->raft.state == RAFT_LEADER && q->raft.current_term == term && !PLANTED(RAFT_SECOND_LEADER_HEARD);
+    return q->raft.state == RAFT_LEADER && q->raft.current_term == term;
 }
 
 // ---- quorum.c ----
@@ -278,7 +276,6 @@ void quorum__fsm_init(struct quorum *q);
 void quorum__timeout_now_settle(struct quorum *q); // after each bracket
 void quorum__image_catch_up(struct quorum *q);     // ends the builder: quorum.image is that of last_applied
 int quorum__load(struct quorum *q, struct errmsg *msg); // quorum_load.c: reads the directory
-void quorum__install_late(struct quorum *q);            // of a planted bug: the library waits for the file
 
 // ---- raft_receive.c: frames of a link that shook hands; non-zero closes it ----
 int quorum__receive(struct quorum *q, struct link *l, enum wire_kind kind, struct slice body);

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
 #include "raft/format.h"
@@ -279,14 +278,13 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     const struct voter_set *set = quorum__voters(q);
     bool sole = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
                 voter_set_find(set, q->self)->role == RAFT_VOTER;
-    if (had_file && q->state.term < last && !PLANTED(RAFT_OLDER_STATE_ACCEPTED))
+    if (had_file && q->state.term < last)
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state has term %d, but the log has entries of term %d: the file is of an "
                        "older time. Remove this voter, format a fresh directory and add it again (static "
                        "quorum: format and start with --disk-replaced)",
                        q->dir, (int)q->state.term, (int)last);
-    if (!had_file && q->log_store->end > 0 &&
-        !PLANTED(RAFT_MISSING_STATE_ACCEPTED)) // all of it in a snapshot, too
+    if (!had_file && q->log_store->end > 0) // all of it in a snapshot, too
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
                        "its vote. Remove this voter, format a fresh directory and add it again (static "
@@ -296,7 +294,7 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
         q->state = (struct quorum_state){.term = last, .voted = -1};
     if (!sole)
         return 0;
-    q->state = (struct quorum_state){.term = q->state.term + !PLANTED(RAFT_SOLE_VOTER_KEEPS_TERM),
+    q->state = (struct quorum_state){.term = q->state.term + 1,
                                      .voted = q->opts.id,
                                      .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO};
     return store_state(q, msg);
@@ -325,7 +323,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     if (!err)
         err = settle_term(q, had_state, msg);
     // A majority of voters like this one begins a new log, whatever there was before.
-    if (!err && q->log_store->end == 0 && !PLANTED(RAFT_EMPTY_LOG_NOT_TOLD))
+    if (!err && q->log_store->end == 0)
         log_info(q->log, "raft",
                  "the metadata log is empty: this controller is new, or its disk is (a majority on new disks "
                  "would begin a new cluster)",

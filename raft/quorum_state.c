@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/base/strbuf.h"
 #include "core/record/crc32c.h"
 
@@ -24,7 +23,7 @@ static int write_and_sync(struct vfs *fs, const char *path, struct slice text, s
         return err;
     struct iovec iov = {(void *)(uintptr_t)text.data, text.len};
     err = text.len ? fs->ops->pwritev(f, &iov, 1, 0) : 0;
-    if (!err && !PLANTED(RAFT_STATE_DATA_UNSYNCED))
+    if (!err)
         err = fs->ops->sync(f);
     vfs_file_unref(f);
     return err ? err_set(msg, err, "%s: %s", path, err_text(err)) : 0;
@@ -41,7 +40,7 @@ int quorum_file_replace(struct vfs *fs, const char *dir, const char *name, struc
     int err = write_and_sync(fs, tmp, text, msg);
     if (!err) {
         err = fs->ops->rename(fs, tmp, path);
-        if (!err && !PLANTED(RAFT_STATE_NAME_UNSYNCED))
+        if (!err)
             err = fs->ops->sync_dir(fs, dir);
         if (err)
             err = err_set(msg, err, "%s: %s", path, err_text(err));
@@ -82,13 +81,13 @@ static int replace_with_spare(struct vfs *fs, const char *dir, struct slice text
         err = fs->ops->pwritev(f, &iov, 1, 0);
         if (!err)
             err = fs->ops->truncate(f, text.len);
-        if (!err && !PLANTED(RAFT_SPARE_DATA_UNSYNCED))
+        if (!err)
             err = fs->ops->sync(f);
         vfs_file_unref(f);
     }
     if (!err)
         err = fs->ops->rename(fs, spare, path);
-    if (!err && !PLANTED(RAFT_SPARE_NAME_UNSYNCED))
+    if (!err)
         err = fs->ops->sync_dir(fs, dir);
     if (!err)
         (void)quorum_state_keep_spare(fs, dir);

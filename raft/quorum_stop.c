@@ -7,7 +7,6 @@
 //
 // libraft's buffers are in use while the log thread works: it is closed only after that.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 
@@ -19,8 +18,7 @@ void quorum__append_done(void *data)
         return; // stays in the list: called back as canceled at the close
     list_remove(&a->link);
     quorum__enter(q);
-    if (!PLANTED(RAFT_APPEND_ANSWERED_INSIDE))
-        a->cb(a->req, 0);
+    a->cb(a->req, 0);
     quorum__leave(q);
     mem_free(a);
 }

@@ -2,7 +2,6 @@
 // libraft's state machine: committed batches are replayed into the cluster image, snapshots are manifests of
 // files.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
@@ -73,8 +72,7 @@ void quorum__image_catch_up(struct quorum *q)
 
 static void no_snapshot_due(struct quorum *q)
 {
-    if (!PLANTED(RAFT_THRESHOLD_KEPT))
-        raft_set_snapshot_threshold(&q->raft, UINT32_MAX);
+    raft_set_snapshot_threshold(&q->raft, UINT32_MAX);
     q->snapshot_wanted = false;
 }
 
@@ -88,7 +86,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     raft_index index = q->raft.commit_index;
     log_offset end = mlog_end_of_index(q->log_store, index);
     leader_epoch epoch = mlog_epoch_of_index(q->log_store, index);
-    MUST(end == image_offset(q->image) + 1 || PLANTED(RAFT_SNAPSHOT_NOT_APPLIED));
+    MUST(end == image_offset(q->image) + 1);
     struct manifest m = {.end_offset = end, .epoch = epoch};
     *bufs = raft_malloc(sizeof **bufs);
     MUST(*bufs != NULL);

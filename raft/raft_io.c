@@ -7,7 +7,6 @@
 // snapshot_get inside (rule 3).
 #include <limits.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 
@@ -72,14 +71,8 @@ static int io_set_vote(struct raft_io *io, raft_id id)
     struct quorum_state s = {.term = (leader_epoch)q->term_to_store};
     vote_identity(q, id, &s);
     q->term_to_store = 0;
-    struct quorum_state kept = s;
-    if (PLANTED(RAFT_VOTE_NOT_KEPT))
-        kept.voted = -1, kept.voted_directory = UUID_ZERO;
-    int err = 0;
-    if (!PLANTED(RAFT_TERM_IN_MEMORY) && !PLANTED(RAFT_VOTE_LATE))
-        err =
-            quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &kept, &msg);
-    if (err && !PLANTED(RAFT_VOTE_ERROR_IGNORED))
+    int err = quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &s, &msg);
+    if (err)
         node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
     q->state = s;
     return 0;
@@ -176,8 +169,6 @@ static int io_append(struct raft_io *io, struct raft_io_append *req, const struc
             append_batch(q, &entries[i]);
     }
     mlog_append_done(q->log_store, quorum__append_done, a);
-    if (PLANTED(RAFT_APPEND_ANSWERED_INSIDE))
-        cb(req, 0);
     return 0;
 }
 
@@ -209,7 +200,7 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
         w.count = 0;
         while (i < a->n_entries && w.count < 64) {
             struct slice b = batch_of(q, a->prev_log_index + 1 + i, &a->entries[i]);
-            if (w.count > 0 && bytes + b.len > most && !PLANTED(RAFT_APPEND_UNSPLIT))
+            if (w.count > 0 && bytes + b.len > most)
                 break;
             batches[w.count++] = b;
             bytes += b.len;
@@ -224,7 +215,7 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
             w.prev_index = a->prev_log_index + i;
             w.prev_term = a->entries[i - 1].term;
         }
-    } while (i < a->n_entries && !PLANTED(RAFT_APPEND_TAIL_DROPPED));
+    } while (i < a->n_entries);
 }
 
 static void send_install(struct quorum *q, struct peer *p, const struct raft_install_snapshot *s)
@@ -246,16 +237,13 @@ static void send_small(struct quorum *q, struct peer *p, const struct raft_messa
     struct raft_message copy = *m;
     struct rope frame;
     if (m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote &&
-        !m->request_vote_result.vote_granted && m->request_vote_result.term < q->raft.current_term &&
-        !PLANTED(RAFT_PRE_VOTE_TERM))
+        !m->request_vote_result.vote_granted && m->request_vote_result.term < q->raft.current_term)
         copy.request_vote_result.term =
             q->raft.current_term; // else a longer log in a lower term is never elected
     if (m->type == RAFT_APPEND_ENTRIES_RESULT && m->append_entries_result.rejected != 0) {
         // The library leaves the hint unset when it rejects for the term alone: what it means is this.
         raft_index last = raft_last_index(&q->raft), below = m->append_entries_result.rejected - 1;
         copy.append_entries_result.last_log_index = last < below ? last : below;
-        if (PLANTED(RAFT_REJECT_HINT_UNSET))
-            copy.append_entries_result.last_log_index = 0x5a5a5a5a; // as if from memory that nobody wrote
     }
     rope_init(&frame);
     wire_put_small(&frame, &copy);
@@ -296,14 +284,12 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
 {
     struct quorum *q = quorum_of_io(io);
     struct peer *p = transport_peer(q, m->server_id);
-    if (PLANTED(RAFT_SEND_ERROR) && (!p || !transport_connected(p)))
-        return RAFT_NOCONNECTION;
     if (p && transport_connected(p) && !q->close_begun) {
         if (m->type == RAFT_APPEND_ENTRIES)
             send_append(q, p, &m->append_entries);
         else if (m->type == RAFT_INSTALL_SNAPSHOT)
             send_install(q, p, &m->install_snapshot);
-        else if (m->type == RAFT_TIMEOUT_NOW && !has_everything(q, p->id) && !PLANTED(RAFT_TIMEOUT_NOW_EARLY))
+        else if (m->type == RAFT_TIMEOUT_NOW && !has_everything(q, p->id))
             q->timeout_now_to = p->id;
         else
             send_small(q, p, m);
@@ -323,7 +309,7 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
     struct quorum *q = quorum_of_io(io);
     struct raft_snapshot *s = raft_malloc(sizeof *s);
     MUST(s != NULL && q->current_set != NULL);
-    MUST(q->current.index == q->raft.trail.snapshot.index || PLANTED(RAFT_OFFER_UNWRITTEN));
+    MUST(q->current.index == q->raft.trail.snapshot.index);
     s->index = q->current.index;
     s->term = q->current.term;
     s->configuration_index = q->current_conf_index;
@@ -354,17 +340,6 @@ static void install_done(void *data)
     quorum__leave(q);
 }
 
-// Of a planted bug: the answer comes from a job that has nothing to do with the log.
-static void early_work(struct node_job *j)
-{
-    (void)j;
-}
-
-static void early_done(struct node_job *j)
-{
-    install_done(LIST_ENTRY(j, struct snapshot_fetch, job)->q);
-}
-
 static void put_install(struct quorum *q, struct raft_io_snapshot_put *req,
                         const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
 {
@@ -372,10 +347,6 @@ static void put_install(struct quorum *q, struct raft_io_snapshot_put *req,
     MUST(manifest_decode(slice_of(snapshot->bufs[0].base, snapshot->bufs[0].len), &m));
     q->install_request = req;
     q->install_cb = cb;
-    if (PLANTED(RAFT_FETCH_INSIDE) && !q->install_image) {
-        q->fetch.install = snapshot;
-        return; // the fetch begins now; what follows is done when the file is here
-    }
     MUST(q->install_image && q->install_info.index == snapshot->index);
     struct snapshot_file f = {m, snapshot->index, snapshot->term, node_wall(q->opts.node)};
     struct mlog_base base = {snapshot->index, (leader_epoch)snapshot->term, m.end_offset};
@@ -385,19 +356,7 @@ static void put_install(struct quorum *q, struct raft_io_snapshot_put *req,
     q->current_conf_index = snapshot->configuration_index;
     quorum__snapshots_add(q, &f);
     quorum__sets_reset(q, snapshot->configuration_index, q->install_info.voters);
-    if (PLANTED(RAFT_INSTALL_ANSWERED_EARLY)) {
-        mlog_reset(q->log_store, &base, NULL, NULL);
-        q->fetch.q = q;
-        q->fetch.job = (struct node_job){.work = early_work, .done = early_done, .loop = q->opts.loop};
-        node_pool_run(q->opts.short_pool, &q->fetch.job);
-        return;
-    }
     mlog_reset(q->log_store, &base, install_done, q);
-}
-
-void quorum__install_late(struct quorum *q)
-{
-    put_install(q, q->install_request, q->fetch.install, q->install_cb);
 }
 
 static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req,
@@ -420,36 +379,11 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
     q->take.info.voters =
         voter_set_from_configuration(&snapshot->configuration, known ? known->set : quorum__voters(q), NULL);
     quorum__snapshot_start(q);
-    if (PLANTED(RAFT_SNAPSHOT_ANSWERED_INSIDE))
-        cb(req, 0);
-    if (PLANTED(RAFT_OFFER_UNWRITTEN))
-        q->current = (struct snapshot_file){
-            {q->take.info.end_offset, q->take.info.epoch, 1}, q->take.info.index, q->take.info.term, 0};
     return 0;
 }
 
 // ---- start, load, close
 // ------------------------------------------------------------------------------------------
-// Of a planted bug: all entries of the start share one block.
-static void load_in_one_block(struct quorum *q)
-{
-    size_t total = 0;
-    for (size_t i = 0; i < q->load_count; i++)
-        total += (q->load_entries[i].buf.len + 7) / 8 * 8;
-    uint8_t *block = raft_malloc(total + 8), *at = block;
-    MUST(block != NULL);
-    for (size_t i = 0; i < q->load_count; i++) {
-        struct raft_entry *e = &q->load_entries[i];
-        memcpy(at, e->buf.base, e->buf.len);
-        raft_free(e->buf.base);
-        e->buf.base = at;
-        e->batch = block;
-        at += (e->buf.len + 7) / 8 * 8;
-    }
-    if (q->load_count == 0)
-        raft_free(block);
-}
-
 static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, struct raft_snapshot **snapshot,
                    raft_index *start_index, struct raft_entry *entries[], size_t *n_entries)
 {
@@ -459,8 +393,6 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, stru
         q->state.voted < 0 ? 0 : quorum_raft_id(q->state.voted, q->state.voted_directory, q->dynamic);
     *snapshot = NULL;
     *start_index = 1;
-    if (PLANTED(RAFT_LOAD_ONE_BLOCK))
-        load_in_one_block(q);
     *entries = q->load_entries;
     *n_entries = q->load_count;
     q->load_entries = NULL;
@@ -489,7 +421,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, stru
 static void ask_before_next_term(struct quorum *q)
 {
     struct raft *r = &q->raft;
-    if (r->state != RAFT_CANDIDATE || PLANTED(RAFT_PRE_VOTE_ONCE) ||
+    if (r->state != RAFT_CANDIDATE ||
         q->io.time(&q->io) - r->election_timer_start < r->candidate_state.randomized_election_timeout)
         return;
     r->candidate_state.in_pre_vote = r->pre_vote;
@@ -507,15 +439,9 @@ static void tick_fire(struct node_timer *t)
         return;
     quorum__replaced_settle(q);
     quorum__snapshot_poll(q);
-    if (PLANTED(RAFT_VOTE_LATE)) {
-        struct errmsg msg;
-        (void)quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &q->state,
-                                 &msg);
-    }
     bool promotee_is_away = quorum__promotee_is_away(q);
     quorum__enter(q);
-    if (!PLANTED(RAFT_IDLE_PEERS_PROBED))
-        raft_set_heartbeat_timeout(&q->raft, 1);
+    raft_set_heartbeat_timeout(&q->raft, 1);
     unsigned round_ms = q->raft.max_catch_up_round_duration;
     if (promotee_is_away)
         raft_set_max_catch_up_round_duration(&q->raft, 0); // the library ends the promotion
@@ -544,11 +470,10 @@ static void io_close(struct raft_io *io, raft_io_close_cb cb)
     node_timer_stop(q->opts.loop, &q->tick_timer);
     for (struct list_node *n; (n = list_pop(&q->appends)) != NULL;) {
         struct pending_append *a = LIST_ENTRY(n, struct pending_append, link);
-        if (!PLANTED(RAFT_CLOSE_APPEND_KEPT))
-            a->cb(a->req, RAFT_CANCELED);
+        a->cb(a->req, RAFT_CANCELED);
         mem_free(a);
     }
-    if (q->take.request && !PLANTED(RAFT_CLOSE_SNAPSHOT_KEPT)) {
+    if (q->take.request) {
         struct raft_io_snapshot_put *req = q->take.request;
         q->take.request = NULL;
         q->take.cb(req, RAFT_CANCELED);

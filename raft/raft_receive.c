@@ -7,7 +7,6 @@
 // commit index that would fall (rule 9); a vote request finds us as a voter if we are a member at all (rule
 // 10); an answer to a vote is for a candidate (rule 26).
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 
@@ -72,11 +71,9 @@ static bool fits_log(struct quorum *q, const struct incoming *in)
     bool matches = end >= 0 && (raft_term)mlog_epoch_of_index(q->log_store, in->prev_index) == in->prev_term;
     if (in->prev_index == 0 && q->log_store->base.index == 0)
         matches = true, end = 0;
-    if (PLANTED(RAFT_ENTRY_FIT_UNCHECKED))
-        return true;
     if (matches && in->count && in->entries[0].base != end)
         return false;
-    if (matches && !PLANTED(RAFT_COMMITTED_REPLACED) && replaces_committed(q, in))
+    if (matches && replaces_committed(q, in))
         return false;
     for (uint32_t i = 0; i < in->count; i++) {
         const struct mlog_entry *e = mlog_entry_at(q->log_store, in->prev_index + 1 + i);
@@ -102,11 +99,9 @@ static bool parse_entries(struct quorum *q, const struct wire_append *w, struct 
             return false;
         }
         in->count = i + 1;
-        if ((e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0) &&
-            !PLANTED(RAFT_ENTRY_TERM_UNCHECKED))
+        if (e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0)
             return false;
-        if (i > 0 && e->base != in->entries[i - 1].base + in->entries[i - 1].offsets &&
-            !PLANTED(RAFT_ENTRY_OFFSET_UNCHECKED))
+        if (i > 0 && e->base != in->entries[i - 1].base + in->entries[i - 1].offsets)
             return false;
         epoch = e->epoch;
         rest = slice_of(rest.data + e->bytes.len, rest.len - e->bytes.len);
@@ -124,8 +119,7 @@ static void deliver_part(struct quorum *q, const struct incoming *in, uint32_t f
     a->prev_log_index = in->prev_index + first;
     a->prev_log_term = first ? (raft_term)in->entries[first - 1].epoch : in->prev_term;
     a->leader_commit = leader_commit;
-    if (a->prev_log_index + n < q->raft.commit_index && a->leader_commit > q->raft.commit_index &&
-        !PLANTED(RAFT_COMMIT_LOWERED))
+    if (a->prev_log_index + n < q->raft.commit_index && a->leader_commit > q->raft.commit_index)
         a->leader_commit = q->raft.commit_index; // an old message must not lower the commit index
     a->n_entries = n;
     if (n) {
@@ -146,14 +140,7 @@ static void deliver_part(struct quorum *q, const struct incoming *in, uint32_t f
                                                 .buf = {block + at, prefix + e->bytes.len},
                                                 .batch = block};
             at += (prefix + e->bytes.len + 7) / 8 * 8;
-            if (PLANTED(RAFT_ENTRIES_NOT_ONE_BLOCK)) {
-                a->entries[i].batch = a->entries[i].buf.base = raft_malloc(prefix + e->bytes.len);
-                memcpy(a->entries[i].batch, block + at - (prefix + e->bytes.len + 7) / 8 * 8,
-                       prefix + e->bytes.len);
-            }
         }
-        if (PLANTED(RAFT_ENTRIES_NOT_ONE_BLOCK))
-            raft_free(block);
     }
     quorum__deliver(q, &m, from);
 }
@@ -162,8 +149,7 @@ static void deliver_part(struct quorum *q, const struct incoming *in, uint32_t f
 static void skip_compacted(struct quorum *q, struct incoming *in)
 {
     raft_index snapshot = q->raft.trail.snapshot.index;
-    if (q->raft.snapshot.installing || in->prev_index > q->raft.trail.offset || in->prev_index >= snapshot ||
-        PLANTED(RAFT_COMPACTED_REJECTED))
+    if (q->raft.snapshot.installing || in->prev_index > q->raft.trail.offset || in->prev_index >= snapshot)
         return;
     raft_index have = in->prev_index + in->count;
     uint32_t drop = have <= snapshot ? in->count : (uint32_t)(snapshot - in->prev_index);
@@ -178,12 +164,12 @@ static void deliver_append(struct quorum *q, struct incoming *in, raft_id from)
     uint32_t at = 0;
     do {
         uint32_t n = at < in->count ? 1 : 0;
-        while (at + n < in->count && (in->entries[at + n].type != RAFT_CHANGE || PLANTED(RAFT_CHANGE_UNCUT)))
+        while (at + n < in->count && in->entries[at + n].type != RAFT_CHANGE)
             n++;
         raft_index change = n && in->entries[at].type == RAFT_CHANGE ? in->prev_index + 1 + at : 0;
         raft_index pending = q->raft.configuration_uncommitted_index;
-        if (change && pending != 0 && pending < change &&
-            !PLANTED(RAFT_CHANGE_UNNOTED)) { // its leader appended it only after that one was committed
+        if (change && pending != 0 &&
+            pending < change) { // its leader appended it only after that one was committed
             raft_index commit = in->leader_commit > pending ? in->leader_commit : pending;
             deliver_part(q, in, at, 0, from, commit);
         }
@@ -206,7 +192,7 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
         return ERR_MALFORMED;
     if (quorum__leads_in(q, w.term))
         return second_leader(q, l);
-    if (w.prev_index == 0 && w.term < q->raft.current_term && !PLANTED(RAFT_OLD_APPEND_ANSWERED))
+    if (w.prev_index == 0 && w.term < q->raft.current_term)
         return 0; // the library's answer to an old term would read as a success with an index that it never
                   // set
     struct arena arena;
@@ -217,9 +203,8 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
                            .leader_commit = w.leader_commit};
     int err = parse_entries(q, &w, &all, &arena) ? 0 : ERR_MALFORMED;
     struct incoming in = all;
-    if (!err && (w.term >= q->raft.current_term || PLANTED(RAFT_OLD_APPEND_HEARD))) {
-        bool replaces =
-            !q->raft.snapshot.installing && !PLANTED(RAFT_COMMITTED_REPLACED) && replaces_snapshot(q, &in);
+    if (!err && w.term >= q->raft.current_term) {
+        bool replaces = !q->raft.snapshot.installing && replaces_snapshot(q, &in);
         skip_compacted(q, &in);
         if (replaces || (!q->raft.snapshot.installing && !fits_log(q, &in)))
             err = ERR_MALFORMED;
@@ -263,10 +248,6 @@ static void receive_vote(struct quorum *q, struct raft_message *m, raft_id from)
     struct raft_server *own = own_server(q);
     int role = own ? own->role : RAFT_VOTER;
     bool silent = leader_is_silent(q);
-    if (PLANTED(RAFT_SILENT_LEADER_KEPT))
-        silent = false;
-    if (PLANTED(RAFT_VOTE_NEEDS_VOTER))
-        role = RAFT_VOTER;
     raft_id leader = silent ? r->follower_state.current_leader.id : 0;
     raft_term term = r->current_term;
     raft_index conf = r->configuration_committed_index, pending = r->configuration_uncommitted_index;
@@ -277,8 +258,6 @@ static void receive_vote(struct quorum *q, struct raft_message *m, raft_id from)
         own->role = RAFT_VOTER;
     if (silent)
         r->follower_state.current_leader.id = 0;
-    if (PLANTED(RAFT_VOTE_TWICE) && !m->request_vote.pre_vote && m->request_vote.term == r->current_term)
-        r->voted_for = 0;
     quorum__enter(q);
     q->recv(&q->io, m);
     own = own_server(q);
@@ -311,7 +290,7 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
         return ERR_MALFORMED;
     raft_id from = l->peer->id;
     if (kind == WIRE_VOTE) {
-        if (m.request_vote.candidate_id != from && !PLANTED(RAFT_CANDIDATE_UNCHECKED))
+        if (m.request_vote.candidate_id != from)
             return ERR_MALFORMED;
         receive_vote(q, &m, from);
         return 0;
@@ -319,15 +298,14 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
     if (kind == WIRE_APPEND_RESULT) {
         if (q->raft.state == RAFT_LEADER && m.append_entries_result.term == q->raft.current_term &&
             m.append_entries_result.rejected == 0 &&
-            m.append_entries_result.last_log_index > mlog_last_index(q->log_store) &&
-            !PLANTED(RAFT_ANSWER_UNCHECKED))
+            m.append_entries_result.last_log_index > mlog_last_index(q->log_store))
             return ERR_MALFORMED; // acknowledges what does not exist
         note_answer(q, l->peer, &m.append_entries_result);
     }
     // Rule 26: the library first asks whether a pre-vote is under way. Where we are no candidate (any more)
     // that is a byte of something else, of a pointer in a follower, and decides whether we take over the
     // term. What is new in it we hear from its member with the next message that counts.
-    if (kind == WIRE_VOTE_RESULT && q->raft.state != RAFT_CANDIDATE && !PLANTED(RAFT_VOTE_RESULT_TO_ALL))
+    if (kind == WIRE_VOTE_RESULT && q->raft.state != RAFT_CANDIDATE)
         return 0;
     quorum__deliver(q, &m, from);
     return 0;

@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 
@@ -49,7 +48,7 @@ void quorum__fetch_drop(struct quorum *q)
 void quorum__fetch_link_lost(struct quorum *q, struct link *l)
 {
     struct snapshot_fetch *f = &q->fetch;
-    if (f->link != l || PLANTED(RAFT_FETCH_LINK_KEPT))
+    if (f->link != l)
         return;
     if (f->state == FETCH_READING)
         quorum__fetch_drop(q);
@@ -77,8 +76,6 @@ static void deliver(struct quorum *q, struct wire_install *offer, raft_id from)
 
 static bool library_is_busy(const struct quorum *q)
 {
-    if (PLANTED(RAFT_INSTALL_WHILE_BUSY))
-        return false;
     return q->raft.legacy.snapshot_taking || q->raft.snapshot.installing || q->take.image != NULL;
 }
 
@@ -86,8 +83,7 @@ static bool library_is_busy(const struct quorum *q)
 static bool needs_no_file(struct quorum *q, const struct wire_install *o)
 {
     return o->last_index <= q->raft.trail.snapshot.index || o->last_index <= q->raft.commit_index ||
-           mlog_epoch_of_index(q->log_store, o->last_index) == (leader_epoch)o->last_term ||
-           (PLANTED(RAFT_OFFER_EPOCH_UNCHECKED) && mlog_epoch_of_index(q->log_store, o->last_index) > 0);
+           mlog_epoch_of_index(q->log_store, o->last_index) == (leader_epoch)o->last_term;
 }
 
 static void remove_file(struct quorum *q, char *path) // takes `path`
@@ -105,16 +101,14 @@ static void check_work(struct node_job *j)
     struct vfs *fs = q->opts.fs;
     char *part = part_path(q, &f->offer.manifest), *path = file_path(q, &f->offer.manifest, "");
     f->image = NULL;
-    f->err = PLANTED(RAFT_FETCHED_DATA_UNSYNCED) ? 0 : fs->ops->sync(f->part);
-    if (f->err && PLANTED(RAFT_FETCHED_SYNC_REPEATED))
-        f->err = fs->ops->sync(f->part);
+    f->err = fs->ops->sync(f->part);
     if (f->err)
         (void)err_set(&f->msg, f->err, "%s: sync: %s", part, err_text(f->err));
     if (!f->err)
         f->err = checkpoint_read_image(fs, part, &f->info, &f->image, &f->msg);
     if (!f->err)
         f->err = fs->ops->rename(fs, part, path);
-    if (!f->err && !PLANTED(RAFT_FETCHED_NAME_UNSYNCED))
+    if (!f->err)
         f->err = fs->ops->sync_dir(fs, q->dir);
     if (checkpoint_is_damage(f->err))
         (void)fs->ops->unlink(fs, part); // begin again from nothing
@@ -126,12 +120,10 @@ static void check_done(struct node_job *j)
 {
     struct snapshot_fetch *f = LIST_ENTRY(j, struct snapshot_fetch, job);
     struct quorum *q = f->q;
-    bool waits = PLANTED(RAFT_FETCH_INSIDE) && q->install_request != NULL;
     // The library would answer an offer of an old term as a success, with an index that it never set.
-    bool over = (f->offer.term < q->raft.current_term && !PLANTED(RAFT_OLD_FETCH_ANSWERED)) ||
-                quorum__leads_in(q, f->offer.term);
-    bool ours = !f->err && f->link && f->info.index == f->offer.last_index && !over &&
-                (waits || !library_is_busy(q)) && !q->closing;
+    bool over = f->offer.term < q->raft.current_term || quorum__leads_in(q, f->offer.term);
+    bool ours = !f->err && f->link && f->info.index == f->offer.last_index && !over && !library_is_busy(q) &&
+                !q->closing;
     if (f->err)
         log_error(q->log, "raft", "fetched snapshot is not good", "why=\"%s\"", f->msg.text);
     voter_set_unref(f->err ? NULL : f->info.voters);
@@ -161,10 +153,7 @@ static void check_done(struct node_job *j)
     log_info(q->log, "raft", "snapshot of the metadata log fetched", "end_offset=%lld epoch=%d bytes=%llu",
              (long long)offer.manifest.end_offset, (int)offer.manifest.epoch,
              (unsigned long long)offer.manifest.size);
-    if (waits)
-        quorum__install_late(q);
-    else
-        deliver(q, &offer, from);
+    deliver(q, &offer, from);
     if (!q->raft.snapshot.installing && q->install_image) { // the library had more recent things
         image_unref(q->install_image);
         voter_set_unref(q->install_info.voters);
@@ -223,11 +212,6 @@ static int open_part(struct quorum *q, const struct manifest *m)
 int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *offer)
 {
     struct snapshot_fetch *f = &q->fetch;
-    if (offer->term < q->raft.current_term && PLANTED(RAFT_OLD_OFFER_ANSWERED)) {
-        deliver(q, offer, l->peer->id);
-        voter_set_unref(offer->voters);
-        return 0;
-    }
     if (offer->term < q->raft.current_term) { // as at the end of the check
         voter_set_unref(offer->voters);
         return 0;
@@ -240,17 +224,12 @@ int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *o
     }
     q->heard_leader_at = node_clock(q->opts.node);
     q->heard_term = offer->term;
-    bool repeat = f->state != FETCH_NONE && (f->state == FETCH_CHECKING || offer->term <= f->offer.term ||
-                                             PLANTED(RAFT_NEWER_OFFER_DROPPED));
-    if (PLANTED(RAFT_FETCH_REPEATED) && f->state == FETCH_READING)
-        repeat = false;
+    bool repeat = f->state != FETCH_NONE && (f->state == FETCH_CHECKING || offer->term <= f->offer.term);
     if (repeat || library_is_busy(q) || q->closing) {
         voter_set_unref(offer->voters);
         return 0;
     }
     quorum__fetch_drop(q);
-    if (PLANTED(RAFT_FETCH_INSIDE))
-        deliver(q, offer, l->peer->id);
     f->offer = *offer;
     f->link = l;
     f->from = l->peer->id;
@@ -269,7 +248,7 @@ int quorum__fetch_data(struct quorum *q, struct link *l, const struct wire_snaps
     struct snapshot_fetch *f = &q->fetch;
     const struct manifest *want = &f->offer.manifest;
     if (f->state != FETCH_READING || f->link != l || d->file.end_offset != want->end_offset ||
-        (d->file.epoch != want->epoch && !PLANTED(RAFT_FETCHED_EPOCH_UNCHECKED)))
+        d->file.epoch != want->epoch)
         return 0; // an answer to what was forgotten
     if (d->file.size != want->size || d->pos != f->pos || d->bytes.len == 0) {
         log_warn(q->log, "raft", "the leader no longer has the snapshot that it offered", "end_offset=%lld",

@@ -7,7 +7,6 @@
 // segment rolled, old segments and snapshots pruned. A failed write is reported and asked again.
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 
@@ -46,7 +45,7 @@ void quorum__snapshot_poll(struct quorum *q)
 // log would grow all the time.
 static bool peers_caught_up(struct quorum *q)
 {
-    if (q->raft.state != RAFT_LEADER || q->damaged != 0 || PLANTED(RAFT_SNAPSHOT_OUTRUNS_PEER))
+    if (q->raft.state != RAFT_LEADER || q->damaged != 0)
         return true;
     LIST_FOR_EACH(it, &q->transport.peers)
     {
@@ -74,12 +73,9 @@ bool quorum__snapshot_allowed(struct quorum *q)
     struct raft *r = &q->raft;
     const struct set_at *change = quorum__change_at(q, r->commit_index);
     return !q->closing && q->take.image == NULL && q->fetch.state == FETCH_NONE &&
-           (r->last_applied == r->commit_index || PLANTED(RAFT_SNAPSHOT_NOT_APPLIED)) &&
-           (r->configuration_committed_index <= r->last_applied ||
-            PLANTED(RAFT_SNAPSHOT_LATER_CONFIGURATION)) &&
-           (r->last_stored >= r->commit_index || PLANTED(RAFT_SNAPSHOT_NOT_STORED)) && r->commit_index >= 2 &&
-           r->commit_index > q->current.index && change != NULL &&
-           (r->configuration_committed_index >= change->index || PLANTED(RAFT_SNAPSHOT_OLD_CONFIGURATION)) &&
+           r->last_applied == r->commit_index && r->configuration_committed_index <= r->last_applied &&
+           r->last_stored >= r->commit_index && r->commit_index >= 2 && r->commit_index > q->current.index &&
+           change != NULL && r->configuration_committed_index >= change->index &&
            mlog_entry_at(q->log_store, r->commit_index) != NULL &&
            mlog_end_of_index(q->log_store, r->commit_index) > q->current.manifest.end_offset &&
            peers_caught_up(q);
@@ -97,8 +93,6 @@ static unsigned trailing_entries(struct quorum *q, raft_index index)
         bytes += e->bytes;
         n++;
     }
-    if (PLANTED(RAFT_TRAILING_NONE))
-        return 0;
     return n ? n : 1;
 }
 
@@ -178,11 +172,9 @@ static void prune(struct quorum *q)
     time_ms older = age < 0 ? INT64_MIN : node_wall(q->opts.node) - age;
     // The log below the oldest snapshot goes first, then that snapshot; two always stay. A first snapshot has
     // only the log to stand in for it.
-    while (q->snapshots_count >= SNAPSHOTS_KEPT && !PLANTED(RAFT_NOTHING_PRUNED)) {
+    while (q->snapshots_count >= SNAPSHOTS_KEPT) {
         uint64_t files = snapshot_bytes(q);
         const struct snapshot_file *reach = &q->snapshots[0];
-        if (PLANTED(RAFT_PRUNED_TO_NEWEST))
-            reach = &q->snapshots[q->snapshots_count - 1];
         (void)mlog_prune(q->log_store, reach->manifest.end_offset, keep > files ? keep - files : 0, older);
         bool over = log_bytes(q) + files > keep || q->snapshots[0].written < older;
         if (!over || q->snapshots_count <= SNAPSHOTS_KEPT)
@@ -199,7 +191,7 @@ void quorum__disk_damaged(struct quorum *q, const struct errmsg *why)
         return;
     log_error(q->log, "raft", "the disk has damaged metadata, a new snapshot will take its place",
               "why=\"%s\"", why->text);
-    q->damaged = PLANTED(RAFT_DAMAGE_KEPT) ? 0 : q->log_store->end;
+    q->damaged = q->log_store->end;
 }
 
 void quorum__snapshots_add(struct quorum *q, const struct snapshot_file *f)
@@ -230,7 +222,7 @@ static void take_work(struct node_job *j)
     struct quorum *q = t->q;
     char name[CHECKPOINT_NAME_BYTES];
     struct vfs_file *f;
-    const struct image *image = PLANTED(RAFT_SNAPSHOT_NEWER_IMAGE) ? q->image : t->image;
+    const struct image *image = t->image;
     t->err = checkpoint_write(q->opts.fs, q->dir, &t->info, image, NULL, 0, &t->msg);
     if (t->err)
         return;
@@ -284,8 +276,7 @@ static void take_done(struct node_job *j)
     }
     t->request = NULL;
     quorum__enter(q);
-    if (!PLANTED(RAFT_SNAPSHOT_ANSWERED_INSIDE))
-        cb(req, err ? RAFT_IOERR : 0);
+    cb(req, err ? RAFT_IOERR : 0);
     quorum__leave(q);
     if (err)
         return;

@@ -45,7 +45,7 @@ static uint64_t own_delay_ms(struct quorum *q, raft_id leader)
 void quorum__leader_process_gone(struct quorum *q, raft_id gone)
 {
     // Not whom the library names: that may be the leader of an older term, while the one of this term lives.
-    bool led = q->seen_leader == gone || PLANTED(RAFT_OLD_LEADER_SUCCEEDED);
+    bool led = q->seen_leader == gone;
     if (!led || !may_stand(q))
         return;
     log_info(q->log, "raft", "the leader's process is gone", "leader=%016llx term=%llu", gone,

@@ -9,7 +9,6 @@
 #include "raft/transport.h"
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "raft/quorum_impl.h"
 
 static const struct node_conn_ops link_ops;
@@ -259,23 +258,22 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
 {
     struct quorum *q = l->q;
     struct errmsg msg = {{0}};
-    if (h->protocol != WIRE_PROTOCOL && !PLANTED(RAFT_HELLO_PROTOCOL_UNCHECKED))
+    if (h->protocol != WIRE_PROTOCOL)
         return refuse(l, REFUSE_PROTOCOL, "another version of the quorum protocol"), false;
-    if (strcmp(h->cluster_id, q->cluster_id) != 0 && !PLANTED(RAFT_HELLO_CLUSTER_UNCHECKED))
+    if (strcmp(h->cluster_id, q->cluster_id) != 0)
         return refuse(l, REFUSE_CLUSTER, "another cluster id: this node belongs to another cluster"), false;
-    if (h->dynamic != q->dynamic && !PLANTED(RAFT_HELLO_KIND_UNCHECKED))
+    if (h->dynamic != q->dynamic)
         return refuse(
                    l, REFUSE_KIND,
                    "one of the two has a static quorum (controller.quorum.voters), the other a dynamic one"),
                false;
-    if ((h->id == q->self || h->id != quorum_raft_id(h->node, h->directory, q->dynamic)) &&
-        !PLANTED(RAFT_HELLO_IDENTITY_UNCHECKED))
+    if (h->id == q->self || h->id != quorum_raft_id(h->node, h->directory, q->dynamic))
         return refuse(l, REFUSE_IDENTITY, "the same node id twice, or ids that do not fit together"), false;
-    if (h->expected != 0 && h->expected != q->self && !PLANTED(RAFT_HELLO_EXPECTED_UNCHECKED))
+    if (h->expected != 0 && h->expected != q->self)
         return refuse(l, REFUSE_IDENTITY,
                       "another controller is reached at this address than the voter set says"),
                false;
-    if (l->peer && l->peer->id != h->id && !PLANTED(RAFT_WELCOME_IDENTITY_UNCHECKED))
+    if (l->peer && l->peer->id != h->id)
         return refuse(l, REFUSE_IDENTITY,
                       "another controller answers at this address than the voter set says"),
                false;

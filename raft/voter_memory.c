@@ -7,7 +7,6 @@
 // the disk was replaced.
 #include <stdlib.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "raft/quorum_impl.h"
 
 #define MEMORY_NAME "raft-voter-memory"
@@ -45,7 +44,7 @@ int voter_memory_check(struct quorum *q, node_id node, struct uuid directory, bo
     char *line = find_line(q->transport.memory, node);
     if (line && strncmp(line, text, UUID_TEXT_BYTES - 1) == 0)
         return 0;
-    if (line && !replaced && !PLANTED(RAFT_WIPED_DISK_UNCHECKED))
+    if (line && !replaced)
         return err_set(
             msg, ERR_FENCED,
             "node %d has directory id %s, but %.22s is on record: a voter whose disk was wiped "
@@ -60,8 +59,7 @@ int voter_memory_check(struct quorum *q, node_id node, struct uuid directory, bo
     else
         strbuf_printf(&b, "%d %s\n", (int)node, text);
     int err = 0;
-    if (!PLANTED(RAFT_VOTER_MEMORY_UNWRITTEN))
-        err = quorum_file_replace(q->opts.fs, q->dir, MEMORY_NAME, strbuf_slice(&b), msg);
+    err = quorum_file_replace(q->opts.fs, q->dir, MEMORY_NAME, strbuf_slice(&b), msg);
     if (err) {
         strbuf_fini(&b);
         return err;

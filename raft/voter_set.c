@@ -6,7 +6,6 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/codec.h"
 #include "core/protocol/gen/voters_record.h"
 #include "raft/cursor.h"
@@ -121,8 +120,6 @@ static bool known_role(int role)
 
 static bool set_is_sane(const struct voter_set *s)
 {
-    if (PLANTED(RAFT_CONFIGURATION_UNCHECKED))
-        return true;
     for (uint32_t i = 0; i < s->count; i++) {
         if (s->servers[i].id == 0 || !known_role(s->servers[i].role))
             return false;

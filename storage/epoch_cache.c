@@ -2,7 +2,6 @@
 // Operations of the leader epoch cache.
 #include "storage/epoch_cache.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/text_scan.h"
 
 #define EPOCH_ENTRIES_MAX (1u << 24) // a file that announces more is damaged
@@ -61,11 +60,11 @@ bool epoch_cache_observe(struct epoch_cache *c, leader_epoch epoch, log_offset o
     while (i && c->list[i - 1].start > offset)
         i--;
     bool changed = false;
-    for (; i && c->list[i - 1].epoch > epoch && !PLANTED(RECOVERY_KEEPS_LATER_EPOCH); i--, changed = true)
+    for (; i && c->list[i - 1].epoch > epoch; i--, changed = true)
         remove_at(c, i - 1);
     if (i && c->list[i - 1].epoch == epoch)
         return changed;
-    while (i < c->count && c->list[i].epoch <= epoch && !PLANTED(RECOVERY_KEEPS_EARLIER_EPOCH))
+    while (i < c->count && c->list[i].epoch <= epoch)
         remove_at(c, i); // begins above, but is not newer
     if (i && c->list[i - 1].start == offset) {
         c->list[i - 1].epoch = epoch; // the epoch before has no record

@@ -9,7 +9,6 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/log_impl.h"
 
@@ -85,13 +84,12 @@ static int roll_at(struct partition_log *log, log_offset base, time_ms now, stru
     if (base == old->base) // nothing in it: it is what a new one would be
         return 0;
     int rc = 0;
-    if (old->cut_unsynced && !PLANTED(ROLL_FORGETS_CUT))
+    if (old->cut_unsynced)
         rc = sync_cut(old, &at, msg);
     // After a truncation the checkpoint may say that all of the old segment is on disk: recovery would not
     // look at it.
     log_offset on_disk = plog__load(&log->recovery_on_disk);
-    if (rc == 0 && on_disk >= base && on_disk > plog__load(&log->recovery) &&
-        !PLANTED(ROLL_FORGETS_CHECKPOINT))
+    if (rc == 0 && on_disk >= base && on_disk > plog__load(&log->recovery))
         rc = log_dir_checkpoint(log->dir, msg);
     if (rc)
         return rc;
@@ -103,8 +101,6 @@ static int roll_at(struct partition_log *log, log_offset base, time_ms now, stru
     rc = segment_write_indexes(old, &at, msg);
     if (rc == 0)
         rc = plog__write_aborted(log, msg);
-    if (rc == 0 && PLANTED(ROLL_RESETS_PRODUCERS))
-        producer_states_clear(plog__producers(log));
     if (rc == 0)
         rc = plog__snapshot_take(log, plog__load(&log->end), msg);
     if (rc) {
@@ -179,8 +175,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
     if (rc) {
         (void)err_set(msg, rc, "cannot write to segment %lld: %s", (long long)s->base, err_text(rc));
-        int cut =
-            PLANTED(FAILED_WRITE_STAYS) ? 0 : f->fs->ops->truncate(f, s->size); // nothing of the run stays
+        int cut = f->fs->ops->truncate(f, s->size); // nothing of the run stays
         s->cut_unsynced = true;
         log->loaded->cuts++;
         if (cut)

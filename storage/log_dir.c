@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/clean_mark.h"
 #include "storage/log_impl.h"
 #include "storage/small_file.h"
@@ -219,7 +218,7 @@ static int make_dirs(struct vfs *fs, const char *path, struct errmsg *msg)
             char keep = slash && slash > part ? *slash : 0;
             if (keep)
                 *slash = 0;
-            rc = PLANTED(LOG_DIR_FORGETS_NAME) ? 0 : fs->ops->sync_dir(fs, keep ? part : slash ? "/" : ".");
+            rc = fs->ops->sync_dir(fs, keep ? part : slash ? "/" : ".");
             if (keep)
                 *slash = keep;
         }
@@ -247,12 +246,12 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
         d->was_clean = rc == 0;
         if (rc)
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
-        rc = PLANTED(CLEAN_MARK_STAYS) ? 0 : d->fs->ops->unlink(d->fs, path);
+        rc = d->fs->ops->unlink(d->fs, path);
     } else {
         rc = 0; // an earlier start may have removed it and died before its sync
     }
     if (rc == 0)
-        rc = PLANTED(CLEAN_MARK_COMES_BACK) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);
+        rc = d->fs->ops->sync_dir(d->fs, d->path);
     return rc ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
 }
 
@@ -456,7 +455,7 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
 // One sync of the file system for all logs that were closed: then everything of them is on disk.
 static int sync_closed(struct log_dir *d, struct errmsg *msg)
 {
-    int rc = PLANTED(CLOSE_FORGETS_SYNC) ? 0 : log_dir_sync_all(d, msg);
+    int rc = log_dir_sync_all(d, msg);
     size_t at = 0;
     const struct hmap_slot *slot;
     while (rc == 0 && (slot = hmap_next(&d->closed, &at)) != NULL) {

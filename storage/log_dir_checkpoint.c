@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/crc32c.h"
 #include "storage/checkpoint.h"
 #include "storage/log_impl.h"
@@ -153,7 +152,7 @@ static void add(struct texts *t, const char *topic, partition_id partition, cons
 {
     checkpoint_add(&t->recovery, topic, partition, s->recovery);
     checkpoint_add(&t->watermark, topic, partition, s->watermark);
-    if (s->start > 0 && s->start != s->first_base && !PLANTED(CHECKPOINT_FORGETS_LOG_START))
+    if (s->start > 0 && s->start != s->first_base)
         checkpoint_add(&t->start, topic, partition, s->start);
 }
 
@@ -194,7 +193,7 @@ static int write_one(struct log_dir *d, const char *file, struct checkpoint_writ
     if (rc == 0 && wanted) {
         char path[LAYOUT_PATH_BYTES];
         log_dir__path(d, file, path);
-        rc = small_file_replace(d->fs, path, strbuf_slice(&text), !PLANTED(CHECKPOINT_FORGETS_SYNC), msg);
+        rc = small_file_replace(d->fs, path, strbuf_slice(&text), true, msg);
     }
     strbuf_fini(&text);
     return rc;
@@ -269,5 +268,5 @@ int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id part
     bool there =
         hmap_get(&d->gone, slice_str(name)) || (!d->rewritten && hmap_get(&d->saved, slice_str(name)));
     mutex_unlock(&d->mutex);
-    return there && !PLANTED(CHECKPOINT_KEEPS_DELETED) ? write_checkpoints(d, true, true, &sums, msg) : 0;
+    return there ? write_checkpoints(d, true, true, &sums, msg) : 0;
 }

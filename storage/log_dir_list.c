@@ -2,7 +2,6 @@
 // What lies in a log directory, and the retiring and removing of partition directories.
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/log_impl.h"
 #include "storage/partition_metadata.h"
 #include "storage/text_scan.h"
@@ -146,7 +145,7 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
     log_dir__path(d, to, to_path);
     int rc = d->fs->ops->rename(d->fs, from_path, to_path);
     if (rc == 0)
-        rc = PLANTED(DELETE_FORGETS_NAME) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);
+        rc = d->fs->ops->sync_dir(d->fs, d->path);
     if (rc == 0)
         return 0;
     (void)err_set(msg, rc, "cannot rename %s to %s: %s", from_path, to, err_text(rc));

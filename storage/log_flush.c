@@ -8,7 +8,6 @@
 // away.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/log_impl.h"
 #include "storage/partition_metadata.h"
 
@@ -50,17 +49,16 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
 {
     struct segment *s = log->loaded->segments[i];
     int rc = 0;
-    if ((s->synced < s->size || s->cut_unsynced) && !PLANTED(FLUSH_FORGETS_SEGMENT)) {
+    if (s->synced < s->size || s->cut_unsynced) {
         rc = segment_open(s, at, 0, &f->files[f->count], NULL);
         f->count += rc == 0;
     }
-    for (int k = LAYOUT_INDEX;
-         k <= LAYOUT_TXNINDEX && rc == 0 && s->index_unsynced && !PLANTED(FLUSH_FORGETS_INDEXES); k++)
+    for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0 && s->index_unsynced; k++)
         rc = take_side(f, at, s->base, (enum layout_kind)k);
-    if (rc == 0 && s->index_unsynced && i == 0 && !PLANTED(FLUSH_FORGETS_SNAPSHOT))
+    if (rc == 0 && s->index_unsynced && i == 0)
         rc = take_side(f, at, s->base, LAYOUT_SNAPSHOT); // of a segment that is gone
-    if (rc == 0 && s->index_unsynced && i + 1 < log->loaded->count &&
-        !PLANTED(FLUSH_FORGETS_SNAPSHOT)) // written at the roll, as the indexes were
+    if (rc == 0 && s->index_unsynced &&
+        i + 1 < log->loaded->count) // written at the roll, as the indexes were
         rc = take_side(f, at, log->loaded->segments[i + 1]->base, LAYOUT_SNAPSHOT);
     return rc;
 }
@@ -83,7 +81,7 @@ bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
         f->result = plog__write_aborted(log, &msg);
     f->epochs = l->epochs_written;
     f->epochs_behind = l->epochs_written != l->epochs_synced;
-    if (f->result == 0 && f->epochs_behind && !PLANTED(FLUSH_FORGETS_EPOCHS)) {
+    if (f->result == 0 && f->epochs_behind) {
         char path[LAYOUT_PATH_BYTES];
         if (layout_join(path, dir, EPOCH_CACHE_NAME))
             f->result = at.fs->ops->open(at.fs, path, VFS_WRITE, &f->files[f->count], NULL);
@@ -92,7 +90,7 @@ bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
             f->result = 0;
     }
     f->metadata = log->metadata_unsynced;
-    if (f->result == 0 && f->metadata && !PLANTED(FLUSH_FORGETS_TOPIC_ID))
+    if (f->result == 0 && f->metadata)
         f->result = take_metadata(f, &at);
     f->up_to = plog__load(&log->end);
     f->through = l->count;
@@ -126,17 +124,14 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
     struct vfs *fs = log_dir_fs(f->log->dir);
     for (unsigned i = 0; i < f->count && f->result == 0; i++) {
         f->result = plog__sync(f->files[i]);
-        if (PLANTED(FLUSH_FORGIVES_ERROR))
-            f->result = 0;
         if (f->result)
             (void)err_set(msg, f->result, "cannot sync %s-%d: %s", f->log->topic, (int)f->log->partition,
                           err_text(f->result));
     }
     if (f->result == 0 && f->sync_dir) {
-        f->result = PLANTED(FLUSH_FORGETS_NAMES) ? 0 : fs->ops->sync_dir(fs, f->sync_dir);
+        f->result = fs->ops->sync_dir(fs, f->sync_dir);
         if (f->result == 0) // its own name, where it is new
-            f->result =
-                PLANTED(FLUSH_FORGETS_OWN_NAME) ? 0 : fs->ops->sync_dir(fs, log_dir_path(f->log->dir));
+            f->result = fs->ops->sync_dir(fs, log_dir_path(f->log->dir));
         if (f->result)
             (void)err_set(msg, f->result, "cannot sync the directory %s: %s", f->sync_dir,
                           err_text(f->result));
@@ -157,9 +152,9 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
         vfs_file_unref(f->files[i]);
     int rc = f->result;
     // Another sync of the file system has failed meanwhile: what it lost, the next one does not tell.
-    if (rc == 0 && log_dir_is_offline(log->dir) && !PLANTED(FLUSH_OUTLIVES_DIRECTORY))
+    if (rc == 0 && log_dir_is_offline(log->dir))
         rc = ERR_IO;
-    bool same = l && (l->generation == f->generation || PLANTED(FLUSH_COUNTS_OVER_TRUNCATION));
+    bool same = l && l->generation == f->generation;
     if (rc == 0 && f->metadata)
         log->metadata_unsynced = false;
     if (rc == 0 && l && f->epochs_behind && (int32_t)(f->epochs - l->epochs_synced) > 0)
@@ -171,10 +166,9 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
     if (rc == 0 && same) {
         for (unsigned i = 0; i < f->through; i++) {
             struct segment *s = l->segments[i];
-            bool was_active = s->base == f->active && !PLANTED(FLUSH_COUNTS_LATER_BYTES);
+            bool was_active = s->base == f->active;
             s->synced = was_active ? (f->size > s->synced ? f->size : s->synced) : s->size;
-            if (l->cuts == f->cuts ||
-                PLANTED(FLUSH_COUNTS_LATER_CUT)) // else the sync may have come before the cut
+            if (l->cuts == f->cuts) // else the sync may have come before the cut
                 s->cut_unsynced = false;
             if (!was_active || i + 1 == l->count)
                 s->index_unsynced = false;

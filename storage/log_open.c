@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/log_impl.h"
 #include "storage/partition_metadata.h"
 #include "storage/small_file.h"
@@ -120,8 +119,7 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
     }
     if (rc)
         return rc;
-    if (!uuid_is_zero(log->topic_id) && !uuid_equal(found, log->topic_id) &&
-        !PLANTED(DELETED_TOPICS_LOG_REUSED)) {
+    if (!uuid_is_zero(log->topic_id) && !uuid_equal(found, log->topic_id)) {
         char a[UUID_TEXT_BYTES], b[UUID_TEXT_BYTES];
         uuid_format(found, a);
         uuid_format(log->topic_id, b);
@@ -379,7 +377,7 @@ int plog_close(struct partition_log *log, struct errmsg *msg)
             rc = segment_write_indexes(s, &at, msg);
             l->names_changed++;
         }
-        if (rc == 0 && !PLANTED(CLOSE_FORGETS_PRODUCERS))
+        if (rc == 0)
             rc = plog__snapshot_take(log, plog__load(&log->end), msg);
         if (rc == 0)
             rc = plog__write_epochs(log, false, msg);

@@ -3,7 +3,6 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/batch_scan.h"
 #include "storage/log_impl.h"
@@ -307,7 +306,7 @@ int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offs
                        // decided there
             break;
         struct errmsg why;
-        int rc = PLANTED(PRODUCER_SNAPSHOT_NOT_LOADED) ? 0 : read_snapshot(log, at, &why);
+        int rc = read_snapshot(log, at, &why);
         if (rc == 0) {
             from = at > from ? at : from;
             break;

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/batch_scan.h"
 #include "storage/log_files.h"
@@ -36,8 +35,7 @@ static bool batch_is_good(const struct recovery *r, const struct segment *s, uin
 {
     return batch_base_offset(b) >= r->next && batch_base_offset(b) >= s->base &&
            batch_last_offset(b) - s->base <= INT32_MAX && pos <= INT32_MAX &&
-           (batch_leader_epoch(b) >= r->epoch || PLANTED(RECOVERY_TAKES_OLD_EPOCH)) &&
-           (PLANTED(RECOVERY_TAKES_BAD_SUM) || batch_check_crc(b, NULL) == 0);
+           batch_leader_epoch(b) >= r->epoch && (batch_check_crc(b, NULL) == 0);
 }
 
 // What was read may be in the page cache only, counted as written by a kernel whose sync has failed.
@@ -152,7 +150,7 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
 {
     sparse_index_close(s->index, s->base);
     s->max_timestamp = s->index->max_timestamp;
-    s->index_unsynced = !PLANTED(RECOVERY_TRUSTS_INDEXES); // what is right in memory need not be on the disk
+    s->index_unsynced = true; // what is right in memory need not be on the disk
     int rc = 0;
     if (r->log->dir->in_doubt || !same_indexes(s, &r->at)) {
         r->report->indexes_rebuilt++;
@@ -244,11 +242,10 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
     int rc = segment_open(s, &r->at, 0, &file, msg);
     if (rc)
         return rc;
-    s->synced = PLANTED(RECOVERY_CALLS_IT_SYNCED) ? s->size : 0;
+    s->synced = 0;
     // Compaction leaves gaps, nothing else does. A broker opens its logs before it knows how they are
     // configured.
-    bool gap = !PLANTED(RECOVERY_TAKES_GAP) && i > r->first && s->base > r->next &&
-               !r->log->config->cleanup_compact && !r->sparse;
+    bool gap = i > r->first && s->base > r->next && !r->log->config->cleanup_compact && !r->sparse;
     bool apart = i > 0 && (s->base < r->next ||
                            gap); // begins inside the one before, or batches between the two are lost
     if (!apart) {
@@ -259,7 +256,7 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
         r->bad = true;
     }
     vfs_file_unref(file);
-    if (rc == 0 && r->bad && r->next < intact_below && !PLANTED(RECOVERY_HIDES_LOSS))
+    if (rc == 0 && r->bad && r->next < intact_below)
         return err_set(msg, ERR_CORRUPT,
                        "%s/%020lld.log is damaged at byte %llu (offset %lld), below offset %lld which was on "
                        "disk: the disk has lost or "
@@ -293,19 +290,18 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     // A recovery point that is a segment's base says nothing of the side files of the one before: they are
     // written at the roll.
     log_offset point = plog__load(&log->recovery);
-    r.first = plog__segment_index(log, point > 0 && !PLANTED(RECOVERY_SKIPS_ROLLED) ? point - 1 : point);
+    r.first = plog__segment_index(log, point > 0 ? point - 1 : point);
     if (l->count)
         r.next = l->segments[r.first]->base;
-    if (r.next < plog__load(&log->recovery) && !PLANTED(RECOVERY_TRUSTS_OLD_POINT)) {
+    if (r.next < plog__load(&log->recovery)) {
         plog__store(&log->recovery,
                     r.next); // what is read may not be synced, whatever an old checkpoint says
         log_dir__touch(log->dir, false);
     }
-    if (!PLANTED(RECOVERY_TRUSTS_SNAPSHOTS))
-        plog__snapshots_distrust_above(log, r.next); // they may be of batches that a truncation removed
+    plog__snapshots_distrust_above(log, r.next); // they may be of batches that a truncation removed
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
     // is the end of may have gone before a flush.
-    if (l->count && r.first == 0 && !PLANTED(FLUSH_FORGETS_SNAPSHOT))
+    if (l->count && r.first == 0)
         l->segments[0]->index_unsynced = true;
     int rc = plog__producers_rebuild(log, r.next, r.next, msg);
     for (unsigned i = r.first; i < l->count && rc == 0; i++)
@@ -314,10 +310,9 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     if (rc)
         return rc;
     if (l->count)
-        plog__active(log)->cut_unsynced =
-            !PLANTED(RECOVERY_FORGETS_CUT); // a cut before this start need not be on the disk
+        plog__active(log)->cut_unsynced = true; // a cut before this start need not be on the disk
     plog__store(&log->end, l->count ? r.next : plog__load(&log->start));
-    if (plog__load(&log->end) < intact_below && !PLANTED(RECOVERY_HIDES_LOSS))
+    if (plog__load(&log->end) < intact_below)
         return err_set(msg, ERR_CORRUPT,
                        "%s ends at offset %lld, but offset %lld was on disk: the disk has lost data", dir,
                        (long long)plog__load(&log->end), (long long)intact_below);
@@ -500,9 +495,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     int rc = log_files_list(log_dir_fs(log->dir), dir, &files, msg);
     if (rc)
         return rc;
-    log->loaded->epochs_written += !clean && !PLANTED(RECOVERY_TRUSTS_EPOCHS);
-    log->metadata_unsynced =
-        log->metadata_unsynced || (!clean && log->metadata_written && !PLANTED(RECOVERY_TRUSTS_TOPIC_ID));
+    log->loaded->epochs_written += !clean;
+    log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
     rc = add_segments(log, &files, clean, report, msg);
     log_files_fini(&files);
@@ -529,7 +523,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     }
     // What an unfinished truncation removed must not come back between this log's end and what is appended to
     // it.
-    if (rc == 0 && !clean && !PLANTED(RECOVERY_FORGETS_NAMES)) {
+    if (rc == 0 && !clean) {
         rc = log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
@@ -548,8 +542,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         plog__snapshots_drop_stale(log);
     // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be
     // an earlier one.
-    if (end > start && !PLANTED(RECOVERY_FORGETS_FIRST_EPOCH) &&
-        (l->epochs.count == 0 || l->epochs.list[0].start > start))
+    if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
         rc = rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
     if (rc)
         return rc;

@@ -6,7 +6,6 @@
 // removes.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/log_impl.h"
 
 // How many segments, oldest first, does a rule want to go?
@@ -22,7 +21,7 @@ static bool may_go(const struct retention *r, unsigned i)
     const struct log_loaded *l = r->log->loaded;
     if (i + 1 == l->count && l->segments[i]->size == 0)
         return false;
-    return plog__segment_end(r->log, i) <= r->high_watermark || PLANTED(RETENTION_ABOVE_HIGH_WATERMARK);
+    return plog__segment_end(r->log, i) <= r->high_watermark;
 }
 
 static unsigned count_by_start(const struct retention *r)
@@ -47,7 +46,7 @@ static unsigned count_by_time(const struct retention *r, unsigned n)
     if (keep < 0 || !r->log->config->cleanup_delete)
         return n;
     while (n < l->count && may_go(r, n)) {
-        if (r->now - newest_of(r, n) <= keep && !(PLANTED(RETENTION_TAKES_YOUNG_SEGMENT) && n > 0))
+        if (r->now - newest_of(r, n) <= keep)
             break;
         n++;
     }
@@ -63,8 +62,7 @@ static unsigned count_by_size(const struct retention *r, unsigned n)
     uint64_t size = r->log->size;
     for (unsigned i = 0; i < n; i++)
         size -= l->segments[i]->size;
-    while (n + 1 < l->count && may_go(r, n) &&
-           size - (PLANTED(RETENTION_TAKES_ONE_MORE) ? 0 : l->segments[n]->size) >= (uint64_t)keep) {
+    while (n + 1 < l->count && may_go(r, n) && size - (l->segments[n]->size) >= (uint64_t)keep) {
         size -= l->segments[n]->size;
         n++;
     }

@@ -3,7 +3,6 @@
 #include "storage/log_salvage.h"
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/batch_scan.h"
 #include "storage/log_impl.h"
@@ -80,13 +79,13 @@ static int copy_range(const struct salvage_args *a, struct vfs_file *from, const
         pos += got;
     }
     if (rc == 0)
-        rc = PLANTED(SALVAGE_FORGETS_SYNC) ? 0 : fs->ops->sync(out);
+        rc = fs->ops->sync(out);
     vfs_file_unref(out);
     mem_free(buf);
     if (rc || *zeros)
         (void)fs->ops->unlink(fs, to);
     if (rc == 0)
-        rc = PLANTED(SALVAGE_FORGETS_NAME) ? 0 : fs->ops->sync_dir(fs, a->at->dir);
+        rc = fs->ops->sync_dir(fs, a->at->dir);
     return rc;
 }
 
@@ -118,9 +117,9 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
         return err_set(msg, rc, "cannot keep what must be cut off %s at byte %llu: %s", path,
                        (unsigned long long)a->pos, err_text(rc));
     }
-    rc = PLANTED(SALVAGE_KEEPS_TORN_BATCH) ? 0 : fs->ops->truncate(file, a->pos);
+    rc = fs->ops->truncate(file, a->pos);
     if (rc == 0)
-        rc = PLANTED(SALVAGE_FORGETS_CUT) ? 0 : plog__sync(file);
+        rc = plog__sync(file);
     vfs_file_unref(file);
     return rc ? err_set(msg, rc, "cannot cut %s at byte %llu: %s", path, (unsigned long long)a->pos,
                         err_text(rc))

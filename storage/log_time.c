@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Offsets by time, exact to the record, also inside compressed batches.
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/batch_scan.h"
 #include "storage/log_impl.h"
@@ -119,7 +118,7 @@ int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset
         rc = plog__index(log, i, true, msg);
         if (rc)
             return rc;
-        if (plog__segment_time(log, i) < timestamp + PLANTED(TIME_SEARCH_SKIPS_EQUAL))
+        if (plog__segment_time(log, i) < timestamp)
             continue;
         const struct segment *s = l->segments[i];
         uint32_t rel = sparse_index_time(s->index, timestamp); // all records up to there are older

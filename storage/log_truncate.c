@@ -2,7 +2,6 @@
 // Cutting a log's end, emptying it, and moving its start.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/record/batch.h"
 #include "storage/log_impl.h"
 
@@ -72,12 +71,12 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
         return ERR_RANGE; // nothing from the log start on would be left
     }
     if (rc == 0 && pos < s->size) {
-        rc = PLANTED(TRUNCATION_CUTS_NOTHING) ? 0 : at->fs->ops->truncate(file, pos);
+        rc = at->fs->ops->truncate(file, pos);
         if (rc == 0) {
             log->size -= s->size - pos;
             s->size = pos;
             s->synced = s->synced < pos ? s->synced : pos;
-            s->cut_unsynced = !PLANTED(TRUNCATION_FORGETS_CUT);
+            s->cut_unsynced = true;
         }
     }
     vfs_file_unref(file);
@@ -85,10 +84,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
         return err_set(msg, rc, "cannot cut %s/%020lld.log at offset %lld: %s", at->dir, (long long)s->base,
                        (long long)offset, err_text(rc));
     *end = batch_base >= 0 && batch_base < offset ? batch_base : offset; // a batch is cut off whole
-    if (!PLANTED(TRUNCATION_KEEPS_INDEX_ENTRY))
-        sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
-    while (!PLANTED(TRUNCATION_KEEPS_INDEX_ENTRY) && s->index->offsets_count &&
-           s->index->offsets[s->index->offsets_count - 1].pos >= s->size)
+    sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
+    while (s->index->offsets_count && s->index->offsets[s->index->offsets_count - 1].pos >= s->size)
         s->index->offsets_count--;
     log_offset next;
     return segment_scan_tail(s, at, &next, msg);
@@ -110,15 +107,14 @@ int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *
     plog__place(log, dir, &at);
     bool closed = false;
     l->generation++;
-    if (!PLANTED(TRUNCATION_KEEPS_HINTS))
-        plog__hints_clear(log);
+    plog__hints_clear(log);
     int rc = 0;
     while (rc == 0 && l->count > 1 && l->segments[l->count - 1]->base > offset) {
         rc = drop_last(log, &at, msg);
         closed = true;
     }
     if (rc == 0 && closed) { // removed names must not come back after a crash behind what is written next
-        rc = PLANTED(TRUNCATION_FORGETS_NAMES) ? 0 : at.fs->ops->sync_dir(at.fs, dir);
+        rc = at.fs->ops->sync_dir(at.fs, dir);
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }
@@ -129,17 +125,15 @@ int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *
         rc = cut_active(log, &at, offset, &end, msg);
     if (rc)
         return rc;
-    bool producers = !PLANTED(TRUNCATION_KEEPS_PRODUCERS) && producers_reach(log, end);
+    bool producers = producers_reach(log, end);
     plog__store(&log->end, end);
-    if (plog__load(&log->recovery) > end && !PLANTED(TRUNCATION_KEEPS_RECOVERY_POINT))
+    if (plog__load(&log->recovery) > end)
         plog__store(&log->recovery, end);
     if (plog__load(&log->watermark) > end)
         plog__store(&log->watermark, end);
-    if (!PLANTED(TRUNCATION_KEEPS_EPOCHS))
-        epoch_cache_truncate_end(&l->epochs, end);
+    epoch_cache_truncate_end(&l->epochs, end);
     txn_index_truncate(&l->aborted, end);
-    if (!PLANTED(TRUNCATION_KEEPS_SNAPSHOTS))
-        rc = plog__snapshots_remove_above(log, end, msg);
+    rc = plog__snapshots_remove_above(log, end, msg);
     return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
 }
 
@@ -207,10 +201,8 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
         plog__segment_add(log, s);
-        rc = PLANTED(EMPTYING_FORGETS_NEW_NAME)
-                 ? 0
-                 : at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
-        if (rc == 0 && !PLANTED(EMPTYING_FORGETS_OWN_NAME)) // the log itself may be new
+        rc = at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
+        if (rc == 0)                           // the log itself may be new
             rc = at.fs->ops->sync_dir(at.fs, log_dir_path(log->dir));
         if (rc)
             (void)err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/base/properties.h"
 #include "storage/layout.h"
 #include "storage/small_file.h"
@@ -133,7 +132,7 @@ int meta_properties_write(struct vfs *fs, const char *dir, const struct meta_pro
     struct strbuf text;
     strbuf_init(&text);
     meta_properties_print(m, &text);
-    int rc = small_file_replace(fs, path, strbuf_slice(&text), !PLANTED(META_PROPERTIES_FORGETS_SYNC), msg);
+    int rc = small_file_replace(fs, path, strbuf_slice(&text), true, msg);
     strbuf_fini(&text);
     return rc;
 }
@@ -184,7 +183,7 @@ static int check_one(const struct meta_dirs *d, const struct meta_dir *m, node_i
             "Name another directory in log.dirs, or empty this one if its data is no longer wanted",
             m->path, p->cluster_id, cluster_id);
     }
-    if (p->id != id && !PLANTED(FOREIGN_DISK_TAKEN)) {
+    if (p->id != id) {
         return err_set(msg, ERR_INVALID,
                        "%s/" META_PROPERTIES_NAME
                        " belongs to node %d, but node.id is %d: give each node directories of its own",
@@ -247,7 +246,7 @@ int meta_dir_format(struct vfs *fs, struct meta_dir *m, const char *cluster_id, 
     memcpy(m->props.cluster_id, cluster_id, strlen(cluster_id));
     m->props.id = id;
     m->props.directory_id = directory_id;
-    int rc = PLANTED(FORMAT_FORGETS_NAMES) ? 0 : fs->ops->sync_fs(fs, m->path);
+    int rc = fs->ops->sync_fs(fs, m->path);
     if (rc) {
         return err_set(msg, rc, "%s cannot be synced: %s", m->path, err_text(rc));
     }

@@ -4,7 +4,6 @@
 #include "core/base/assert.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 struct producer_slot {
     struct producer_entry e; // first: the public part
@@ -141,7 +140,7 @@ static int32_t first_sequence(const struct producer_batch_meta *m)
 static const struct producer_batch_meta *find_duplicate(const struct producer_entry *e,
                                                         const struct producer_batch *b)
 {
-    if (e->producer_epoch != b->producer_epoch && !PLANTED(NEW_EPOCHS_BATCH_IS_DUPLICATE))
+    if (e->producer_epoch != b->producer_epoch)
         return NULL;
     for (int i = 0; i < e->batches_count; i++) {
         const struct producer_batch_meta *m = &e->batches[i];
@@ -167,28 +166,25 @@ enum producer_verdict producer_states_check(const struct producer_states *p, con
     if (!e) // not known (any more): any sequence is a beginning, and any epoch that can be one
         return b->producer_epoch < NO_EPOCH ? PRODUCER_FENCED : PRODUCER_OK;
     if (b->control)
-        return b->producer_epoch < e->producer_epoch && !PLANTED(OLD_MARKER_TAKEN) ? PRODUCER_FENCED
-                                                                                   : PRODUCER_OK;
+        return b->producer_epoch < e->producer_epoch ? PRODUCER_FENCED : PRODUCER_OK;
     const struct producer_batch_meta *m = find_duplicate(e, b);
     if (m) {
         *dup = (struct producer_duplicate){m->last_offset - m->offset_delta, m->last_offset, m->timestamp};
-        return PLANTED(DUPLICATE_APPENDED_AGAIN) ? PRODUCER_OK : PRODUCER_DUPLICATE;
+        return PRODUCER_DUPLICATE;
     }
-    if (b->producer_epoch < e->producer_epoch && !PLANTED(OLD_PRODUCER_EPOCH_TAKEN))
+    if (b->producer_epoch < e->producer_epoch)
         return PRODUCER_FENCED;
     if (b->producer_epoch != e->producer_epoch)
-        return b->base_sequence == 0 || PLANTED(NEW_PRODUCER_EPOCH_ANYWHERE) ? PRODUCER_OK
-                                                                             : PRODUCER_OUT_OF_ORDER;
+        return b->base_sequence == 0 ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER;
     int32_t last = e->batches_count ? e->batches[e->batches_count - 1].last_sequence : -1;
-    return follows(last, b->base_sequence) || PLANTED(SEQUENCE_NOT_CHECKED) ? PRODUCER_OK
-                                                                            : PRODUCER_OUT_OF_ORDER;
+    return follows(last, b->base_sequence) ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER;
 }
 
 static void set_epoch(struct producer_entry *e, int16_t epoch)
 {
     if (e->producer_epoch != epoch) {
         e->producer_epoch = epoch;
-        e->batches_count = PLANTED(OLD_EPOCHS_BATCHES_STAY) ? e->batches_count : 0;
+        e->batches_count = 0;
     }
 }
 

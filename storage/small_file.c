@@ -3,7 +3,6 @@
 #include "storage/small_file.h"
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "storage/layout.h"
 
 int small_file_read(struct vfs *fs, const char *path, char **out, size_t *len, struct errmsg *msg)
@@ -58,7 +57,7 @@ static int write_new(struct vfs *fs, const char *path, struct slice bytes, bool 
         rc = fs->ops->pwritev(f, &iov, 1, 0);
     }
     if (rc == 0 && durable)
-        rc = PLANTED(SMALL_FILE_NO_SYNC) ? 0 : fs->ops->sync(f);
+        rc = fs->ops->sync(f);
     vfs_file_unref(f);
     return rc ? err_set(msg, rc, "cannot write %s: %s", path, err_text(rc)) : 0;
 }
@@ -80,7 +79,7 @@ int small_file_replace(struct vfs *fs, const char *path, struct slice bytes, boo
     if (durable) {
         char dir[LAYOUT_PATH_BYTES];
         parent_dir(dir, path);
-        rc = PLANTED(SMALL_FILE_NO_DIR_SYNC) ? 0 : fs->ops->sync_dir(fs, dir);
+        rc = fs->ops->sync_dir(fs, dir);
         if (rc)
             return err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }

@@ -3,7 +3,6 @@
 #include "storage/sparse_index.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 _Static_assert(OFFSET_INDEX_ENTRY_BYTES == 4 + 4, "entry of .index");
 _Static_assert(TIME_INDEX_ENTRY_BYTES == 8 + 4, "entry of .timeindex");
@@ -89,7 +88,7 @@ uint32_t sparse_index_position(const struct sparse_index *ix, uint32_t offset)
     unsigned lo = 0, hi = ix->offsets_count; // first entry above
     while (lo < hi) {
         unsigned mid = lo + (hi - lo) / 2;
-        if (ix->offsets[mid].offset <= offset + PLANTED(INDEX_LOOKUP_ONE_LATER))
+        if (ix->offsets[mid].offset <= offset)
             lo = mid + 1;
         else
             hi = mid;

@@ -161,7 +161,7 @@ fresh sim-break 300 build/tests/sim/runner/sim_run --break --first "$seed" --min
 say "simulation, corpus of plans"
 simulate sim-corpus 600 build/tests/sim/runner/sim_run --corpus tests/sim/corpus
 say "cluster tests"
-py cluster tests/cluster --ignore tests/cluster/test_nemesis_planted.py
+py cluster tests/cluster
 say "client tests"
 py clients tests/clients --ignore tests/clients/test_smoke.py
 [ "$mode" = default ] && finish 0
@@ -174,12 +174,6 @@ count format $((bad == 0)) $((bad != 0))
 
 say "the same seed, the same run"
 simulate same-trace 1500 tests/sim/same_trace.sh 20 "$seed"
-
-say "planted bugs"
-build build-planted -Dplanted_bugs=true
-simulate planted 900 python3 tests/sim/planted/run.py --build build-planted --quick
-say "planted bugs in real processes"
-py nemesis-planted tests/cluster/test_nemesis_planted.py
 
 say "cost of a produce request"
 python3 tests/bench/guard.py | tee "$logs/guard.log"

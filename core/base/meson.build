@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-planted_sources = get_option('planted_bugs') ? files('planted.c') : []
-base_lib = static_library('base', planted_sources, files(
+base_lib = static_library('base', files(
     'arena.c',
     'assert.c',
     'base64.c',

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
-#include "core/base/planted.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
@@ -46,7 +45,7 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
 static bool eligible(const struct controller *c, broker_id id, broker_epoch epoch)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    return image_broker_active(b) && (epoch == -1 || epoch == b->epoch || PLANTED(ISR_TAKES_OLD_EPOCH));
+    return image_broker_active(b) && (epoch == -1 || epoch == b->epoch);
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -56,14 +55,13 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
         return KE_UNKNOWN_TOPIC_OR_PARTITION;
     if (in->leader_recovery_state != RECOVERY_RECOVERED && in->leader_recovery_state != RECOVERY_RECOVERING)
         return KE_INVALID_REQUEST;
-    if ((in->leader_epoch > p->epoch || in->partition_epoch > p->partition_epoch) &&
-        !PLANTED(ALTER_PARTITION_TAKES_LATER_STATE))
+    if (in->leader_epoch > p->epoch || in->partition_epoch > p->partition_epoch)
         return KE_NOT_CONTROLLER; // a newer controller than this one must have told
-    if (in->leader_epoch < p->epoch && !PLANTED(ALTER_PARTITION_TAKES_OLD_LEADER))
+    if (in->leader_epoch < p->epoch)
         return KE_FENCED_LEADER_EPOCH;
     if (leader != p->leader)
         return KE_INVALID_REQUEST;
-    if (in->partition_epoch < p->partition_epoch && !PLANTED(ALTER_PARTITION_TAKES_OLD_STATE))
+    if (in->partition_epoch < p->partition_epoch)
         return KE_INVALID_UPDATE_VERSION;
     if (!valid_isr(p, isr))
         return KE_INVALID_REQUEST;
@@ -136,8 +134,6 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
 {
     kp_alter_partition_response_init(out);
     enum kafka_error err = controller__check_epoch(c, in->broker_id, in->broker_epoch);
-    if (err == KE_STALE_BROKER_EPOCH && PLANTED(ALTER_PARTITION_TAKES_OLD_BROKER))
-        err = KE_NONE;
     out->error_code = (int16_t)err;
     if (err != KE_NONE)
         return;

@@ -4,7 +4,6 @@
 // One node id, one live process. A registration under an id whose process still has a session is refused,
 // unless the new process shows the same log directories at the same endpoints: directories are locked by
 // their process, so the old one is gone although its session has not run out.
-#include "core/base/planted.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
@@ -68,8 +67,7 @@ static struct refusal check_dirs(struct controller *c, const struct kp_broker_re
             if (uuid_equal(in->log_dirs[i], in->log_dirs[k]))
                 return controller__refuse(c, KE_INVALID_REGISTRATION, "Directory %s is named twice.", text);
         for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
-            if (b->id != in->broker_id && has_dir(b, in->log_dirs[i]) &&
-                !PLANTED(COPIED_DIRECTORY_REGISTERED))
+            if (b->id != in->broker_id && has_dir(b, in->log_dirs[i]))
                 return controller__refuse(
                     c, KE_INVALID_REGISTRATION,
                     "Directory %s is registered by broker %d already: was the disk copied?", text, b->id);
@@ -106,13 +104,12 @@ static bool same_dirs(const struct image_broker *b, const struct kp_broker_regis
 static struct refusal check_duplicate(struct controller *c, const struct kp_broker_registration_request *in,
                                       const struct image_broker *old)
 {
-    bool same_process =
-        old && uuid_equal(old->incarnation, in->incarnation_id) && !PLANTED(PROCESS_ASKING_AGAIN_REFUSED);
+    bool same_process = old && uuid_equal(old->incarnation, in->incarnation_id);
     if (!old || same_process || old->in_controlled_shutdown)
         return NO_REFUSAL;
     if (!controller_session_valid(c->sessions, old->id, old->epoch, c->now, c->opts->session_timeout_ms))
         return NO_REFUSAL;
-    if ((same_dirs(old, in) && same_endpoints(old, in)) || PLANTED(LIVE_BROKER_REPLACED))
+    if (same_dirs(old, in) && same_endpoints(old, in))
         return NO_REFUSAL;
     return controller__refuse(
         c, KE_DUPLICATE_BROKER_REGISTRATION,
@@ -127,7 +124,7 @@ static struct refusal check_registration(struct controller *c,
 {
     if (in->broker_id < 0)
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a broker id.", in->broker_id);
-    if (!slice_equal(in->cluster_id, c->opts->cluster_id) && !PLANTED(FOREIGN_CLUSTER_REGISTERED))
+    if (!slice_equal(in->cluster_id, c->opts->cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
                                   "Broker %d belongs to cluster " SLICE_FMT ", this is cluster " SLICE_FMT
                                   ".",
@@ -148,14 +145,13 @@ static struct refusal check_registration(struct controller *c,
 static void registration_record(struct controller *c, const struct kp_broker_registration_request *in,
                                 const struct image_broker *old, struct record_list *records)
 {
-    bool same_process =
-        old && (uuid_equal(old->incarnation, in->incarnation_id) || PLANTED(INCARNATION_NOT_COMPARED));
+    bool same_process = old && uuid_equal(old->incarnation, in->incarnation_id);
     int16_t version = controller__mv(c)->register_broker;
     struct kp_register_broker_record *r =
         &record_list_add(records, METADATA_REGISTER_BROKER, version)->body.register_broker;
     r->broker_id = in->broker_id;
     r->incarnation_id = in->incarnation_id;
-    r->broker_epoch = PLANTED(BROKER_EPOCH_KEPT) && old ? old->epoch : c->next_offset + records->count - 1;
+    r->broker_epoch = c->next_offset + records->count - 1;
     r->rack = in->rack;
     r->fenced = same_process ? old->fenced : true;
     r->in_controlled_shutdown = same_process && old->in_controlled_shutdown;
@@ -194,12 +190,10 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
         c->why = no.text;
         return;
     }
-    bool new_process =
-        old && !uuid_equal(old->incarnation, in->incarnation_id) && !PLANTED(NEW_PROCESS_KEEPS_LEADERSHIPS);
+    bool new_process = old && !uuid_equal(old->incarnation, in->incarnation_id);
     if (new_process) {
         // A process that kept its epoch has kept its data. Without ELR it makes no difference.
-        bool unclean = controller__elr_enabled(c->image) && in->previous_broker_epoch != old->epoch &&
-                       !PLANTED(UNCLEAN_STOP_TAKEN_FOR_CLEAN);
+        bool unclean = controller__elr_enabled(c->image) && in->previous_broker_epoch != old->epoch;
         controller__remove_from_isrs(c, in->broker_id, unclean, records);
         if (records->count + 1 >=
             CONTROLLER_RECORDS_MAX) { // more are left: asked again, the next ones follow
@@ -222,7 +216,7 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     if (!b)
         no =
             controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED, "Broker %d is not registered.", in->broker_id);
-    else if (!b->fenced && !PLANTED(LIVE_BROKER_UNREGISTERED))
+    else if (!b->fenced)
         no = controller__refuse(c, KE_INVALID_REQUEST,
                                 "Broker %d is alive: stop it before it is unregistered.", in->broker_id);
     out->error_code = (int16_t)no.code;

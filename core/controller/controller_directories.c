@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // AssignReplicasToDirs: a broker tells in which of its directories a replica lies.
-#include "core/base/planted.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
@@ -33,8 +32,6 @@ void controller_assign_replicas_to_dirs(struct controller *c,
 {
     kp_assign_replicas_to_dirs_response_init(out);
     enum kafka_error err = controller__check_epoch(c, in->broker_id, in->broker_epoch);
-    if (err == KE_STALE_BROKER_EPOCH && PLANTED(ASSIGN_DIRS_TAKES_OLD_EPOCH))
-        err = KE_NONE;
     if (controller__mv(c)->level < METADATA_VERSION_DIRECTORIES)
         err = KE_UNSUPPORTED_VERSION;
     out->error_code = (int16_t)err;

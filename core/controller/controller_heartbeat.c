@@ -11,7 +11,6 @@
 //     SHUTDOWN_NOW  <--------------------------------------  CONTROLLED_SHUTDOWN
 //       (fenced)      leads nothing, and every active broker has
 //                     replayed what moved its leaders
-#include "core/base/planted.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
@@ -48,8 +47,7 @@ static enum state next_state(struct controller *c, const struct image_broker *b,
         if (in->want_shut_down)
             return SHUTDOWN_NOW;
         // A process that has begun to stop does not come back: only a new registration does.
-        return !in->want_fence && !b->in_controlled_shutdown &&
-                       (in->current_metadata_offset >= b->epoch || PLANTED(UNFENCED_BEFORE_CAUGHT_UP))
+        return !in->want_fence && !b->in_controlled_shutdown && in->current_metadata_offset >= b->epoch
                    ? UNFENCED
                    : FENCED;
     case UNFENCED:
@@ -130,8 +128,7 @@ static void offline_dirs(struct controller *c, const struct image_broker *b,
     struct uuid *lost = arena_alloc(c->arena, (size_t)b->log_dirs_count * sizeof *lost + 1);
     int32_t left_count = 0, lost_count = 0;
     for (int32_t i = 0; i < b->log_dirs_count; i++) {
-        if (listed(in->offline_log_dirs, in->offline_log_dirs_count, b->log_dirs[i]) &&
-            !PLANTED(FAILED_DIRECTORY_KEPT))
+        if (listed(in->offline_log_dirs, in->offline_log_dirs_count, b->log_dirs[i]))
             lost[lost_count++] = b->log_dirs[i];
         else
             left[left_count++] = b->log_dirs[i];
@@ -166,8 +163,6 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
 {
     kp_broker_heartbeat_response_init(out);
     enum kafka_error err = controller__check_epoch(c, in->broker_id, in->broker_epoch);
-    if (err == KE_STALE_BROKER_EPOCH && PLANTED(HEARTBEAT_TAKES_OLD_EPOCH))
-        err = KE_NONE;
     if (err != KE_NONE) {
         out->error_code = (int16_t)err;
         return;
@@ -187,7 +182,7 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     offline_dirs(c, image_broker(c->image, in->broker_id), in, records);
     controller__staged(c, &stage, records);
     cordoned_dirs(c, image_broker(c->image, in->broker_id), in, records);
-    out->is_caught_up = in->current_metadata_offset >= in->broker_epoch || PLANTED(CAUGHT_UP_TOLD_TOO_EARLY);
+    out->is_caught_up = in->current_metadata_offset >= in->broker_epoch;
     controller__stage_end(c, &stage);
     out->is_fenced = next == FENCED || next == SHUTDOWN_NOW;
     out->should_shut_down = next == SHUTDOWN_NOW;
@@ -208,7 +203,7 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
     while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
            (b = image_broker_next(c->image, &before)) != NULL) {
         before.id = b->id;
-        if (b->fenced || PLANTED(SILENT_BROKER_NOT_FENCED) ||
+        if (b->fenced ||
             controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms))
             continue;
         (void)fence(c, b, records);
@@ -221,7 +216,7 @@ void controller_fence_gone_broker(struct controller *c, broker_id id, broker_epo
                                   struct record_list *records)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    if (!b || (b->epoch != epoch && !PLANTED(GONE_BROKER_FENCES_NEW_ONE)))
+    if (!b || b->epoch != epoch)
         return;
     controller_session_of(c->sessions, id, epoch)->gone = true;
     if (!b->fenced)

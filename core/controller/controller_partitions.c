@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreatePartitions: more partitions for a topic, on the brokers that its striping has come to.
-#include "core/base/planted.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
@@ -55,9 +54,8 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
                                   "One request can add at most %d partitions: split it.",
                                   CONTROLLER_RECORDS_MAX);
     struct placement placed;
-    struct refusal no = in->assignments_count >= 0 && !PLANTED(ADDED_PARTITIONS_PLACED_FREELY)
-                            ? manual_placement(c, in, more, factor, &placed)
-                            : controller__place(c, t, more, factor, &placed);
+    struct refusal no = in->assignments_count >= 0 ? manual_placement(c, in, more, factor, &placed)
+                                                   : controller__place(c, t, more, factor, &placed);
     uint32_t before = records->count;
     for (int32_t i = 0; no.code == KE_NONE && i < more; i++)
         if (!controller__add_partition(c, records, topic_id(t), now + i,

@@ -3,7 +3,6 @@
 #include "core/controller/sessions.h"
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 void controller_sessions_init(struct controller_sessions *s, mono_us now)
 {
@@ -35,7 +34,7 @@ struct controller_session *controller_session_of(struct controller_sessions *s, 
         session->epoch = -1;
         (void)hmap_put_u64(&s->by_id, (uint32_t)id, session);
     }
-    if (session->epoch != epoch && (session->epoch < 0 || !PLANTED(SESSION_OF_OLD_PROCESS_KEPT)))
+    if (session->epoch != epoch)
         *session = (struct controller_session){
             .id = id, .epoch = epoch, .heard = s->started, .metadata_offset = -1, .shutdown_offset = -1};
     return session;
@@ -51,7 +50,7 @@ bool controller_session_valid(struct controller_sessions *s, broker_id id, broke
 void controller_session_touch(struct controller_sessions *s, broker_id id, broker_epoch epoch, mono_us now)
 {
     struct controller_session *session = hmap_get_u64(&s->by_id, (uint32_t)id);
-    if (session && (session->epoch == epoch || PLANTED(HEARTBEAT_OF_OLD_EPOCH_LASTS)))
+    if (session && session->epoch == epoch)
         session->heard = now;
 }
 

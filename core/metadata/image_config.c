@@ -7,7 +7,6 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 static void object_ref(void *object)
 {
@@ -121,8 +120,6 @@ void config__set(struct image *img, int8_t type, struct slice name, struct slice
     int32_t count = old ? old->entries_count : 0, at = config_find(old, key);
     bool there = at >= 0;
     if (slice_is_null(value) && !there)
-        return;
-    if (slice_is_null(value) && PLANTED(REMOVED_CONFIG_STAYS))
         return;
     if (slice_is_null(value) && count == 1) {
         config__remove_all(img, type, name);

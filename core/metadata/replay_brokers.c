@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of brokers and controllers.
-#include "core/base/planted.h"
 #include "core/metadata/image_priv.h"
 
 int replay__register_broker(struct image *img, const struct kp_register_broker_record *r, struct errmsg *msg)
@@ -21,7 +20,7 @@ static int find_broker(const struct image *img, broker_id id, broker_epoch epoch
     const struct image_broker *b = image_broker(img, id);
     if (!b)
         return err_set(msg, ERR_INVALID, "broker %d is not registered", id);
-    if (b->epoch != epoch && !PLANTED(RECORD_OF_OLD_BROKER_APPLIED))
+    if (b->epoch != epoch)
         return err_set(msg, ERR_INVALID, "broker %d has epoch %lld, the record says %lld", id,
                        (long long)b->epoch, (long long)epoch);
     *out = b;

@@ -3,7 +3,6 @@
 #include "core/metadata/image_priv.h"
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 int replay__topic(struct image *img, const struct kp_topic_record *r, struct errmsg *msg)
 {
@@ -44,8 +43,7 @@ int replay__remove_topic(struct image *img, const struct kp_remove_topic_record 
         sets__update(img, info->ordinal, (partition_id)index, p, NULL);
         img->partition_count--;
     }
-    if (!PLANTED(DELETED_TOPICS_CONFIG_STAYS))
-        config__remove_all(img, CONFIG_RESOURCE_TOPIC, info->name);
+    config__remove_all(img, CONFIG_RESOURCE_TOPIC, info->name);
     (void)pmap_remove(&img->topic_ids, &info->id);
     (void)pmap_remove(&img->topic_names, &info->name);
     (void)imap_remove(&img->topics, info->ordinal);
@@ -173,7 +171,7 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     }
     if (r->leader_recovery_state != -1)
         d.recovery = r->leader_recovery_state;
-    d.partition_epoch += !PLANTED(PARTITION_EPOCH_STAYS);
+    d.partition_epoch++;
     struct uuid *kept = NULL;
     if (r->directories_count > 0) {
         d.directories = r->directories;

@@ -10,7 +10,6 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image_priv.h"
 #include "core/metadata/metadata_version.h"
 
@@ -147,7 +146,7 @@ static void phase_begin(struct image_snapshot *s)
     s->inner = 0;
     if (s->phase == PHASE_TOPICS)
         list_fill(s, &s->img->topic_ids, by_topic_id);
-    else if (s->phase == PHASE_CONFIGS && !PLANTED(SNAPSHOT_LOSES_CONFIGS))
+    else if (s->phase == PHASE_CONFIGS)
         list_fill(s, &s->img->configs, by_config);
     else if (s->phase == PHASE_QUOTAS)
         list_fill(s, &s->img->quotas, by_entity);
@@ -307,8 +306,7 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
             return true;
         }
         uint64_t index;
-        const struct image_partition *p =
-            imap_next(&t->partitions, (uint64_t)(s->inner - 1) + PLANTED(SNAPSHOT_LOSES_PARTITION), &index);
+        const struct image_partition *p = imap_next(&t->partitions, (uint64_t)(s->inner - 1), &index);
         if (p) {
             partition_record(s, t, (partition_id)index, p, arena, out);
             s->inner = (int64_t)index + 2;
@@ -365,7 +363,7 @@ static bool next_quota(struct image_snapshot *s, struct arena *arena, struct met
 
 static bool next_producer_ids(struct image_snapshot *s, struct metadata_record *out)
 {
-    if (s->at++ > 0 || s->img->next_producer_id == 0 || PLANTED(SNAPSHOT_LOSES_PRODUCER_IDS))
+    if (s->at++ > 0 || s->img->next_producer_id == 0)
         return false;
     metadata_record_init(out, METADATA_PRODUCER_IDS, 0);
     out->body.producer_ids.broker_id = -1;

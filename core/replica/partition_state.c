@@ -4,7 +4,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 #define HIGH_WATERMARK_LAG_MS                                                                                \
     30000 // caught up this recently keeps a replica that is not yet in the ISR in the high watermark
@@ -90,12 +89,11 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     if (s->role != REPLICA_LEADER || partition_state_under_min_isr(s)) {
         return false;
     }
-    log_offset mark = s->log_end + PLANTED(HIGH_WATERMARK_RUNS_AHEAD);
+    log_offset mark = s->log_end;
     for (int32_t i = 0; i < s->others_count; i++) {
         const struct replica_progress *o = &s->others[i];
         bool keeps_up = o->eligible && o->caught_up_ms > 0 &&
-                        now - o->caught_up_ms <= HIGH_WATERMARK_LAG_MS &&
-                        (o->epoch == o->registered_epoch || PLANTED(OLD_PROCESS_HOLDS_HIGH_WATERMARK));
+                        now - o->caught_up_ms <= HIGH_WATERMARK_LAG_MS && o->epoch == o->registered_epoch;
         if ((keeps_up || partition_state_in_maximal_isr(s, o->id)) && o->log_end < mark) {
             mark = o->log_end;
         }
@@ -169,12 +167,10 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
                                             time_ms now)
 {
     MUST(a->replicas_count >= 0 && a->isr_count >= 0);
-    if (a->epoch < s->epoch
-            ? !PLANTED(OLD_LEADER_EPOCH_APPLIED)
-            : a->partition_epoch <= s->partition_epoch && !PLANTED(OLD_PARTITION_EPOCH_APPLIED)) {
+    if (a->epoch < s->epoch || a->partition_epoch <= s->partition_epoch) {
         return PARTITION_CHANGE_NONE;
     }
-    bool new_epoch = (a->epoch > s->epoch && !PLANTED(NEW_LEADER_EPOCH_NOT_SEEN)) || s->role == REPLICA_NONE;
+    bool new_epoch = a->epoch > s->epoch || s->role == REPLICA_NONE;
     bool lead = a->leader == s->self;
     replace_ids(&s->replicas, &s->replicas_count, a->replicas, a->replicas_count);
     replace_ids(&s->isr, &s->isr_count, a->isr, a->isr_count);
@@ -202,8 +198,7 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
     s->epoch_start = s->log_end;
     rebuild_others(s, true);
     start_lag_clocks(s, now);
-    if (!PLANTED(HIGH_WATERMARK_OF_CHECKPOINT))
-        (void)advance_high_watermark(s, now);
+    (void)advance_high_watermark(s, now);
     return PARTITION_CHANGE_LEADER;
 }
 
@@ -234,8 +229,7 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
                              log_offset follower_log_start, time_ms now)
 {
     struct replica_progress *o = find_other(s, id);
-    if (s->role != REPLICA_LEADER || o == NULL || offset > s->log_end ||
-        (epoch >= 0 && epoch < o->epoch && !PLANTED(OLD_PROCESS_FETCH_COUNTED))) {
+    if (s->role != REPLICA_LEADER || o == NULL || offset > s->log_end || (epoch >= 0 && epoch < o->epoch)) {
         return false;
     }
     // Caught up is judged by what was there at the fetch before: a follower that keeps pace under load stays.
@@ -299,9 +293,8 @@ bool partition_state_may_expand(const struct partition_state *s, broker_id id)
     const struct replica_progress *o = find_other(s, id);
     return s->role == REPLICA_LEADER && o != NULL && s->isr_change == ISR_SETTLED && !s->recovering &&
            !partition_state_in_isr(s, id) && o->eligible &&
-           (o->epoch == -1 || o->epoch == o->registered_epoch || PLANTED(OLD_PROCESS_JOINS_ISR)) &&
-           o->log_end >= s->high_watermark &&
-           (o->log_end >= s->epoch_start || PLANTED(ISR_BEFORE_EPOCH_START));
+           (o->epoch == -1 || o->epoch == o->registered_epoch) && o->log_end >= s->high_watermark &&
+           o->log_end >= s->epoch_start;
 }
 
 int32_t partition_state_shrunk_isr(const struct partition_state *s, time_ms now, int64_t lag_ms,
@@ -334,8 +327,7 @@ void partition_state_propose_shrink(struct partition_state *s, const broker_id *
 
 bool partition_state_knows_end(const struct partition_state *s)
 {
-    return s->role != REPLICA_LEADER || s->high_watermark >= s->epoch_start ||
-           PLANTED(END_TOLD_BEFORE_EPOCH_START);
+    return s->role != REPLICA_LEADER || s->high_watermark >= s->epoch_start;
 }
 
 log_offset partition_state_low_watermark(const struct partition_state *s)

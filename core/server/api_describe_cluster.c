@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeCluster: the brokers, or on a controller listener the controllers (KIP-700, KIP-919).
-#include "core/base/planted.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/server/api.h"
@@ -157,9 +156,6 @@ static void handle_controller(struct request *rq)
     describe_controllers(rq, request_image(rq), &out);
     show_own_endpoint(rq, &out);
     out.controller_id = rq->listener->controller_id != NULL ? rq->listener->controller_id(rq) : -1;
-    if (PLANTED(CONTROLLER_NAMES_ITSELF)) {
-        out.controller_id = rq->listener->node_id;
-    }
     REQUEST_REPLY(rq, describe_cluster_response, &out);
 }
 

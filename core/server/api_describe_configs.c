@@ -6,7 +6,6 @@
 // with an empty name it is the default of all brokers, of which only what is set is listed.
 #include <stdio.h>
 
-#include "core/base/planted.h"
 #include "core/config/server_config.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
@@ -202,8 +201,8 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         refuse(out, KE_INVALID_REQUEST, "Unsupported resource type");
         return;
     }
-    config_view_chain(&view, d->image, &d->config->values, d->config->id, r->resource_type,
-                      PLANTED(TOPICS_CONFIGS_NOT_TOLD) ? SLICE_LIT("") : r->resource_name, &chain);
+    config_view_chain(&view, d->image, &d->config->values, d->config->id, r->resource_type, r->resource_name,
+                      &chain);
     describe_all_keys(d, r, &chain, out);
 }
 

@@ -15,7 +15,6 @@
 // READING (or ENDED after it).
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/security/authorize.h"
 #include "core/server/api.h"
@@ -76,9 +75,7 @@ static void dispose(struct fetch_op *op)
         partition_unref(op->slots[i].partition);
         op->slots[i].partition = NULL;
     }
-    if (!PLANTED(GONE_FETCH_KEEPS_SESSION) || !request_gone(op->rq)) {
-        fetch_session_end(op->broker->sessions, op->session, now_of(op));
-    }
+    fetch_session_end(op->broker->sessions, op->session, now_of(op));
     op->session = NULL;
 }
 

@@ -2,7 +2,6 @@
 // FetchSnapshot (59): pieces of a snapshot of the metadata log (KIP-630).
 #include "core/server/controller_node.h"
 
-#include "core/base/planted.h"
 #include "core/protocol/gen/fetch_snapshot_request.h"
 #include "core/protocol/gen/fetch_snapshot_response.h"
 
@@ -26,7 +25,7 @@ static enum kafka_error read_piece(struct quorum *q, const asked_partition *in, 
     uint64_t size = 0;
     if (in->partition != 0)
         return KE_UNKNOWN_TOPIC_OR_PARTITION;
-    if (in->current_leader_epoch > quorum_term(q) && !PLANTED(SNAPSHOT_BY_OLD_LEADER))
+    if (in->current_leader_epoch > quorum_term(q))
         return KE_UNKNOWN_LEADER_EPOCH;
     if (in->position < 0)
         return KE_POSITION_OUT_OF_RANGE;

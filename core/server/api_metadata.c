@@ -5,7 +5,6 @@
 // controller when both the client and the broker allow it; the answer then tells LEADER_NOT_AVAILABLE or what
 // the controller said, and the client asks again.
 #include "core/base/hmap.h"
-#include "core/base/planted.h"
 #include "core/security/authorize.h"
 #include "core/server/api.h"
 #include "core/server/broker.h"
@@ -37,7 +36,7 @@ static void answer_brokers(struct request *rq, struct kp_metadata_response *out,
     for (const struct image_broker *b = image_broker_next(image, NULL); b != NULL;
          b = image_broker_next(image, b)) {
         const struct image_endpoint *e = cluster_view_endpoint(b, rq->ctx->listener_name);
-        if ((b->fenced && !PLANTED(FENCED_BROKERS_TOLD)) || e == NULL) {
+        if (b->fenced || e == NULL) {
             continue;
         }
         struct kp_metadata_response_metadata_response_broker *to = &out->brokers[out->brokers_count++];

@@ -8,7 +8,6 @@
 // Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
 // error; acks=0 with any error closes the connection, as there is no answer to tell it by.
 #include "core/base/assert.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/security/authorize.h"
@@ -275,8 +274,7 @@ static void appended(struct append_op *plane)
         chunk_unref(part->entry.rewritten);
         part->entry.rewritten = NULL;
         part->answer->error_code = part->entry.error;
-        flush |=
-            part->entry.flush_due && part->entry.error == KE_NONE && !PLANTED(PRODUCE_ANSWERED_BEFORE_FLUSH);
+        flush |= part->entry.flush_due && part->entry.error == KE_NONE;
         if (op->acks != -1 || part->entry.error != KE_NONE) {
             continue;
         }

@@ -3,7 +3,6 @@
 #include "core/server/controller_api.h"
 #include "core/server/quorum_change.h"
 
-#include "core/base/planted.h"
 #include "core/protocol/gen/update_raft_voter_request.h"
 #include "core/protocol/gen/update_raft_voter_response.h"
 
@@ -32,7 +31,7 @@ static void change_done(void *data, int err, const char *why)
 // an earlier one. -1, none known, is earlier than any.
 static enum kafka_error check_epoch(leader_epoch theirs, leader_epoch ours)
 {
-    if (theirs == ours || PLANTED(VOTER_UPDATE_OF_OTHER_EPOCH))
+    if (theirs == ours)
         return KE_NONE;
     return theirs < ours ? KE_FENCED_LEADER_EPOCH : KE_UNKNOWN_LEADER_EPOCH;
 }

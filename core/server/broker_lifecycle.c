@@ -5,7 +5,6 @@
 #include "core/base/assert.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"

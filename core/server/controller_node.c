@@ -10,7 +10,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/replay.h"
 #include "core/server/limits.h"
 
@@ -227,7 +226,7 @@ static void batch_done(void *data, int err, log_offset base_offset)
     list_init(&ops);
     list_splice_tail(&ops, &b->ops);
     batch_free(b);
-    if (err != 0 && !PLANTED(LOST_PROPOSAL_ANSWERED)) {
+    if (err != 0) {
         controller_node_fail_list(&ops, KE_NOT_CONTROLLER);
         return;
     }
@@ -255,8 +254,7 @@ static void batch_add_values(struct controller_batch *b, const struct record_lis
 // Gives the operations back to the queue, before what waits there, to be decided anew.
 static void batch_undo(struct controller_node *cn, struct controller_batch *b)
 {
-    if (!PLANTED(UNDONE_BATCH_STAYS))
-        set_latest(cn, image_ref(b->before));
+    set_latest(cn, image_ref(b->before));
     list_splice_tail(&b->ops, &cn->queue);
     list_splice_tail(&cn->queue, &b->ops);
     batch_free(b);
@@ -272,8 +270,6 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
         cn->last_proposal = node_now(cn->opts.loop);
         arena_reset(&b->arena);
         list_add_tail(&cn->batches, &b->link);
-        if (PLANTED(ANSWER_BEFORE_COMMIT))
-            finish_list(&b->ops);
         return true;
     }
     if (err == ERR_BUSY || err == ERR_NOTLEADER) { // after the next commit, or failed by on_leadership
@@ -336,9 +332,9 @@ static void attach(struct controller_node *cn, struct controller_batch *open, st
     struct list_node *last = list_last(&cn->batches);
     if (open && open->count > 0)
         list_add_tail(&open->ops, &op->link);
-    else if (op->rq && !op->type->unconfirmed && !PLANTED(ANSWER_WITHOUT_CONFIRMING))
+    else if (op->rq && !op->type->unconfirmed)
         list_add_tail(&cn->asking, &op->link);
-    else if (last && !PLANTED(ANSWER_BEFORE_ITS_BASIS))
+    else if (last)
         list_add_tail(&LIST_ENTRY(last, struct controller_batch, link)->ops, &op->link);
     else
         op_finish(op);
@@ -371,8 +367,7 @@ void controller_node_process(struct controller_node *cn)
     bool go = cn->outstanding_bytes < CONTROLLER_OUTSTANDING_BYTES;
     while (go && cn->state != CONTROLLER_FOLLOWING && !list_is_empty(&cn->queue)) {
         struct controller_op *op = LIST_ENTRY(list_first(&cn->queue), struct controller_op, link);
-        if (cn->state == CONTROLLER_ACTIVATING && op->type != &controller_op_activate &&
-            !PLANTED(SERVES_BEFORE_ACTIVE))
+        if (cn->state == CONTROLLER_ACTIVATING && op->type != &controller_op_activate)
             break;
         if (!b)
             b = batch_create(cn);

@@ -4,7 +4,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))
@@ -116,7 +115,7 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
 {
     struct controller_node *cn = data;
     image_unref(cn->committed);
-    cn->committed = image_ref(PLANTED(IMAGE_NOT_COMMITTED) && cn->latest ? cn->latest : image);
+    cn->committed = image_ref(image);
     if (cn->state != CONTROLLER_FOLLOWING && list_is_empty(&cn->batches)) {
         image_unref(cn->latest);
         cn->latest = image_ref(image);

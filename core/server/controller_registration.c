@@ -5,7 +5,6 @@
 
 #include "core/base/logline.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/apis.h"
@@ -123,9 +122,8 @@ controller_registration_create(const struct controller_registration_opts *opts)
 void controller_registration_image(struct controller_registration *r, const struct image *image)
 {
     const struct image_controller *c = image_controller(image, r->opts.id);
-    r->wanted =
-        image_metadata_version(image) >= REGISTRATION_FROM &&
-        (!c || (!uuid_equal(c->incarnation, r->incarnation) && !PLANTED(CONTROLLER_NOT_REGISTERED_AGAIN)));
+    r->wanted = image_metadata_version(image) >= REGISTRATION_FROM &&
+                (!c || !uuid_equal(c->incarnation, r->incarnation));
     send(r);
 }
 

@@ -4,7 +4,6 @@
 
 #include "core/base/list.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
@@ -117,7 +116,7 @@ static enum channel_verdict answer(struct channel_request *r, int err, int16_t v
     if (err == 0 && a.error_code == KE_NONE) {
         // A replica that was refused alone (its topic is gone meanwhile) is not said again either.
         drop_all(&d->sent);
-        if (!list_is_empty(&d->waiting) && !PLANTED(LATE_DIRECTORIES_NOT_TOLD))
+        if (!list_is_empty(&d->waiting))
             node_timer_start(d->loop, &d->timer, 0);
         return CHANNEL_DONE;
     }

@@ -17,7 +17,6 @@
 #include "core/server/fetch_metadata.h"
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -109,7 +108,7 @@ static void answer(struct metadata_fetch *f, enum kafka_error error, struct rope
 static enum kafka_error check_epoch(struct metadata_fetch *f)
 {
     leader_epoch theirs = f->part->current_leader_epoch, ours = quorum_term(controller_node_quorum(f->cn));
-    if (theirs < 0 || theirs == ours || PLANTED(METADATA_OF_OLD_EPOCH_SERVED))
+    if (theirs < 0 || theirs == ours)
         return KE_NONE;
     return theirs < ours ? KE_FENCED_LEADER_EPOCH : KE_UNKNOWN_LEADER_EPOCH;
 }
@@ -148,7 +147,7 @@ static bool needs_snapshot(struct metadata_fetch *f, struct quorum_snapshot_id *
     if (!quorum_latest_snapshot(q, id))
         return false;
     bool unknown = from > 0 && from == start && f->part->last_fetched_epoch >= 0 && id->end_offset > from &&
-                   quorum_epoch_at(q, from) < 0 && !PLANTED(METADATA_START_NOT_COMPARED);
+                   quorum_epoch_at(q, from) < 0;
     return from < start || unknown;
 }
 
@@ -166,8 +165,7 @@ static void serve(struct metadata_fetch *f)
         answer(f, KE_NONE, NULL, &snapshot, -1, -1);
         return;
     }
-    if (from > 0 && from <= end && f->part->last_fetched_epoch >= 0 &&
-        !PLANTED(METADATA_DIVERGENCE_NOT_TOLD)) {
+    if (from > 0 && from <= end && f->part->last_fetched_epoch >= 0) {
         leader_epoch epoch = -1;
         if (quorum_epoch_at(q, from) >= 0 && quorum_epoch_at(q, from) != f->part->last_fetched_epoch) {
             log_offset at = quorum_end_offset_of_epoch(q, f->part->last_fetched_epoch, &epoch);
@@ -220,8 +218,7 @@ void fetch_metadata_handle(struct request *rq)
         answer_top(rq, KE_CLUSTER_AUTHORIZATION_FAILED);
         return;
     }
-    if (!slice_is_null(in->cluster_id) && !slice_equal(in->cluster_id, opts->cluster_id) &&
-        !PLANTED(METADATA_FOR_FOREIGN_CLUSTER)) {
+    if (!slice_is_null(in->cluster_id) && !slice_equal(in->cluster_id, opts->cluster_id)) {
         answer_top(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;
     }

@@ -6,7 +6,6 @@
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/errors.h"
 
 #define TOPIC_IDS_FROM 13 // fetch version that asks by topic id
@@ -245,7 +244,7 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
         hmap_init_for_peers(&s->by_key, HMAP_SLICE);
     } else if (s == NULL) {
         error = KE_FETCH_SESSION_ID_NOT_FOUND;
-    } else if (s->in_use || (s->epoch != in->session_epoch && !PLANTED(OLD_SESSION_EPOCH_SERVED))) {
+    } else if (s->in_use || s->epoch != in->session_epoch) {
         error = KE_INVALID_FETCH_SESSION_EPOCH;
     } else if (s->by_id != by_id) {
         error = KE_FETCH_SESSION_TOPIC_ID_ERROR;

@@ -7,7 +7,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/gen/apis.h"
@@ -186,8 +185,6 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
     const struct slice *last = &batches[count - 1];
     struct slice run = slice_of(batches[0].data, (size_t)(last->data + last->len - batches[0].data));
     metadata_follower__replay(mf, run);
-    if (PLANTED(METADATA_REPLAYED_TWICE))
-        metadata_follower__replay(mf, run);
     mf->bytes_since_snapshot += run.len;
     return true;
 }

@@ -12,7 +12,6 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
@@ -105,7 +104,7 @@ static void install(struct metadata_follower *mf)
     struct follower_snapshot *s = &mf->snapshot;
     struct errmsg msg = {.text = ""};
     struct vfs *fs = mf->opts.fs;
-    int err = PLANTED(FETCHED_SNAPSHOT_NOT_SYNCED) ? 0 : s->file->fs->ops->sync(s->file);
+    int err = s->file->fs->ops->sync(s->file);
     vfs_file_unref(s->file);
     s->file = NULL;
     if (err == 0)
@@ -297,11 +296,11 @@ static void snapshot_done(struct node_job *j)
         int err = plog_roll(mf->plog, node_wall(mf->opts.node), &msg);
         if (err == 0)
             err = plog_advance_start(mf->plog, s->info.end_offset, &msg);
-        if (err == 0 && !PLANTED(OBSERVER_KEEPS_LOG))
+        if (err == 0)
             err = plog_drop_below_start(mf->plog, &doomed, &msg);
         if (err == 0 && doomed.count > 0)
             plog_doomed_remove(&doomed);
-        if (err == 0 && !PLANTED(OBSERVER_KEEPS_LOG))
+        if (err == 0)
             (void)mf->opts.fs->ops->list(mf->opts.fs, mf->path, remove_older, &o);
         else
             log_warn(mf->opts.log, "metadata", "the metadata log could not be shortened", "reason=%s",
@@ -322,10 +321,9 @@ void metadata_follower__maybe_snapshot(struct metadata_follower *mf)
     s->fs = mf->opts.fs;
     s->path = mem_strdup(mf->path);
     s->image = image_ref(mf->image);
-    s->info =
-        (struct checkpoint_info){.end_offset = image_offset(mf->image) + 1 + PLANTED(SNAPSHOT_NAMED_TOO_HIGH),
-                                 .epoch = image_epoch(mf->image),
-                                 .timestamp = node_wall(mf->opts.node)};
+    s->info = (struct checkpoint_info){.end_offset = image_offset(mf->image) + 1,
+                                       .epoch = image_epoch(mf->image),
+                                       .timestamp = node_wall(mf->opts.node)};
     mf->bytes_since_snapshot = 0;
     mf->writing = true;
     node_pool_run(mf->opts.pool, &s->job);

@@ -4,7 +4,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/error_map.h"
 #include "core/server/partition_wake.h"
 #include "core/server/replica_internal.h"
@@ -64,10 +63,10 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
     if (p->log == NULL || log_dir_is_offline(plog_dir(p->log))) {
         return KE_KAFKA_STORAGE_ERROR;
     }
-    if (current_epoch >= 0 && current_epoch < p->state.epoch && !PLANTED(OLD_LEADER_EPOCH_SERVED)) {
+    if (current_epoch >= 0 && current_epoch < p->state.epoch) {
         return KE_FENCED_LEADER_EPOCH;
     }
-    if (current_epoch >= 0 && current_epoch > p->state.epoch && !PLANTED(NEW_LEADER_EPOCH_SERVED)) {
+    if (current_epoch >= 0 && current_epoch > p->state.epoch) {
         return KE_UNKNOWN_LEADER_EPOCH;
     }
     if (leader_only && p->state.role != REPLICA_LEADER) {
@@ -132,7 +131,7 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack)
     bool waits = false;
     mutex_lock(&p->lock);
     ack->error = partition_check_locked(p, -1, true);
-    if (ack->error == KE_NONE && p->state.epoch != ack->epoch && !PLANTED(OLD_EPOCHS_APPEND_ACKNOWLEDGED)) {
+    if (ack->error == KE_NONE && p->state.epoch != ack->epoch) {
         ack->error = KE_NOT_LEADER_OR_FOLLOWER;
     }
     if (ack->error == KE_NONE) {
@@ -229,7 +228,7 @@ bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error
     LIST_FOR_EACH_SAFE(node, &p->flushes)
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
-        if (error != KE_NONE || ack->last_offset < flushed || PLANTED(FLUSH_WAKES_LATER_APPENDS)) {
+        if (error != KE_NONE || ack->last_offset < flushed) {
             end_ack(ack, error, wl);
         }
     }
@@ -242,8 +241,7 @@ bool partition_watch_add(struct partition *p, struct partition_watch *w)
 {
     mutex_lock(&p->lock);
     log_offset bound = w->follower ? p->state.log_end : p->state.high_watermark;
-    bool same = !p->deleted && p->log != NULL && bound == w->seen &&
-                (p->state.epoch == w->epoch || PLANTED(FETCH_PARKED_OVER_NEW_EPOCH));
+    bool same = !p->deleted && p->log != NULL && bound == w->seen && p->state.epoch == w->epoch;
     if (same) {
         list_add_tail(&p->watches, &w->link);
     }
@@ -268,7 +266,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     enum partition_change change = partition_state_apply(&p->state, a, now);
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.
-        if (change == PARTITION_CHANGE_LEADER && !PLANTED(LEADER_EPOCH_NOT_WRITTEN)) {
+        if (change == PARTITION_CHANGE_LEADER) {
             (void)plog_assign_epoch(p->log, p->state.epoch, p->state.log_end, NULL);
         }
         if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {

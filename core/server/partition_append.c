@@ -5,7 +5,6 @@
 // stamp offset and epoch, go on; at the end one plog_append. A batch of a producer that has another batch in
 // the stretch is checked against that one; where it does not follow it, the stretch is written first. A
 // failed write fails the batches of its stretch and all after it: no offset was given out.
-#include "core/base/planted.h"
 #include "core/server/data_plane.h"
 #include "core/server/error_map.h"
 #include "core/server/partition.h"
@@ -91,9 +90,8 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     const uint8_t *before = find_producer(s, batch_producer_id(e->batch));
     if (before != NULL) {
         int32_t expected = batch_last_sequence(before) == INT32_MAX ? 0 : batch_last_sequence(before) + 1;
-        if ((batch_producer_epoch(before) == batch_producer_epoch(e->batch) ||
-             PLANTED(STRETCH_EPOCH_NOT_COMPARED)) &&
-            (batch_base_sequence(e->batch) == expected || PLANTED(STRETCH_SEQUENCE_NOT_CHECKED))) {
+        if (batch_producer_epoch(before) == batch_producer_epoch(e->batch) &&
+            batch_base_sequence(e->batch) == expected) {
             return true;
         }
         write_out(s);
@@ -116,8 +114,7 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         e->last_offset = dup.last_offset;
         e->log_start = s->p->state.log_start;
         e->epoch = s->p->state.epoch;
-        e->flush_due = plog_flush_due(s->p->log) &&
-                       !PLANTED(DUPLICATE_ANSWERED_BEFORE_FLUSH); // what it repeats may not be on disk yet
+        e->flush_due = plog_flush_due(s->p->log); // what it repeats may not be on disk yet
         return false;
     }
     fail(s->p, e, (int16_t)error_map_producer(verdict));

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/error_map.h"
 #include "core/server/partition.h"
 #include "core/server/partition_wake.h"
@@ -16,7 +15,7 @@ static void refuse(struct partition_read *out, int16_t error)
 bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
                                    log_offset *end)
 {
-    if (epoch < 0 || (epoch > plog_last_epoch(p->log) && !PLANTED(UNKNOWN_EPOCH_HAS_END))) {
+    if (epoch < 0 || epoch > plog_last_epoch(p->log)) {
         return false;
     }
     if (plog_end_of_epoch(p->log, epoch, found, end)) {
@@ -31,7 +30,7 @@ bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, lead
 // KIP-595: the asker's last epoch ends earlier here than where it stands. True: told so (or refused).
 static bool diverges(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
-    if (args->last_epoch < 0 || PLANTED(DIVERGENCE_NOT_TOLD)) {
+    if (args->last_epoch < 0) {
         return false;
     }
     leader_epoch found = -1;
@@ -40,7 +39,7 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
         refuse(out, KE_OFFSET_OUT_OF_RANGE);
         return true;
     }
-    if ((found < args->last_epoch && !PLANTED(LAST_EPOCH_NOT_COMPARED)) || end < args->offset) {
+    if (found < args->last_epoch || end < args->offset) {
         out->diverging_epoch = found;
         out->diverging_end = end;
         return true;
@@ -113,7 +112,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     out->bound = follower ? p->state.log_end : args->committed ? out->last_stable : out->high_watermark;
     // An offset below the start wins over divergence, but that over one above the end: a log that has more
     // than ours is told where to cut.
-    if (args->offset < p->state.log_start && !PLANTED(READ_BELOW_LOG_START)) {
+    if (args->offset < p->state.log_start) {
         refuse(out, KE_OFFSET_OUT_OF_RANGE);
     } else if (diverges(p, args, out)) {
         // told, or refused

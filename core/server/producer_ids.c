@@ -4,7 +4,6 @@
 
 #include "core/base/list.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/apis.h"
@@ -54,8 +53,7 @@ static void ask(struct producer_ids *p);
 static void serve(struct producer_ids *p)
 {
     while (p->next < p->end && !list_is_empty(&p->waiting))
-        give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_NONE,
-             PLANTED(PRODUCER_ID_GIVEN_TWICE) && p->end - p->next > 1 ? p->next : p->next++);
+        give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_NONE, p->next++);
     if (!list_is_empty(&p->waiting))
         ask(p);
 }

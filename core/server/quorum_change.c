@@ -2,8 +2,6 @@
 // Outcomes of voter changes as Kafka's error codes (KIP-853).
 #include "core/server/quorum_change.h"
 
-#include "core/base/planted.h"
-
 enum kafka_error quorum_change_error(int err, enum quorum_change_kind kind)
 {
     switch (err) {
@@ -12,7 +10,7 @@ enum kafka_error quorum_change_error(int err, enum quorum_change_kind kind)
     case ERR_NOTLEADER:
         return KE_NOT_CONTROLLER;
     case ERR_CANCELED:
-        return PLANTED(LOST_VOTER_CHANGE_ANSWERED) ? KE_NONE : KE_NOT_CONTROLLER;
+        return KE_NOT_CONTROLLER;
     case ERR_EXISTS:
         return KE_DUPLICATE_VOTER;
     case ERR_NOTFOUND:

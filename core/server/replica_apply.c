@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/replica_internal.h"
 
 static void random_hex(struct replica_manager *m, char out[33])
@@ -112,7 +111,7 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
     bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0;
     if (unknown)
         (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
-    if ((!unknown && plog_set_topic_id(s->log, topic, &why) == 0) || PLANTED(OLD_TOPICS_LOG_CLAIMED))
+    if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
         return true;
     log_warn(m->broker->log, "log", "log belongs to an older topic of this name, kept aside",
              "log=%s reason=%s", s->name, why.text);
@@ -228,9 +227,7 @@ static void remove_partition(struct replica_manager *m, const struct delta_parti
         unsigned at = find_dir(m, log_dir_id(dir));
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
-        if (PLANTED(DELETED_LOG_STAYS)) {
-            plog_drop(log);
-        } else if (plog_delete(log, hex, &why) != 0) {
+        if (plog_delete(log, hex, &why) != 0) {
             log_error(m->broker->log, "log", "log could not be deleted", "reason=%s", why.text);
         }
         replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
@@ -315,7 +312,7 @@ static void apply_configs(struct replica_manager *m, const struct image *image,
         const struct delta_config *c = &delta->configs[i];
         if (c->type == CONFIG_RESOURCE_BROKER) {
             all = true; // the default of every topic may have changed
-        } else if (c->type == CONFIG_RESOURCE_TOPIC && !all && !PLANTED(CHANGED_CONFIG_NOT_APPLIED)) {
+        } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
             const struct image_topic *t = image_topic_named(image, c->name);
             if (t != NULL) {
                 set_topic_rules(m, image, t, wl);

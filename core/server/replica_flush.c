@@ -5,7 +5,6 @@
 // where there are few, the whole file system where there are many), and wakes those who wait. What comes
 // meanwhile is collected for the next round.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/error_map.h"
 #include "core/server/replica_internal.h"
 
@@ -94,7 +93,7 @@ static void flush_together(struct replica_manager *m, struct flushing *all, unsi
         if (!replica_manager_dir_is_online(m, d)) {
             continue;
         }
-        int err = PLANTED(GROUP_FLUSH_FORGETS_SYNC) ? 0 : log_dir_sync_all(m->dirs[d].dir, NULL);
+        int err = log_dir_sync_all(m->dirs[d].dir, NULL);
         for (unsigned i = 0; i < count; i++) {
             struct partition *p = all[i].p;
             if (!all[i].begun || plog_dir(all[i].f.log) != m->dirs[d].dir) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // At the start: opens the log directories and every log in them, recovering what was not stopped cleanly.
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/limits.h"
 #include "core/server/replica_internal.h"
 
@@ -18,8 +17,7 @@ static void dir_offline(void *data, struct log_dir *dir, const char *reason)
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         struct log_dir *other = m->dirs[i].dir;
-        if (other != NULL && other != dir && log_dir_lost_with(other, dir) &&
-            !PLANTED(NEIGHBOURS_STAY_ONLINE)) {
+        if (other != NULL && other != dir && log_dir_lost_with(other, dir)) {
             log_dir_offline(other, "it is on the file system of %s, which could not be synced",
                             log_dir_path(dir));
         }
@@ -36,7 +34,7 @@ struct opening {
 static void report_recovery(struct replica_manager *m, const struct log_dir_entry *e,
                             const struct plog_recovery *r)
 {
-    if (r->cut && !PLANTED(LOG_CUT_NOT_TOLD)) {
+    if (r->cut) {
         log_warn(m->broker->log, "log",
                  r->unreadable ? "log had damage, cut there" : "log had a torn tail, cut there",
                  "log=%s segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",

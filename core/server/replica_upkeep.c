@@ -5,7 +5,6 @@
 // the timer starts again.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/error_map.h"
 #include "core/server/replica_internal.h"
 
@@ -50,8 +49,6 @@ static bool remove_doomed(struct doomed *d)
         plog_doomed_remove(&d->files);
         return true;
     }
-    if (PLANTED(DELETED_LOG_NOT_REMOVED))
-        return true;
     int err = log_dir_remove_deleted(d->dir, d->topic, d->partition, d->uuid_text, NULL);
     return err == 0 || err == ERR_NOTFOUND || log_dir_is_offline(d->dir);
 }
@@ -156,7 +153,7 @@ static void flush_if_wanted(void *data, struct partition *p)
     }
     bool wanted = p->log != NULL && plog_flush_wanted(p->log, node_wall(m->broker->node));
     mutex_unlock(&p->lock);
-    if (wanted && !PLANTED(FLUSH_MS_IGNORED)) {
+    if (wanted) {
         struct wake_list wl = {.count = 0};
         (void)replica_flush_partition(p, &wl);
         wake_list_send(&wl);

@@ -9,7 +9,6 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 #include "core/server/broker.h"
 #include "core/server/data_plane.h"
 #include "core/server/request_conn.h"
@@ -104,7 +103,7 @@ static void drain(struct request_conn *c)
         if (rq->reply.len > 0) {
             rope_move(&c->out, &rq->reply);
         }
-        start_throttle(c, PLANTED(CLIENTS_SLOWED) ? 150 : rq->throttle_ms);
+        start_throttle(c, rq->throttle_ms);
         c->close_after |= rq->close_after;
         bool paused = rq->paused;
         release(rq);
@@ -487,7 +486,7 @@ static void closed_cb(struct node_conn *conn, int reason)
         w->conn = NULL;
         w->gone(w);
     }
-    if (!c->dirty && !PLANTED(CLOSED_CONNECTION_KEPT)) {
+    if (!c->dirty) {
         rope_clear(&c->out);
         c->magic = 0;
         mem_free(c);

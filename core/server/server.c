@@ -12,7 +12,6 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/server/config_view.h"
 #include "core/server/limits.h"
 #include "storage/log_dir.h"
@@ -371,7 +370,7 @@ void server_stop(struct server *s)
 
 void server_free(struct server *s)
 {
-    if (s->broker_ready && atomic_load(&s->broker.epoch) < 0 && !PLANTED(UNREGISTERED_STOP_FORGETS_EPOCH))
+    if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
         atomic_store(&s->broker.epoch, server_previous_epoch(s)); // never registered: as it was
     if (s->broker_ready)
         broker_fini(&s->broker);

@@ -10,7 +10,6 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "core/metadata/delta.h"
 #include "core/server/auto_topics.h"
 #include "core/server/replica_manager.h"
@@ -109,9 +108,7 @@ static void on_found(void *data, node_id active)
 static bool holds_own_registration(struct server *s, const struct image *image)
 {
     const struct image_broker *b = image_broker(image, s->config->id);
-    return b && s->lifecycle &&
-           (uuid_equal(b->incarnation, broker_lifecycle_incarnation(s->lifecycle)) ||
-            PLANTED(IMAGE_BEFORE_OWN_REGISTRATION));
+    return b && s->lifecycle && uuid_equal(b->incarnation, broker_lifecycle_incarnation(s->lifecycle));
 }
 
 static bool somebody_stops(const struct image_delta *delta, broker_id self)
@@ -306,7 +303,7 @@ broker_epoch server_previous_epoch(struct server *s)
         if (!d)
             return -1;
         bool clean = log_dir_was_clean(d) && (i == 0 || log_dir_previous_epoch(d) == epoch);
-        if (!clean && !PLANTED(CLEAN_STOP_OF_ONE_DIRECTORY))
+        if (!clean)
             return -1;
         epoch = log_dir_previous_epoch(d);
     }

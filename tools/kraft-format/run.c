@@ -10,7 +10,6 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/base/planted.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
 #include "tools/kraft-format/format.h"
@@ -285,9 +284,8 @@ static int write_all(struct work *w, struct errmsg *msg)
     for (uint32_t i = 0; i < w->dirs->count; i++) {
         const struct meta_dir *m = &w->dirs->dirs[i];
         // A format that was killed may have left one whose file is not yet sure to stay.
-        int rc = m->state != META_DIR_FORMATTED      ? format_make_directory(m->path, msg)
-                 : PLANTED(FORMAT_TRUSTS_KILLED_ONE) ? 0
-                                                     : w->fs->ops->sync_dir(w->fs, m->path);
+        int rc = m->state != META_DIR_FORMATTED ? format_make_directory(m->path, msg)
+                                                : w->fs->ops->sync_dir(w->fs, m->path);
         if (rc) {
             return m->state == META_DIR_FORMATTED ? err_set(msg, rc, "%s: %s", m->path, err_text(rc)) : rc;
         }

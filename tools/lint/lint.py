@@ -43,8 +43,7 @@ EXTRA = {}
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
           'stdbool.h', 'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h', 'strings.h', 'nmmintrin.h', 'immintrin.h',
           'x86intrin.h', 'cpuid.h', 'endian.h', 'sys/types.h', 'sys/uio.h', 'arm_acle.h'}
-SYSTEM_FILES = {'storage/vfs_posix.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c',
-                'core/base/planted.c'}
+SYSTEM_FILES = {'storage/vfs_posix.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c'}
 PTHREAD_FILES = {'core/base/mutex.h'}
 
 CALL = r'(?<![\w.>])(%s)\s*\('
@@ -56,8 +55,7 @@ BANNED_IN_ROOMS = re.compile(CALL % (
     'socket|connect|accept|bind|listen|recv|send|sendto|recvfrom|epoll_\\w+|poll|select|sleep|usleep|nanosleep|fork|system|popen|unlink|'
     'rename|mkdir|rmdir|opendir|stat|fstat|lstat|mmap|munmap|exit|_exit|abort|getenv|setenv'))
 MUTABLE_STATIC = re.compile(r'^(static\s+)(?!const\b|inline\b|_Thread_local\s+const)[\w\s\*]*?\b\w+(\[[^\]]*\])*\s*(=|;)')
-PLANTED_LIST = 'core/base/planted_list.h'
-ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c', 'core/base/planted.c'}
+ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c'}
 
 
 def strip(text):
@@ -81,7 +79,6 @@ def room_of(path):
 class Lint:
     def __init__(self):
         self.findings, self.notes = [], []
-        self.planted_uses, self.planted_list = {}, {}  # name -> where
 
     def fail(self, path, line, text):
         self.findings.append(f'{path}:{line}: {text}')
@@ -143,24 +140,6 @@ class Lint:
         elif n > 600:
             self.notes.append(f'{path}: {n} lines (over 600)')
 
-    def planted(self, path, code):
-        """Notes where a planted bug is listed and where it is used."""
-        if path == PLANTED_LIST:
-            for m in re.finditer(r'\bX\((\w+),[\s\\]*"', code):
-                self.planted_list[m.group(1)] = (path, code.count('\n', 0, m.start()) + 1)
-        elif path.startswith(('core/', 'storage/', 'raft/', 'net/', 'tools/')) and not path.startswith('core/base/planted.'):
-            self.planted_uses.update((m.group(1), (path, n)) for n, line in enumerate(code.splitlines(), 1)
-                                     for m in re.finditer(r'\bPLANTED\((\w+)\)', line))
-
-    def planted_both_ways(self):
-        """Each PLANTED(NAME) is in the list, each entry of the list is planted."""
-        for name, (path, line) in sorted(self.planted_uses.items()):
-            if name not in self.planted_list:
-                self.fail(path, line, f'the planted bug {name} is not in {PLANTED_LIST}')
-        for name, (path, line) in sorted(self.planted_list.items()):
-            if name not in self.planted_uses:
-                self.fail(path, line, f'the planted bug {name} is planted nowhere')
-
     def file(self, path, text, generated=False):
         room = room_of(path)
         self.head(path, text)
@@ -172,7 +151,6 @@ class Lint:
             self.includes(path, text, room)
         code = strip(text)
         self.calls(path, code, room)
-        self.planted(path, code)
 
 
 def tracked():
@@ -206,7 +184,6 @@ def main():
             if name.endswith(('.c', '.h')):
                 with open(os.path.join(gen, name), encoding='utf-8', errors='replace') as f:
                     lint.file('core/protocol/gen/' + name, f.read(), generated=True)
-    lint.planted_both_ways()
     for note in lint.notes:
         print('note: ' + note)
     for finding in lint.findings:

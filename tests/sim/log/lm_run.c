@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 #include "core/base/mem.h"
-#include "core/base/planted.h"
 
 uint64_t lm_random(struct lm_run *r, uint64_t below)
 {
@@ -50,9 +49,6 @@ void lm_fail(struct lm_run *r, const char *checker, const char *fmt, ...)
     (void)vsnprintf(r->told->text, LM_TEXT_BYTES, fmt, args);
     va_end(args);
     (void)snprintf(r->told->checker, sizeof(r->told->checker), "%s", checker);
-#ifdef KRAFT_PLANTED_BUGS
-    r->told->planted = planted_hits();
-#endif
     if (r->verbose)
         (void)fflush(stdout);
     _exit(1);

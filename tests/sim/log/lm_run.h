@@ -23,7 +23,6 @@ struct lm_told {
     uint64_t step;                             // of the seed
     uint64_t faults;                           // calls of the disk that failed
     uint64_t stops;                            // times that the process or the machine stopped
-    uint64_t planted;                          // times that the planted bug's place was reached
 };
 struct lm_run {
     uint64_t seed;        // of this run

@@ -2,7 +2,7 @@
 // Runs code against simple models in memory, by seeds: the main program of log_model (storage/), raft_model
 // (tests/unit/raft) and core_model (tests/unit/core/model), which differ in their models.
 //
-//   log_model [--model NAME|all] [--first SEED] [--seeds N] [--minutes M] [--planted BUG] [--trace] [--list]
+//   log_model [--model NAME|all] [--first SEED] [--seeds N] [--minutes M] [--trace] [--list]
 //
 // Every seed runs in a child process. The first finding ends it: seed, step, checker and the last steps are
 // printed, one line each, and the exit status is 1.
@@ -15,7 +15,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include "core/base/planted.h"
 #include "tests/sim/log/lm_run.h"
 
 #define SEED_SECONDS 60u // a run that takes longer hangs
@@ -29,7 +28,7 @@ struct options {
     bool trace;
 };
 struct totals {
-    uint64_t seeds, steps, faults, stops, planted;
+    uint64_t seeds, steps, faults, stops;
 };
 
 static double now_seconds(void)
@@ -46,9 +45,6 @@ static void run_child(const struct lm_model *m, uint64_t seed, bool trace, struc
     (void)alarm(SEED_SECONDS);
     lm_count_memory();
     m->run(&r);
-#ifdef KRAFT_PLANTED_BUGS
-    told->planted = planted_hits();
-#endif
     (void)fflush(stdout);
     _exit(0);
 }
@@ -93,7 +89,6 @@ static bool run_seed(const struct lm_model *m, uint64_t seed, bool trace, struct
     sum->steps += told->step;
     sum->faults += told->faults;
     sum->stops += told->stops;
-    sum->planted += told->planted;
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return true;
     print_finding(m, seed, told, status);
@@ -104,21 +99,9 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: %s [--model NAME|all] [--first SEED] [--seeds N] [--minutes M] "
-            "[--planted BUG] [--trace] [--list]\n",
+            "[--trace] [--list]\n",
             program);
     exit(2);
-}
-
-static bool choose(const char *bug)
-{
-#ifdef KRAFT_PLANTED_BUGS
-    if (planted_choose(bug))
-        return true;
-    fprintf(stderr, "%s: no planted bug is called '%s'\n", program, bug);
-#else
-    fprintf(stderr, "%s: %s: this build has no planted bugs\n", program, bug);
-#endif
-    return false;
 }
 
 static uint64_t number(const char *text)
@@ -154,8 +137,6 @@ static void parse(int argc, char **argv, struct options *o)
             o->seeds = number(value);
         else if (strcmp(word, "--minutes") == 0)
             o->minutes = (unsigned)number(value);
-        else if (strcmp(word, "--planted") == 0 && choose(value))
-            continue;
         else
             usage();
     }
@@ -177,7 +158,7 @@ int main(int argc, char **argv)
         perror("mmap");
         return 2;
     }
-    struct totals sum = {0, 0, 0, 0, 0};
+    struct totals sum = {0};
     double begin = now_seconds();
     bool good = true, any = false;
     for (uint64_t n = 0; n < o.seeds && good; n++) {
@@ -196,9 +177,6 @@ int main(int argc, char **argv)
     printf("%s: seeds from %llu, %llu runs, %llu steps, %llu failed calls, %llu stops, %.1f s", o.model,
            (unsigned long long)o.first, (unsigned long long)sum.seeds, (unsigned long long)sum.steps,
            (unsigned long long)sum.faults, (unsigned long long)sum.stops, took);
-#ifdef KRAFT_PLANTED_BUGS
-    printf(", planted bug reached %llu times", (unsigned long long)sum.planted);
-#endif
     printf("\n");
     return good ? 0 : 1;
 }

@@ -64,8 +64,7 @@ static void shrink(struct batch *b, const struct child *failed)
         fclose(f);
     }
     char how[600];
-    (void)snprintf(how, sizeof how, "--plan %s%s%s", path, b->opts.planted ? " --planted " : "",
-                   b->opts.planted ? b->opts.planted : "");
+    (void)snprintf(how, sizeof how, "--plan %s", path);
     printf("the smallest plan that fails in this way (%u tries%s), in %s:\n", small.tries,
            small.out_of_time ? ", out of time" : "", path);
     plan_write(&small.plan, stdout);

@@ -16,7 +16,6 @@
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/base/planted.h"
 #include "tests/sim/runner/trace.h"
 
 #define CPU_SECONDS_MAX 240             // of a run; past it, it turns in circles
@@ -71,12 +70,6 @@ __attribute__((noreturn)) static void be_child(struct child *c, const struct chi
     limit(RLIMIT_CORE, 0);
     if (!SANITIZED) // which reserve address space without end
         limit(RLIMIT_AS, MEMORY_BYTES_MAX);
-#ifdef KRAFT_PLANTED_BUGS
-    if (o->planted && !planted_choose(o->planted)) {
-        fprintf(stderr, "no planted bug is called %s\n", o->planted);
-        _exit(2);
-    }
-#endif
     if (o->same_as)
         rearrange_memory();
     if (o->trace_to_stdout)

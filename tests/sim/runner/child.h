@@ -22,7 +22,6 @@ struct child {
 };
 
 struct child_opts {
-    const char *planted;  // planted bug; NULL: none
     bool keep_lines;      // the last lines of the trace
     bool trace_to_stdout; // all of it
     // A run that this one must be, to the byte of the trace, wherever its memory lies and whatever was there

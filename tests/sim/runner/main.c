@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include "core/base/planted.h"
 #include "tests/sim/runner/batch.h"
 
 static const char usage[] =
@@ -33,7 +32,6 @@ static const char usage[] =
     "  --hashes          print only what two builds must agree on: seeds, steps, hash of the trace\n"
     "  --quiet           no line for a run that is well\n"
     "  --json FILE       write a summary\n"
-    "  --planted NAME    with this planted bug (builds with -Dplanted_bugs=true)\n"
     "  --kinds           list the kinds of faults and operations\n"
     "  --checkers        list the checkers\n"
     "  --help            this\n"
@@ -185,10 +183,7 @@ static void read_option(struct options *o, const char *name, const char *value)
         b->out = value;
     else if (strcmp(name, "--json") == 0)
         o->json = value;
-    else if (strcmp(name, "--planted") == 0) {
-        b->opts.planted = value;
-        add_how(o, name, value);
-    } else
+    else
         refuse("unknown option '%s'", name);
 }
 
@@ -205,13 +200,6 @@ static void read_options(struct options *o, int argc, char **argv)
     }
     if (o->batch.jobs == 0)
         refuse("--jobs wants a number from 1 on");
-#ifdef KRAFT_PLANTED_BUGS
-    if (o->batch.opts.planted && !planted_choose(o->batch.opts.planted))
-        refuse("no planted bug is called '%s'", o->batch.opts.planted);
-#else
-    if (o->batch.opts.planted)
-        refuse("this build has no planted bugs (-Dplanted_bugs=true)");
-#endif
 }
 
 // ---- plans ----------------------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 // Random runs of the quorum: crashes, lost unsynced data, cuts, slow disks, transfers, membership changes, by
 // seed.
 //
-// Usage: test_raft_random [--planted NAME] [MODE [FIRST [COUNT]]]
+// Usage: test_raft_random [MODE [FIRST [COUNT]]]
 //   MODE: static3 dynamic3 static5 members heavy disks sole storm power wild rough grow wild5 strangers
 //   returns late alone turns all
 // A failing seed prints itself and the check that failed; run it again with KRAFT_TEST_LOUD=1.
@@ -18,7 +18,6 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "core/base/planted.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
 #include "tests/unit/raft/late.h"
@@ -394,16 +393,6 @@ static void random_runs_keep_every_promise(void **state)
     }
 }
 
-static bool choose_planted(const char *name)
-{
-#ifdef KRAFT_PLANTED_BUGS
-    return planted_choose(name);
-#else
-    (void)name;
-    return false;
-#endif
-}
-
 static bool is_mode(const char *name)
 {
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
@@ -423,14 +412,6 @@ static uint64_t number(const char *text)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs_keep_every_promise)};
-    if (argc > 2 && strcmp(argv[1], "--planted") == 0) {
-        if (!choose_planted(argv[2])) {
-            fprintf(stderr, "no planted bug is called '%s' in this build\n", argv[2]);
-            return 2;
-        }
-        argv += 2;
-        argc -= 2;
-    }
     if (argc > 1)
         chosen = argv[1];
     if (argc > 2)
@@ -438,7 +419,7 @@ int main(int argc, char **argv)
     if (argc > 3)
         seed_count = number(argv[3]);
     if (!is_mode(chosen) || first_seed == 0 || seed_count == 0 || argc > 4) {
-        fprintf(stderr, "usage: test_raft_random [--planted NAME] [MODE [FIRST [COUNT]]], modes: all");
+        fprintf(stderr, "usage: test_raft_random [MODE [FIRST [COUNT]]], modes: all");
         for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++)
             fprintf(stderr, " %s", modes[i].name);
         fprintf(stderr, "\n");
