@@ -2,7 +2,7 @@
 // The one list of error codes of the rooms below core/server, and the caller's message buffer.
 //
 // Functions return 0 or one of these. The message goes into the caller's buffer (may be NULL); outer layers
-// prefix it. Translation to Kafka's protocol error codes happens in core/server/error_map.c only.
+// prefix it. Translation to Kafka's protocol error codes happens in core/server/request/error_map.c only.
 #ifndef KRAFT_BASE_ERR_H
 #define KRAFT_BASE_ERR_H
 

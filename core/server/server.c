@@ -12,28 +12,13 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/server/config_view.h"
-#include "core/server/limits.h"
+#include "core/server/api/config_view.h"
+#include "core/server/request/limits.h"
 #include "storage/log_dir.h"
 
 #define FROM(ptr, field) ((struct server *)(void *)((char *)(ptr)-offsetof(struct server, field)))
 
 // ---- small things for the parts -------------------------------------------------------------------------
-struct log_sink *server_log(const struct server *s)
-{
-    return s->log;
-}
-
-struct forwarder *server_forwarder(const struct server *s)
-{
-    return s->forwarder;
-}
-
-const struct server_config *server_configuration(const struct server *s)
-{
-    return s->config;
-}
-
 struct node_loop *server_signal_loop(const struct server *s)
 {
     return s->broker_loop ? s->broker_loop : s->controller_loop;
@@ -198,6 +183,7 @@ static void fill_broker(struct server *s)
     b->node = s->node;
     b->vfs = s->opts.fs;
     b->log = s->log;
+    b->config = c;
     b->ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;

@@ -10,7 +10,6 @@
 #include "core/base/node.h"
 #include "core/base/uuid.h"
 
-struct forwarder;
 struct image;
 struct log_sink;
 struct server;
@@ -43,10 +42,6 @@ void server_free(struct server *s);
 // A loop for small tasks of the program (signals).
 struct node_loop *server_signal_loop(const struct server *s);
 
-// For the parts of the assembly.
-struct log_sink *server_log(const struct server *s);
-struct forwarder *server_forwarder(const struct server *s);
-const struct server_config *server_configuration(const struct server *s);
 // Port that a listener got, by name (tests listen on port 0). 0: no such listener.
 uint16_t server_listener_port(const struct server *s, const char *name);
 

@@ -11,8 +11,8 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/delta.h"
-#include "core/server/auto_topics.h"
-#include "core/server/replica_manager.h"
+#include "core/server/link/auto_topics.h"
+#include "core/server/partition/replica_manager.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -316,6 +316,7 @@ void server_broker_start(struct server *s)
     s->heartbeats = server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_found);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);
     s->forwarder = forwarder_create(s->broker_loop, s->forwards, REQUEST_TIMEOUT_MS, c->request_bytes_max);
+    s->broker.forwarder = s->forwarder;
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
     if (!c->is_controller)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The controller half's place in the assembly: its start and end on the controller loop, and where its images
 // go.
-#include "core/server/limits.h"
+#include "core/server/request/limits.h"
 #include "core/server/server_priv.h"
 
 #include "core/base/mem.h"

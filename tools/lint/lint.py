@@ -34,8 +34,10 @@ ROOMS = {
     'storage': (core('protocol', 'record', 'base'), []),
     'net': (core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (['storage'] + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
-    'core/server': (['raft', 'storage'] + core(*ALL_CORE), []),
 }
+# Each folder of core/server includes only those before it; the assembly at its top includes them all.
+SERVER = core('server/request', 'server/partition', 'server/link', 'server/active', 'server/coordinator', 'server/api', 'server')
+ROOMS.update((room, (['raft', 'storage'] + core(*ALL_CORE) + SERVER[:i], [])) for i, room in enumerate(SERVER))
 # one file's further right, with its reason
 EXTRA = {}
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node should have done by itself by now, and has not.
 #include <string.h>
-#include "core/server/replica_internal.h"
+#include "core/server/partition/replica_internal.h"
 #include "storage/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/format.h"

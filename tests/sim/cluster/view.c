@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
-#include "core/server/fetch_session.h"
-#include "core/server/replica_internal.h"
+#include "core/server/partition/fetch_session.h"
+#include "core/server/partition/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "core/record/builder.h"
-#include "core/server/data_plane.h"
+#include "core/server/partition/data_plane.h"
 #include "tests/unit/core/model/replicas.h"
 
 #define STEPS 1500

@@ -8,7 +8,7 @@
 #ifndef KRAFT_TEST_CORE_MODEL_REPLICAS_H
 #define KRAFT_TEST_CORE_MODEL_REPLICAS_H
 
-#include "core/server/partition_wake.h"
+#include "core/server/partition/partition_wake.h"
 #include "storage/log_dir.h"
 #include "storage/vfs_faulty.h"
 #include "tests/unit/core/controller/cluster.h"

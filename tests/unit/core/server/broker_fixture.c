@@ -17,8 +17,8 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/header.h"
 #include "core/record/builder.h"
-#include "core/server/data_plane.h"
-#include "core/server/replica_manager.h"
+#include "core/server/partition/data_plane.h"
+#include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'controller_node.c',
+  'controller_node_life.c',
+  'controller_watch.c',
+  'quorum_change.c',
+)

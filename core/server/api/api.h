@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// The served APIs: each is defined in the file of its name, core/server/api/api_*.c.
+#ifndef KRAFT_SERVER_API_H
+#define KRAFT_SERVER_API_H
+
+#include "core/server/request/request.h"
+
+#define API(key, name) extern const struct request_api api_##name;
+#include "core/server/api/api_list.h"
+#undef API
+
+#endif

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// BrokerHeartbeat (63): keeps a broker's session alive, unfences it, lets it stop.
+#include "core/server/api/controller_api.h"
+
+#include "core/protocol/gen/broker_heartbeat_request.h"
+#include "core/protocol/gen/broker_heartbeat_response.h"
+#include "core/server/active/controller_node_priv.h"
+
+CONTROLLER_API_DECIDE(broker_heartbeat, controller_broker_heartbeat)
+CONTROLLER_API_FAIL(broker_heartbeat)
+
+// The connection that heartbeats come over is watched: its end may be the broker's.
+static void reply(struct controller_op *op)
+{
+    const struct kp_broker_heartbeat_request *in = op->in;
+    const struct kp_broker_heartbeat_response *out = op->out;
+    if (op->committed && out->error_code == KE_NONE && op->rq->conn)
+        controller_node_watch_broker(op->node, op->rq, in->broker_id, in->broker_epoch);
+    REQUEST_REPLY(op->rq, broker_heartbeat_response, out);
+}
+
+// Most change nothing and come all the time: an old leader may answer one that its successor would refuse.
+static const struct controller_op_type op_type = {
+    "broker_heartbeat", ACL_CLUSTER_ACTION, decide, fail, reply, true};
+
+static void handle_on_controller(struct request *rq)
+{
+    struct kp_broker_heartbeat_request *in = REQUEST_DECODE(rq, broker_heartbeat_request);
+    struct controller_node *cn = rq->listener->controller_node;
+    // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
+    if (in && authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
+    if (in)
+        controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
+}
+
+const struct request_api api_broker_heartbeat = {.key = KP_API_BROKER_HEARTBEAT,
+                                                 .version_min = 0,
+                                                 .version_max = 2,
+                                                 .advertised_min = 0,
+                                                 .flags = REQUEST_CLUSTER_ACTION,
+                                                 .on_controller = handle_on_controller};
