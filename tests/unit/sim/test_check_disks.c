@@ -201,7 +201,7 @@ static void a_node_that_holds_what_it_needs_is_fine(void **state)
 static void what_a_stop_leaves_is_caught(void **state)
 {
     static const struct sim_held left[] = {{.blocks = 3, .conns = 2}, {.files = 1}};
-    for (unsigned i = 0; i < sizeof left / sizeof *left; i++) {
+    for (volatile unsigned i = 0; i < sizeof left / sizeof *left; i++) {
         struct check_fixture f;
         WITH(f, check_leaks)
         {
@@ -214,7 +214,7 @@ static void a_node_that_held_more_than_a_new_start_needs_is_caught(void **state)
 {
     static const struct sim_held more[] = {
         {.blocks = 900}, {.bytes = 9u << 20}, {.files = 30}, {.conns = 500}};
-    for (unsigned i = 0; i < sizeof more / sizeof *more; i++) {
+    for (volatile unsigned i = 0; i < sizeof more / sizeof *more; i++) {
         struct check_fixture f;
         WITH(f, check_leaks)
         {

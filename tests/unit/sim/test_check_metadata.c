@@ -520,7 +520,7 @@ static void a_late_answer_is_caught(void **state)
         bool answered;
     } late[] = {
         {KP_API_METADATA, 100, true}, {KP_API_CREATE_TOPICS, 1000, true}, {KP_API_PRODUCE, 5000, false}};
-    for (unsigned i = 0; i < sizeof late / sizeof *late; i++) {
+    for (volatile unsigned i = 0; i < sizeof late / sizeof *late; i++) {
         struct check_fixture f;
         WITH(f, check_answers_in_time)
         {
