@@ -2,36 +2,32 @@
 // The line to the active controller: states of the connection, the queue, and what to do when an answer is
 // missing.
 //
-//   IDLE --a request--> DIALING --connected--> VERSIONS --ApiVersions--> PROBING --active = this one--> READY
-//     ^                    |  refused             |  closed                | another one: DIALING (that one)
-//     |                    v                      v                        | none yet
-//     +------------------ PAUSED <----------------+------------------------+
-//
-// Every state but IDLE has one timer: `timer` bounds VERSIONS, PROBING and READY-with-something-sent, and
-// ends PAUSED.
+//   IDLE --a request--> DIALING --line ready--> PROBING --active = this one--> READY
+//     ^                    |  line lost            | another one: DIALING (that one)
+//     |                    v                       | none yet
+//     +------------------ PAUSED <-----------------+
 #include "core/server/link/controller_channel.h"
 
 #include <stdio.h>
 
 #include "core/base/arena.h"
 #include "core/base/assert.h"
+#include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
-#include "core/protocol/gen/api_versions_request.h"
-#include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/server/link/outbound.h"
+#include "core/server/link/peer_line.h"
 
 #define CHANNEL_MAGIC 0x6368616eu
 #define CHANNEL_ENDPOINTS_MAX 32 // known controllers; more than any quorum has
-#define CHANNEL_API_MAX 128      // API keys whose versions are remembered
 #define CHANNEL_PAUSE_MIN_MS 20  // controller.quorum.retry.backoff.ms
 #define CHANNEL_PAUSE_MAX_MS 100 // so that a new leader is found well within a second
 #define CHANNEL_PROBE_MS 1000    // longest wait for ApiVersions and DescribeCluster
 
-enum channel_state { CH_IDLE, CH_DIALING, CH_VERSIONS, CH_PROBING, CH_READY, CH_PAUSED };
+enum channel_state { CH_IDLE, CH_DIALING, CH_PROBING, CH_READY, CH_PAUSED };
 enum request_place { IN_NONE, IN_QUEUE, IN_SENT };
 
 struct request_list {
@@ -40,29 +36,25 @@ struct request_list {
 };
 
 struct controller_channel {
-    uint32_t magic;                                                  // CHANNEL_MAGIC
-    struct node_loop *loop;                                          // where everything happens
-    struct log_sink *log;                                            // may be NULL
-    void (*found)(void *data, node_id active);                       // may be NULL
-    void *data;                                                      // its first argument
-    char name[24];                                                   // for log lines
-    char client_id[64];                                              // in request headers
-    struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX];         // places to ask
-    unsigned known_count;                                            // in use
-    unsigned next;                                                   // which to ask next
-    struct controller_endpoint at;                                   // the one dialed or connected
-    node_id active;                                                  // last seen active controller; -1 none
-    enum channel_state state;                                        // see above
-    struct node_conn *conn;                                          // open connection or NULL
-    struct node_timer timer;                                         // see above
-    uint32_t pause_ms;                                               // next pause
-    uint32_t connect_timeout_ms, answer_timeout_ms, frame_bytes_max; // from the options
-    int32_t correlation;                                             // last one used
-    struct {
-        int16_t min, max;
-    } versions[CHANNEL_API_MAX];     // of the connected controller; max -1 = not served
-    struct request_list queue, sent; // to be sent; waiting for an answer
-    bool closing;                    // nothing goes out any more
+    uint32_t magic;                                          // CHANNEL_MAGIC
+    struct node_loop *loop;                                  // where everything happens
+    struct log_sink *log;                                    // may be NULL
+    void (*found)(void *data, node_id active);               // may be NULL
+    void *data;                                              // its first argument
+    char name[24];                                           // for log lines
+    char client_id[64];                                      // in request headers
+    struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX]; // places to ask
+    unsigned known_count;                                    // in use
+    unsigned next;                                           // which to ask next
+    struct controller_endpoint at;                           // the one dialed or connected
+    node_id active;                                          // last seen active controller; -1 none
+    enum channel_state state;                                // see above
+    struct peer_line line;                                   // to `at`
+    struct node_timer timer;                                 // ends PAUSED
+    uint32_t pause_ms;                                       // next pause
+    uint32_t answer_timeout_ms;                              // from the options
+    struct request_list queue, sent;                         // to be sent; waiting for an answer
+    bool closing;                                            // nothing goes out any more
 };
 
 static void channel_advance(struct controller_channel *ch);
@@ -135,14 +127,9 @@ static void request_deadline_cb(struct node_timer *t)
 // ---- connection -----------------------------------------------------------------------------------------
 static void channel_drop(struct controller_channel *ch)
 {
-    struct node_conn *c = ch->conn;
-    ch->conn = NULL;
+    peer_line_close(&ch->line);
     node_timer_stop(ch->loop, &ch->timer);
     requeue_sent(ch);
-    if (c) {
-        node_conn_set_data(c, NULL);
-        node_conn_close(c, false);
-    }
 }
 
 static void channel_pause(struct controller_channel *ch)
@@ -161,29 +148,6 @@ static void channel_lost(struct controller_channel *ch)
     channel_pause(ch);
 }
 
-static void conn_send(struct controller_channel *ch, int16_t api, int16_t version, struct rope *body)
-{
-    struct rope frame;
-    rope_init(&frame);
-    outbound_request_frame(&frame, api, version, ++ch->correlation, ch->client_id, body);
-    node_conn_send(ch->conn, &frame);
-    rope_clear(&frame);
-}
-
-static void send_versions(struct controller_channel *ch)
-{
-    struct kp_api_versions_request q;
-    kp_api_versions_request_init(&q);
-    q.client_software_name = SLICE_LIT("kraft");
-    q.client_software_version = SLICE_LIT("0.1.0");
-    struct rope body;
-    rope_init(&body);
-    MUST(kp_api_versions_request_encode(&q, &body, 3) == 0);
-    ch->state = CH_VERSIONS;
-    conn_send(ch, KP_API_API_VERSIONS, 3, &body);
-    node_timer_start(ch->loop, &ch->timer, CHANNEL_PROBE_MS);
-}
-
 static void send_probe(struct controller_channel *ch)
 {
     struct kp_describe_cluster_request q;
@@ -193,31 +157,24 @@ static void send_probe(struct controller_channel *ch)
     rope_init(&body);
     MUST(kp_describe_cluster_request_encode(&q, &body, 1) == 0);
     ch->state = CH_PROBING;
-    conn_send(ch, KP_API_DESCRIBE_CLUSTER, 1, &body);
-    node_timer_start(ch->loop, &ch->timer, CHANNEL_PROBE_MS);
+    (void)peer_line_send(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &body);
+    peer_line_expect(&ch->line, CHANNEL_PROBE_MS);
 }
 
 static void send_request(struct controller_channel *ch, struct channel_request *r)
 {
     MUST(requests_remove(&ch->queue, r));
     r->where = IN_NONE;
-    int16_t low = r->version_min, high = r->version_max;
-    if (r->api < CHANNEL_API_MAX) {
-        if (ch->versions[r->api].min > low)
-            low = ch->versions[r->api].min;
-        if (ch->versions[r->api].max < high)
-            high = ch->versions[r->api].max;
-    }
+    int16_t version = peer_line_version(&ch->line, r->api, r->version_min, r->version_max);
     struct rope body;
     rope_init(&body);
-    if (high < low || r->encode(r, high, &body) != 0) {
+    if (version < 0 || r->encode(r, version, &body) != 0) {
         rope_clear(&body);
         request_fail(ch, r, ERR_UNSUPPORTED);
         return;
     }
-    conn_send(ch, r->api, high, &body);
-    r->correlation = ch->correlation;
-    r->sent_version = high;
+    r->correlation = peer_line_send(&ch->line, r->api, version, &body);
+    r->sent_version = version;
     r->where = IN_SENT;
     requests_add(&ch->sent, r);
 }
@@ -225,33 +182,13 @@ static void send_request(struct controller_channel *ch, struct channel_request *
 static void send_all(struct controller_channel *ch)
 {
     if (!ch->sent.head && ch->queue.head)
-        node_timer_start(ch->loop, &ch->timer, ch->answer_timeout_ms);
+        peer_line_expect(&ch->line, ch->answer_timeout_ms);
     // `answer` of one that cannot be sent may queue or cancel others, hence the look at the head each time.
     while (ch->state == CH_READY && ch->queue.head)
         send_request(ch, ch->queue.head);
 }
 
 // ---- answers --------------------------------------------------------------------------------------------
-static bool take_versions(struct controller_channel *ch, struct kp_reader *r)
-{
-    struct kp_api_versions_response a;
-    kp_api_versions_response_init(&a);
-    if (kp_api_versions_response_decode(&a, r, 3) != 0 || a.error_code != 0)
-        return false;
-    for (unsigned i = 0; i < CHANNEL_API_MAX; i++) {
-        ch->versions[i].min = 0;
-        ch->versions[i].max = -1;
-    }
-    for (int32_t i = 0; i < a.api_keys_count; i++) {
-        int16_t key = a.api_keys[i].api_key;
-        if (key < 0 || key >= CHANNEL_API_MAX)
-            continue;
-        ch->versions[key].min = a.api_keys[i].min_version;
-        ch->versions[key].max = a.api_keys[i].max_version;
-    }
-    return true;
-}
-
 // Learns all controllers; says where the active one is. False: the answer is of no use.
 static bool take_probe(struct controller_channel *ch, struct kp_reader *r, struct controller_endpoint *active)
 {
@@ -293,7 +230,6 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
     ch->at.id = active->id;
     ch->pause_ms = 0;
     ch->state = CH_READY;
-    node_timer_stop(ch->loop, &ch->timer);
     send_all(ch);
     if (ch->found && ch->state == CH_READY)
         ch->found(ch->data, active->id);
@@ -325,100 +261,65 @@ static int take_answer(struct controller_channel *ch, int32_t correlation, struc
     return v == CHANNEL_ELSEWHERE ? ERR_NOTLEADER : ERR_AGAIN;
 }
 
-static int channel_frame(struct node_conn *c, uint8_t *data, size_t len)
+static int take_probe_frame(struct controller_channel *ch, struct slice frame)
 {
-    struct controller_channel *ch = node_conn_data(c);
-    if (!ch)
-        return 0;
-    struct slice frame = slice_of(data, len), body;
-    int32_t correlation;
-    if (outbound_response_correlation(frame, &correlation) != 0)
+    struct slice body;
+    if (outbound_response_body(frame, KP_API_DESCRIBE_CLUSTER, 1, &body) != 0)
         return ERR_MALFORMED;
-    if (ch->state == CH_READY) {
-        int verdict = take_answer(ch, correlation, frame);
-        if (verdict == ERR_MALFORMED)
-            return ERR_MALFORMED;
-        if (ch->closing || ch->conn != c)
-            return 0;
-        if (ch->state == CH_READY && ch->sent.head)
-            node_timer_start(ch->loop, &ch->timer, ch->answer_timeout_ms);
-        else if (ch->state == CH_READY)
-            node_timer_stop(ch->loop, &ch->timer);
-        if (verdict != 0) { // not the active one, or later: what was sent is sent again, in order
-            channel_lost(ch);
-        }
-        return 0;
-    }
-    if (correlation != ch->correlation)
-        return 0;
     struct arena arena;
-    arena_init(&arena);
-    arena.limit = ch->frame_bytes_max;
     struct kp_reader r;
-    int16_t api = ch->state == CH_VERSIONS ? KP_API_API_VERSIONS : KP_API_DESCRIBE_CLUSTER;
-    int16_t version = ch->state == CH_VERSIONS ? 3 : 1;
-    int err = outbound_response_body(frame, api, version, &body);
-    if (err == 0) {
-        kp_reader_init(&r, body, &arena, NULL);
-        if (ch->state == CH_VERSIONS) {
-            err = take_versions(ch, &r) ? 0 : ERR_MALFORMED;
-            if (err == 0)
-                send_probe(ch);
-        } else if (ch->state == CH_PROBING) {
-            struct controller_endpoint active;
-            err = take_probe(ch, &r, &active) ? 0 : ERR_MALFORMED;
-            if (err == 0)
-                after_probe(ch, &active);
-        }
-    }
+    struct controller_endpoint active;
+    arena_init(&arena);
+    arena.limit = ch->line.opts.frame_bytes_max;
+    kp_reader_init(&r, body, &arena, NULL);
+    bool valid = take_probe(ch, &r, &active);
     arena_fini(&arena);
-    return err;
+    if (valid)
+        after_probe(ch, &active);
+    return valid ? 0 : ERR_MALFORMED;
 }
 
-static void channel_closed(struct node_conn *c, int reason)
+static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
 {
-    struct controller_channel *ch = node_conn_data(c);
-    if (!ch || ch->conn != c)
-        return;
-    ch->conn = NULL;
-    ch->pause_ms = 0; // somebody else may be active already
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (ch->state == CH_PROBING)
+        return correlation == l->correlation ? take_probe_frame(ch, frame) : ERR_MALFORMED;
+    int verdict = take_answer(ch, correlation, frame);
+    if (verdict == ERR_MALFORMED)
+        return ERR_MALFORMED;
+    if (l->state != PEER_LINE_READY)
+        return 0;
+    if (verdict != 0) // not the active one, or later: what was sent is sent again, in order
+        channel_lost(ch);
+    else if (ch->sent.head)
+        peer_line_expect(l, ch->answer_timeout_ms);
+    return 0;
+}
+
+static void line_ready(struct peer_line *l)
+{
+    send_probe(LIST_ENTRY(l, struct controller_channel, line));
+}
+
+static void line_lost(struct peer_line *l, int err, bool was_ready)
+{
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (err == ERR_TIMEOUT)
+        log_warn(ch->log, "channel", "controller does not answer, looking for another",
+                 "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
+    else if (was_ready)
+        ch->pause_ms = 0; // somebody else may be active already
     channel_lost(ch);
 }
 
-static const struct node_conn_ops channel_ops = {.frame = channel_frame, .closed = channel_closed};
-
-static void dial_done(struct node_conn *c, int err, void *data)
-{
-    struct controller_channel *ch = data;
-    MUST(ch->magic == CHANNEL_MAGIC);
-    if (ch->closing) {
-        if (c)
-            node_conn_close(c, false);
-        return;
-    }
-    MUST(ch->state == CH_DIALING);
-    if (err) {
-        channel_lost(ch);
-        return;
-    }
-    ch->conn = c;
-    node_conn_set_data(c, ch);
-    node_conn_set_ops(c, &channel_ops);
-    send_versions(ch);
-}
+static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
 
 static void dial(struct controller_channel *ch, const struct controller_endpoint *to)
 {
     if (to != &ch->at)
         ch->at = *to;
     ch->state = CH_DIALING;
-    struct node_dial d = {.host = ch->at.host,
-                          .port = ch->at.port,
-                          .timeout_ms = ch->connect_timeout_ms,
-                          .limits = {.frame_bytes_max = ch->frame_bytes_max},
-                          .done = dial_done,
-                          .data = ch};
-    node_dial(ch->loop, &d);
+    peer_line_dial(&ch->line, ch->at.host, ch->at.port);
 }
 
 static void channel_advance(struct controller_channel *ch)
@@ -435,15 +336,9 @@ static void channel_timer_cb(struct node_timer *t)
 {
     struct controller_channel *ch =
         (struct controller_channel *)((char *)t - offsetof(struct controller_channel, timer));
-    if (ch->state == CH_PAUSED) {
-        ch->state = CH_IDLE;
-        if (ch->queue.head)
-            channel_advance(ch);
-        return;
-    }
-    log_warn(ch->log, "channel", "controller does not answer, looking for another",
-             "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
-    channel_lost(ch);
+    ch->state = CH_IDLE;
+    if (ch->queue.head)
+        channel_advance(ch);
 }
 
 // ---- public ---------------------------------------------------------------------------------------------
@@ -458,9 +353,13 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
     ch->active = -1;
-    ch->connect_timeout_ms = opts->connect_timeout_ms;
     ch->answer_timeout_ms = opts->answer_timeout_ms;
-    ch->frame_bytes_max = opts->frame_bytes_max;
+    peer_line_init(&ch->line, &(struct peer_line_opts){.loop = opts->loop,
+                                                       .ops = &line_ops,
+                                                       .client_id = ch->client_id,
+                                                       .connect_timeout_ms = opts->connect_timeout_ms,
+                                                       .versions_timeout_ms = CHANNEL_PROBE_MS,
+                                                       .frame_bytes_max = opts->frame_bytes_max});
     ch->timer.fire = channel_timer_cb;
     requests_init(&ch->queue);
     requests_init(&ch->sent);

@@ -10,5 +10,6 @@ server_sources += files(
   'metadata_follower.c',
   'metadata_follower_snapshot.c',
   'outbound.c',
+  'peer_line.c',
   'producer_ids.c',
 )

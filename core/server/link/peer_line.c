@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// A client connection to another node.
+#include "core/server/link/peer_line.h"
+
+#include "core/base/arena.h"
+#include "core/base/list.h"
+#include "core/base/mem.h"
+#include "core/protocol/gen/api_versions_request.h"
+#include "core/protocol/gen/api_versions_response.h"
+#include "core/protocol/gen/apis.h"
+#include "core/server/link/outbound.h"
+
+#define API_VERSIONS_VERSION 3
+
+// A connection attempt cannot be canceled, so it may outlive its line.
+struct peer_dial {
+    struct peer_line *line; // NULL once the line was closed
+};
+
+void peer_line_close(struct peer_line *l)
+{
+    if (l->state == PEER_LINE_CLOSED)
+        return;
+    node_timer_stop(l->opts.loop, &l->timer);
+    if (l->dial)
+        l->dial->line = NULL;
+    if (l->conn) {
+        node_conn_set_data(l->conn, NULL);
+        node_conn_close(l->conn, false);
+    }
+    l->dial = NULL;
+    l->conn = NULL;
+    l->state = PEER_LINE_CLOSED;
+}
+
+static void lose(struct peer_line *l, int err)
+{
+    bool was_ready = l->state == PEER_LINE_READY;
+    peer_line_close(l);
+    l->opts.ops->lost(l, err, was_ready);
+}
+
+static void timeout_cb(struct node_timer *t)
+{
+    lose(LIST_ENTRY(t, struct peer_line, timer), ERR_TIMEOUT);
+}
+
+void peer_line_init(struct peer_line *l, const struct peer_line_opts *opts)
+{
+    *l = (struct peer_line){.opts = *opts, .timer.fire = timeout_cb};
+}
+
+int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct rope *body)
+{
+    MUST(l->conn != NULL);
+    struct rope frame;
+    rope_init(&frame);
+    l->correlation = l->correlation == INT32_MAX ? 1 : l->correlation + 1;
+    outbound_request_frame(&frame, api, version, l->correlation, l->opts.client_id, body);
+    node_conn_send(l->conn, &frame);
+    rope_clear(&frame);
+    return l->correlation;
+}
+
+void peer_line_expect(struct peer_line *l, uint32_t ms)
+{
+    MUST(l->conn != NULL);
+    node_timer_start(l->opts.loop, &l->timer, ms);
+}
+
+int16_t peer_line_version(const struct peer_line *l, int16_t api, int16_t min, int16_t max)
+{
+    if (api < PEER_LINE_APIS_MAX) {
+        if (l->versions[api].min > min)
+            min = l->versions[api].min;
+        if (l->versions[api].max < max)
+            max = l->versions[api].max;
+    }
+    return (int16_t)(max < min ? -1 : max);
+}
+
+static void ask_versions(struct peer_line *l)
+{
+    struct kp_api_versions_request request;
+    kp_api_versions_request_init(&request);
+    request.client_software_name = SLICE_LIT("kraft");
+    request.client_software_version = SLICE_LIT("0.1.0");
+    struct rope body;
+    rope_init(&body);
+    int err = kp_api_versions_request_encode(&request, &body, API_VERSIONS_VERSION);
+    MUST(err == 0);
+    l->state = PEER_LINE_VERSIONS;
+    (void)peer_line_send(l, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &body);
+    if (l->opts.versions_timeout_ms)
+        peer_line_expect(l, l->opts.versions_timeout_ms);
+}
+
+static void store_versions(struct peer_line *l, const struct kp_api_versions_response *response)
+{
+    for (unsigned i = 0; i < PEER_LINE_APIS_MAX; i++) {
+        l->versions[i].min = 0;
+        l->versions[i].max = -1;
+    }
+    for (int32_t i = 0; i < response->api_keys_count; i++) {
+        int16_t key = response->api_keys[i].api_key;
+        if (key < 0 || key >= PEER_LINE_APIS_MAX)
+            continue;
+        l->versions[key].min = response->api_keys[i].min_version;
+        l->versions[key].max = response->api_keys[i].max_version;
+    }
+}
+
+static bool read_versions(struct peer_line *l, struct slice frame)
+{
+    struct slice body;
+    if (outbound_response_body(frame, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &body) != 0)
+        return false;
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_api_versions_response response;
+    arena_init(&arena);
+    arena.limit = l->opts.frame_bytes_max;
+    kp_reader_init(&reader, body, &arena, NULL);
+    kp_api_versions_response_init(&response);
+    bool valid = kp_api_versions_response_decode(&response, &reader, API_VERSIONS_VERSION) == 0 &&
+                 response.error_code == 0;
+    if (valid)
+        store_versions(l, &response);
+    arena_fini(&arena);
+    return valid;
+}
+
+static int frame_cb(struct node_conn *c, uint8_t *data, size_t len)
+{
+    struct peer_line *l = node_conn_data(c);
+    if (!l)
+        return 0;
+    struct slice frame = slice_of(data, len);
+    int32_t correlation;
+    if (outbound_response_correlation(frame, &correlation) != 0)
+        return ERR_MALFORMED;
+    node_timer_stop(l->opts.loop, &l->timer);
+    if (l->state == PEER_LINE_READY)
+        return l->opts.ops->answer ? l->opts.ops->answer(l, correlation, frame) : ERR_MALFORMED;
+    if (correlation != l->correlation || !read_versions(l, frame))
+        return ERR_MALFORMED;
+    l->state = PEER_LINE_READY;
+    l->opts.ops->ready(l);
+    return 0;
+}
+
+static void closed_cb(struct node_conn *c, int reason)
+{
+    struct peer_line *l = node_conn_data(c);
+    if (!l)
+        return;
+    l->conn = NULL;
+    lose(l, reason ? reason : ERR_RESET);
+}
+
+static const struct node_conn_ops conn_ops = {.frame = frame_cb, .closed = closed_cb};
+
+static void dial_cb(struct node_conn *c, int err, void *data)
+{
+    struct peer_line *l = ((struct peer_dial *)data)->line;
+    mem_free(data);
+    if (c) {
+        node_conn_set_data(c, l);
+        node_conn_set_ops(c, &conn_ops);
+    }
+    if (!l) {
+        if (c)
+            node_conn_close(c, false);
+        return;
+    }
+    l->dial = NULL;
+    l->conn = c;
+    if (err)
+        lose(l, err);
+    else
+        ask_versions(l);
+}
+
+void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
+{
+    peer_line_close(l);
+    l->state = PEER_LINE_DIALING;
+    l->dial = mem_alloc(sizeof *l->dial);
+    l->dial->line = l;
+    struct node_dial dial = {.host = host,
+                             .port = port,
+                             .timeout_ms = l->opts.connect_timeout_ms,
+                             .limits = {.frame_bytes_max = l->opts.frame_bytes_max},
+                             .done = dial_cb,
+                             .data = l->dial};
+    node_dial(l->opts.loop, &dial);
+}
