@@ -14,7 +14,7 @@
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/partition/commit.h"
 #include "core/server/request/error_map.h"
 #include "core/server/api/leader_hints.h"
 #include "core/server/partition/replica_manager.h"
@@ -30,25 +30,17 @@ typedef struct kp_produce_response_partition_produce_response partition_answer;
 
 // One partition of the request.
 struct produce_part {
-    struct append_entry entry;   // what the plane gets
-    struct partition *partition; // one reference while it is needed; NULL where the batch was refused before
-    struct partition_ack ack;    // waits for the high watermark or the disk
-    partition_answer *answer;    // its place in the answer
-    time_ms append_time;         // with LogAppendTime, else -1
+    struct commit_part commit; // the batch and its result
+    partition_answer *answer;  // its place in the answer
+    time_ms append_time;       // with LogAppendTime, else -1
 };
 
 struct produce_op {
-    struct append_op plane;         // called after the turn's write
-    struct waiter waiter;           // woken by acks
+    struct commit commit;           // writes the batches and waits
     struct request *rq;             // the request
     struct produce_part *parts;     // those that went to the plane
     int32_t parts_count;            // number of them
-    int32_t waiting;                // acks that are not there yet
     int16_t acks;                   // as asked
-    int32_t timeout_ms;             // as asked
-    bool flush_pending;             // after the high watermark some parts wait for the disk
-    bool ended;                     // answered by timeout while `waiter` was pushed: freed when it is run
-    struct node_timer timer;        // of acks=all
     struct kp_produce_response out; // the answer; zeros are its defaults
     struct leader_hints hints;      // leaders to name in it
 };
@@ -110,27 +102,27 @@ static void answer(struct produce_op *op)
     for (int32_t i = 0; i < op->parts_count; i++) {
         struct produce_part *part = &op->parts[i];
         partition_answer *a = part->answer;
+        a->error_code = part->commit.error;
         if (a->error_code != KE_NONE) {
             int16_t error = a->error_code;
-            if (part->entry.error != KE_NONE) { // else it is in the log, though not acknowledged
+            if (part->commit.entry.error != KE_NONE) { // else it is in the log, though not acknowledged
                 refuse(a, error);
             } else {
-                a->base_offset = part->entry.base_offset;
+                a->base_offset = part->commit.entry.base_offset;
             }
-            a->log_start_offset = part->entry.log_start;
+            a->log_start_offset = part->commit.entry.log_start;
             if (leader_hints_wanted(error) && rq->version >= HINTS_FROM) {
-                a->current_leader.leader_id = part->entry.leader;
-                a->current_leader.leader_epoch = part->entry.epoch;
-                leader_hints_add(rq, &op->hints, part->entry.leader);
+                a->current_leader.leader_id = part->commit.entry.leader;
+                a->current_leader.leader_epoch = part->commit.entry.epoch;
+                leader_hints_add(rq, &op->hints, part->commit.entry.leader);
             }
         } else {
-            a->base_offset = part->entry.base_offset;
-            a->log_start_offset = part->entry.log_start;
-            bool stored = part->entry.duplicate && part->append_time >= 0; // the first one's time counts
-            a->log_append_time_ms = stored ? part->entry.stored_time : part->append_time;
+            a->base_offset = part->commit.entry.base_offset;
+            a->log_start_offset = part->commit.entry.log_start;
+            bool stored =
+                part->commit.entry.duplicate && part->append_time >= 0; // the first one's time counts
+            a->log_append_time_ms = stored ? part->commit.entry.stored_time : part->append_time;
         }
-        partition_unref(part->partition);
-        part->partition = NULL;
     }
     op->parts_count = 0;
     if (op->acks == 0) {
@@ -150,106 +142,20 @@ static void answer(struct produce_op *op)
 
 // ---- waiting --------------------------------------------------------------------------------------------
 
-static void end(struct produce_op *op)
+static void committed(struct commit *c)
 {
-    node_timer_stop(op->rq->loop->loop, &op->timer);
-    if (atomic_load_explicit(&op->waiter.pushed, memory_order_acquire)) {
-        op->ended = true; // `wake` comes yet and ends it
-        return;
-    }
+    struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
     if (request_gone(op->rq)) {
-        for (int32_t i = 0; i < op->parts_count; i++) {
-            partition_unref(op->parts[i].partition);
-        }
         request_abandon(op->rq);
-        return;
+    } else {
+        answer(op);
     }
-    answer(op);
-}
-
-static void forget_acks(struct produce_op *op, int16_t error)
-{
-    for (int32_t i = 0; i < op->parts_count; i++) {
-        struct produce_part *part = &op->parts[i];
-        if (part->ack.partition == NULL) {
-            continue;
-        }
-        partition_forget_ack(part->partition, &part->ack);
-        part->ack.partition = NULL;
-        // An ack that came in this very moment counts.
-        part->answer->error_code = part->ack.error >= 0 ? part->ack.error : error;
-    }
-}
-
-static void timed_out(struct node_timer *t)
-{
-    struct produce_op *op = (struct produce_op *)(void *)((char *)t - offsetof(struct produce_op, timer));
-    forget_acks(op, KE_REQUEST_TIMED_OUT); // the data may still be committed later
-    op->waiting = 0;
-    op->flush_pending = false;
-    end(op);
 }
 
 static void cancel(struct request *rq)
 {
     struct produce_op *op = rq->state;
-    forget_acks(op, KE_NONE);
-    op->waiting = 0;
-    end(op);
-}
-
-static void await_flush(struct produce_op *op)
-{
-    for (int32_t i = 0; i < op->parts_count; i++) {
-        struct produce_part *part = &op->parts[i];
-        if (part->entry.flush_due && part->answer->error_code == KE_NONE && part->entry.error == KE_NONE) {
-            part->ack = (struct partition_ack){.waiter = &op->waiter,
-                                               .partition = part->partition,
-                                               .last_offset = part->entry.last_offset,
-                                               .epoch = part->entry.epoch,
-                                               .error = PARTITION_ACK_PENDING};
-            if (partition_await_flush(part->partition, &part->ack)) {
-                op->waiting++;
-            } else {
-                part->ack.partition = NULL;
-                part->answer->error_code = part->ack.error;
-            }
-        }
-    }
-}
-
-static void wake(struct waiter *w)
-{
-    struct produce_op *op = (struct produce_op *)(void *)((char *)w - offsetof(struct produce_op, waiter));
-    if (op->ended) {
-        op->ended = false;
-        end(op);
-        return;
-    }
-    for (int32_t i = 0; i < op->parts_count; i++) {
-        struct produce_part *part = &op->parts[i];
-        if (part->ack.partition != NULL) {
-            mutex_lock(&part->partition->lock); // the list is the partition's
-            bool done = !list_is_linked(&part->ack.link);
-            mutex_unlock(&part->partition->lock);
-            if (done) {
-                part->ack.partition = NULL;
-                part->answer->error_code = part->ack.error;
-                op->waiting--;
-            }
-        }
-    }
-    if (op->waiting > 0) {
-        return;
-    }
-    if (op->flush_pending) {
-        op->flush_pending = false;
-        await_flush(op);
-        if (op->waiting > 0) {
-            return;
-        }
-    }
-    end(op);
+    commit_cancel(&op->commit);
 }
 
 // The frame ends with the turn: what the answer says must outlive it.
@@ -261,59 +167,13 @@ static void keep_names(struct produce_op *op)
     }
 }
 
-static void appended(struct append_op *plane)
+static void appended(struct commit *c)
 {
-    struct produce_op *op = (struct produce_op *)(void *)((char *)plane - offsetof(struct produce_op, plane));
-    struct request *rq = op->rq;
-    if (rq->conn != NULL) {
-        rq->conn->appends--;
-    }
-    bool flush = false;
-    for (int32_t i = 0; i < op->parts_count; i++) {
-        struct produce_part *part = &op->parts[i];
-        chunk_unref(part->entry.rewritten);
-        part->entry.rewritten = NULL;
-        part->answer->error_code = part->entry.error;
-        flush |= part->entry.flush_due && part->entry.error == KE_NONE;
-        if (op->acks != -1 || part->entry.error != KE_NONE) {
-            continue;
-        }
-        part->ack = (struct partition_ack){.waiter = &op->waiter,
-                                           .partition = part->partition,
-                                           .last_offset = part->entry.last_offset,
-                                           .epoch = part->entry.epoch,
-                                           .error = PARTITION_ACK_PENDING};
-        if (part->entry.acked) {
-            part->ack.partition = NULL;
-        } else if (partition_await_ack(part->partition, &part->ack)) {
-            op->waiting++;
-        } else {
-            part->ack.partition = NULL;
-            part->answer->error_code = part->ack.error;
-        }
-    }
-    if (request_gone(rq)) {
-        forget_acks(op, KE_NONE);
-        op->waiting = 0;
-        end(op);
-        return;
-    }
-    if (flush && op->acks != 0) {
-        if (op->waiting > 0) {
-            op->flush_pending = true;
-        } else {
-            await_flush(op);
-        }
-    }
-    if (op->waiting == 0) {
-        end(op);
-        return;
+    struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
+    if (op->rq->conn != NULL) {
+        op->rq->conn->appends--;
     }
     keep_names(op);
-    rq->state = op;
-    rq->cancel = cancel;
-    op->timer.fire = timed_out;
-    node_timer_start(rq->loop->loop, &op->timer, op->timeout_ms > 0 ? (uint64_t)op->timeout_ms : 0);
 }
 
 // ---- taking in ------------------------------------------------------------------------------------------
@@ -378,12 +238,9 @@ static bool take_part(struct produce_op *op, struct produce_part *part, struct p
         refuse_batch(part->answer, error, log_start);
         return false;
     }
-    part->entry =
-        (struct append_entry){.batch = batch, .size = v->size, .rewritten = v->rewritten, .acks = op->acks};
+    part->commit.entry = (struct append_entry){.batch = batch, .size = v->size, .rewritten = v->rewritten};
     part->append_time = rules.timestamp == TIMESTAMP_APPEND ? rules.now : -1;
-    part->partition = p;
-    part->ack.partition = NULL;
-    data_plane_append(plane, p, &part->entry);
+    commit_add(&op->commit, &part->commit, p);
     return true;
 }
 
@@ -449,14 +306,12 @@ static void take_topic(struct produce_op *op, const struct kp_produce_request_to
         }
         struct produce_part *part = &op->parts[op->parts_count];
         part->answer = a;
-        if (slice_is_null(records) || !take_part(op, part, p, records)) {
-            if (slice_is_null(records)) {
-                refuse(a, KE_INVALID_RECORD);
-            }
-            partition_unref(p);
-            continue;
+        if (slice_is_null(records)) {
+            refuse(a, KE_INVALID_RECORD);
+        } else if (take_part(op, part, p, records)) {
+            op->parts_count++;
         }
-        op->parts_count++;
+        partition_unref(p);
     }
 }
 
@@ -508,10 +363,8 @@ static void handle(struct request *rq)
     struct produce_op *op = arena_zalloc(&rq->arena, sizeof *op);
     op->rq = rq;
     op->acks = in->acks;
-    op->timeout_ms = in->timeout_ms;
-    op->waiter.home = rq->loop->data->data;
-    op->waiter.wake = wake;
-    op->plane.appended = appended;
+    commit_init(&op->commit, rq->loop->data->data, in->acks, in->timeout_ms, committed);
+    op->commit.appended = appended;
     op->parts = arena_zalloc(&rq->arena, (size_t)parts * sizeof *op->parts);
     op->out.responses_count = in->topic_data_count;
     op->out.responses = arena_alloc(&rq->arena, (size_t)in->topic_data_count * sizeof *op->out.responses);
@@ -531,7 +384,9 @@ static void handle(struct request *rq)
         return;
     }
     rq->conn->appends++;
-    data_plane_add_op(rq->loop->data->data, &op->plane);
+    rq->state = op;
+    rq->cancel = cancel;
+    commit_submit(&op->commit);
 }
 
 const struct request_api api_produce = {.key = KP_API_PRODUCE,

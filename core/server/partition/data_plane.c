@@ -19,7 +19,9 @@ struct append_run {
 static void tell(struct data_plane *d)
 {
     // On its own loop the end of the turn takes care of it.
-    if (!node_loop_is_current(d->loop->requests.loop) && !atomic_exchange(&d->woken_posted, true)) {
+    if (node_loop_is_current(d->loop->requests.loop)) {
+        d->woken_here = true;
+    } else if (!atomic_exchange(&d->woken_posted, true)) {
         node_loop_post(d->loop->requests.loop, &d->woken_task);
     }
 }
@@ -161,10 +163,14 @@ void data_plane_flush(struct data_plane *d)
 static void turn_end(struct node_hook *h)
 {
     struct data_plane *d = (struct data_plane *)(void *)((char *)h - offsetof(struct data_plane, turn_end));
-    data_plane_flush(d);
-    if (atomic_load_explicit(&d->woken, memory_order_relaxed) != NULL) {
-        run_woken(d);
-    }
+    // Those who are woken may append or wake others in turn.
+    do {
+        d->woken_here = false;
+        data_plane_flush(d);
+        if (atomic_load_explicit(&d->woken, memory_order_relaxed) != NULL) {
+            run_woken(d);
+        }
+    } while (d->ops_first != NULL || d->woken_here);
     d->wall = 0;
 }
 

@@ -39,6 +39,7 @@ struct data_plane {
     struct waiter *_Atomic woken;           // stack of woken waiters, pushed by any thread
     struct node_task woken_task;            // tells this loop
     atomic_bool woken_posted;               // it is under way
+    bool woken_here;                        // this loop woke one of its own waiters
     struct log_limit full_limit;            // of the line that tells of a full disk
     struct codec_cache *codecs;             // for validation
     struct validate_result validated;       // scratch: large

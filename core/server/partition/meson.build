@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'broker.c',
+  'commit.c',
   'data_plane.c',
   'fetch_session.c',
   'partition.c',

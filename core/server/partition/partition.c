@@ -161,6 +161,14 @@ void partition_forget_ack(struct partition *p, struct partition_ack *ack)
     mutex_unlock(&p->lock);
 }
 
+bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack)
+{
+    mutex_lock(&p->lock);
+    bool done = !list_is_linked(&ack->link);
+    mutex_unlock(&p->lock);
+    return done;
+}
+
 // What a clean stop had left is damaged, however often it is read: the log ends before the damage from now
 // on.
 static int load_damaged(struct partition *p, struct errmsg *why)
@@ -199,6 +207,19 @@ int16_t partition_load_locked(struct partition *p)
     }
     p->load_failed = err != 0;
     return (int16_t)error_map(err);
+}
+
+int16_t partition_load(struct partition *p)
+{
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    int16_t error = partition_check_locked(p, -1, false);
+    if (error == KE_NONE) {
+        error = partition_load_locked(p);
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return error;
 }
 
 int16_t partition_know_end_locked(struct partition *p)

@@ -55,16 +55,17 @@ struct append_entry {
     size_t size;               // of the batch
     struct chunk *rewritten;   // owner of `batch` where it was recompressed; or NULL
     int16_t acks;              // -1: the ISR must be large enough
-    bool duplicate;            // out: was stored already
-    time_ms stored_time;       // out: largest timestamp of what was stored, for a duplicate
-    bool flush_due;            // out: acknowledge after the flush only
-    bool acked;                // out: the high watermark is above it and the ISR is large enough
-    int16_t error;             // out: enum kafka_error
-    log_offset base_offset;    // out: offset of the first record; -1 on error
-    log_offset last_offset;    // out: offset of the last record
-    log_offset log_start;      // out: log start offset; -1 on error
-    broker_id leader;          // out: leader that we know of, on error
-    leader_epoch epoch;        // out: its epoch
+    bool only_in_epoch;     // refuse with NOT_LEADER_OR_FOLLOWER unless `epoch` is the current leader epoch
+    bool duplicate;         // out: was stored already
+    time_ms stored_time;    // out: largest timestamp of what was stored, for a duplicate
+    bool flush_due;         // out: acknowledge after the flush only
+    bool acked;             // out: the high watermark is above it and the ISR is large enough
+    int16_t error;          // out: enum kafka_error
+    log_offset base_offset; // out: offset of the first record; -1 on error
+    log_offset last_offset; // out: offset of the last record
+    log_offset log_start;   // out: log start offset; -1 on error
+    broker_id leader;       // out: leader that we know of, on error
+    leader_epoch epoch;     // out: its epoch
 };
 // Appends a run of batches with one write. All fields `out` are set. Wakes what waits for the partition by
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
@@ -84,6 +85,9 @@ struct partition_ack {
 // Waits for the high watermark. False: it is there already, ack->error is set
 // (NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR shrank).
 bool partition_await_ack(struct partition *p, struct partition_ack *ack);
+// Loads the log unless it is loaded. Blocks: call it on a pool, with no lock held. Returns an enum
+// kafka_error.
+int16_t partition_load(struct partition *p);
 // Brings the log into memory where it is not; a failure is told once.
 int16_t partition_load_locked(struct partition *p);
 // The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
@@ -93,6 +97,7 @@ int16_t partition_know_end_locked(struct partition *p);
 bool partition_await_flush(struct partition *p, struct partition_ack *ack);
 void partition_forget_ack(struct partition *p,
                           struct partition_ack *ack); // takes it out again, if it is still in
+bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack); // ack->error is final
 // The flusher: everything below `flushed` is on disk, or `error`. True: some wait for more.
 bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error, struct wake_list *wl);
 

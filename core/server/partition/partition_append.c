@@ -158,6 +158,8 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
         e->duplicate = e->flush_due = e->acked = false;
         if (refused != KE_NONE) {
             fail(p, e, refused);
+        } else if (e->only_in_epoch && e->epoch != p->state.epoch) {
+            fail(p, e, KE_NOT_LEADER_OR_FOLLOWER);
         } else if (e->acks == -1 && partition_state_under_min_isr(&p->state)) {
             fail(p, e, KE_NOT_ENOUGH_REPLICAS);
         } else if (s.failed != KE_NONE) {

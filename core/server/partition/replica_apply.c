@@ -191,6 +191,27 @@ static struct partition *create(struct replica_manager *m, const struct delta_pa
     return p;
 }
 
+void replica_manager_observe(struct replica_manager *m, struct replica_observer *o)
+{
+    o->next = m->observers;
+    m->observers = o;
+}
+
+static void notify_role(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
+                        enum replica_role role)
+{
+    struct role_change change = {.partition = p,
+                                 .topic = topic_name(d->topic),
+                                 .role = role,
+                                 .leader = role == REPLICA_NONE ? -1 : d->after->leader,
+                                 .epoch = role == REPLICA_NONE ? d->before->epoch : d->after->epoch};
+    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
+        if (o->role_changed != NULL) {
+            o->role_changed(o, &change);
+        }
+    }
+}
+
 static void remove_partition(struct replica_manager *m, const struct delta_partition *d, struct wake_list *wl)
 {
     struct uuid id = topic_id(d->topic);
@@ -233,6 +254,7 @@ static void remove_partition(struct replica_manager *m, const struct delta_parti
         replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
     }
     mutex_unlock(&p->io_lock);
+    notify_role(m, p, d, REPLICA_NONE);
     partition_unref(p);
 }
 
@@ -273,7 +295,7 @@ static void follow(struct replica_manager *m, const struct image *image, const s
                                      .replicas_count = d->after->replicas_count,
                                      .isr = partition_isr(d->after),
                                      .isr_count = d->after->isr_count};
-    (void)partition_apply(p, &a, now, wl);
+    enum partition_change change = partition_apply(p, &a, now, wl);
     if (a.leader == m->broker->settings.id && a.replicas_count > 1) {
         mutex_lock(&p->lock);
         for (int32_t i = 0; i < a.replicas_count; i++) {
@@ -282,6 +304,9 @@ static void follow(struct replica_manager *m, const struct image *image, const s
                                        b != NULL ? b->epoch : -1);
         }
         mutex_unlock(&p->lock);
+    }
+    if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {
+        notify_role(m, p, d, change == PARTITION_CHANGE_LEADER ? REPLICA_LEADER : REPLICA_FOLLOWER);
     }
     partition_unref(p);
 }
@@ -388,4 +413,9 @@ void replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_retire_strays(m);
     }
     wake_list_send(&wl);
+    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
+        if (o->applied != NULL) {
+            o->applied(o, image, delta);
+        }
+    }
 }

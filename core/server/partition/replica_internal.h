@@ -8,6 +8,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_observer.h"
 
 // The partitions of one topic that this broker has.
 struct topic_replicas {
@@ -70,6 +71,7 @@ struct replica_manager {
     struct mutex lock;                      // guards `topics` and `doomed`
     struct hmap topics;                     // topic id -> topic_replicas
     struct hmap stored;                     // name -> stored_log; used by the applying thread only
+    struct replica_observer *observers;     // constant from the first image on
     bool seen_image;                        // the first image was applied
     struct doomed *doomed;                  // to be removed later
     bool stopping;                          // no more upkeep
