@@ -17,6 +17,20 @@ struct refusal controller__refuse(struct controller *c, enum kafka_error code, c
     return (struct refusal){code, arena_dup_slice(c->arena, slice_of(text, bytes))};
 }
 
+struct refusal controller__require(struct controller *c, enum capability what, enum kafka_error code)
+{
+    struct errmsg why;
+    return release_cluster_can(c->image, what, &why) ? NO_REFUSAL
+                                                     : controller__refuse(c, code, "%s", why.text);
+}
+
+struct refusal controller__require_for_topic(struct controller *c, struct slice name)
+{
+    enum capability needed;
+    return capability_of_topic(name, &needed) ? controller__require(c, needed, KE_POLICY_VIOLATION)
+                                              : NO_REFUSAL;
+}
+
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch)
 {
     const struct image_broker *b = image_broker(c->image, id);
@@ -36,7 +50,7 @@ uint64_t controller__random(struct controller *c, uint64_t below)
 
 bool controller__elr_enabled(const struct image *img)
 {
-    return image_feature_level(img, SLICE_LIT("eligible.leader.replicas.version")) >= 1;
+    return image_feature_level(img, SLICE_LIT(FEATURE_ELR)) >= 1;
 }
 
 // Value of a key as it holds for a topic: its own, else the default of all brokers; null where the file

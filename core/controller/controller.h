@@ -56,17 +56,17 @@ struct config_validator {
 
 // Features that this controller itself supports, and that the registered nodes are checked against.
 struct controller_opts {
-    node_id id;                             // node.id of this controller
-    struct slice cluster_id;                // text form
-    struct slice listener;                  // name of the controller listener, which a voter to add must have
-    int32_t num_partitions;                 // num.partitions: for CreateTopics with -1
-    int16_t replication_factor;             // default.replication.factor: for CreateTopics with -1
-    int32_t min_insync_replicas;            // min.insync.replicas of the file, where no config says otherwise
-    bool unclean_election;                  // unclean.leader.election.enable of the file
-    bool delete_topics;                     // delete.topic.enable
-    uint32_t session_timeout_ms;            // broker.session.timeout.ms
-    int16_t replication_factor_max;         // 1 until replication between brokers exists; 0 = no limit
-    double imbalance_limit;                 // leader.imbalance.per.broker.percentage / 100
+    node_id id;                  // node.id of this controller
+    struct slice cluster_id;     // text form
+    struct slice listener;       // name of the controller listener, which a voter to add must have
+    int32_t num_partitions;      // num.partitions: for CreateTopics with -1
+    int16_t replication_factor;  // default.replication.factor: for CreateTopics with -1
+    int32_t min_insync_replicas; // min.insync.replicas of the file, where no config says otherwise
+    bool unclean_election;       // unclean.leader.election.enable of the file
+    bool delete_topics;          // delete.topic.enable
+    uint32_t session_timeout_ms; // broker.session.timeout.ms
+    uint32_t balance_grace_ms;   // a broker gets no leaders back for this long after it was unfenced
+    double imbalance_limit;      // leader.imbalance.per.broker.percentage / 100
     const struct config_validator *configs; // NULL: every config is taken as it is
 };
 

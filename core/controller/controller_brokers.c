@@ -14,6 +14,27 @@
 #include "core/protocol/gen/unregister_controller_request.h"
 #include "core/protocol/gen/unregister_controller_response.h"
 
+// Copies the features of a registration request into its record and marks a stock node (release.h). A macro
+// because the four generated structs are distinct types with the same fields.
+#define COPY_FEATURES(arena, record, request)                                                                \
+    do {                                                                                                     \
+        int32_t count = (request)->features_count > 0 ? (request)->features_count : 0;                       \
+        struct image_feature_range *ranges = arena_alloc(arena, ((size_t)count + 1) * sizeof *ranges);       \
+        for (int32_t f = 0; f < count; f++)                                                                  \
+            ranges[f] = (struct image_feature_range){(request)->features[f].name,                            \
+                                                     (request)->features[f].min_supported_version,           \
+                                                     (request)->features[f].max_supported_version};          \
+        if (release_needs_stock_mark(ranges, count))                                                         \
+            ranges[count++] = (struct image_feature_range){SLICE_LIT(FEATURE_RELEASE), 0, RELEASE_STOCK};    \
+        (record)->features = arena_zalloc(arena, (size_t)count * sizeof *(record)->features + 1);            \
+        (record)->features_count = count;                                                                    \
+        for (int32_t f = 0; f < count; f++) {                                                                \
+            (record)->features[f].name = ranges[f].name;                                                     \
+            (record)->features[f].min_supported_version = ranges[f].min;                                     \
+            (record)->features[f].max_supported_version = ranges[f].max;                                     \
+        }                                                                                                    \
+    } while (0)
+
 static struct refusal check_features(struct controller *c, const struct kp_broker_registration_request *in)
 {
     int32_t count;
@@ -156,7 +177,6 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
     r->fenced = same_process ? old->fenced : true;
     r->in_controlled_shutdown = same_process && old->in_controlled_shutdown;
     int32_t endpoints = in->listeners_count > 0 ? in->listeners_count : 0;
-    int32_t features = in->features_count > 0 ? in->features_count : 0;
     r->end_points = arena_zalloc(c->arena, (size_t)endpoints * sizeof *r->end_points + 1);
     r->end_points_count = endpoints;
     for (int32_t i = 0; i < endpoints; i++) {
@@ -165,13 +185,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].port = in->listeners[i].port;
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
-    r->features = arena_zalloc(c->arena, (size_t)features * sizeof *r->features + 1);
-    r->features_count = features;
-    for (int32_t i = 0; i < features; i++) {
-        r->features[i].name = in->features[i].name;
-        r->features[i].min_supported_version = in->features[i].min_supported_version;
-        r->features[i].max_supported_version = in->features[i].max_supported_version;
-    }
+    COPY_FEATURES(c->arena, r, in);
     if (version >= 3 && in->log_dirs_count > 0) {
         r->log_dirs = in->log_dirs;
         r->log_dirs_count = in->log_dirs_count;
@@ -251,7 +265,6 @@ void controller_register_controller(struct controller *c, const struct kp_contro
     struct kp_register_controller_record *r =
         &record_list_add(records, METADATA_REGISTER_CONTROLLER, 0)->body.register_controller;
     int32_t endpoints = in->listeners_count > 0 ? in->listeners_count : 0;
-    int32_t features = in->features_count > 0 ? in->features_count : 0;
     r->controller_id = in->controller_id;
     r->incarnation_id = in->incarnation_id;
     r->zk_migration_ready = in->zk_migration_ready;
@@ -263,13 +276,7 @@ void controller_register_controller(struct controller *c, const struct kp_contro
         r->end_points[i].port = in->listeners[i].port;
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
-    r->features = arena_zalloc(c->arena, (size_t)features * sizeof *r->features + 1);
-    r->features_count = features;
-    for (int32_t i = 0; i < features; i++) {
-        r->features[i].name = in->features[i].name;
-        r->features[i].min_supported_version = in->features[i].min_supported_version;
-        r->features[i].max_supported_version = in->features[i].max_supported_version;
-    }
+    COPY_FEATURES(c->arena, r, in);
 }
 
 void controller_unregister_controller(struct controller *c, const struct kp_unregister_controller_request *in,

@@ -140,6 +140,9 @@ static struct refusal check_update(struct controller *c,
                                         "raised at run time.");
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);
+    enum capability needed;
+    if (level > now && capability_of_feature(u->feature, &needed))
+        return controller__require(c, needed, KE_INVALID_UPDATE_VERSION);
     return NO_REFUSAL;
 }
 
@@ -201,7 +204,7 @@ static void write_levels(struct controller *c, const struct kp_update_features_r
                 level == current_level(c, name))
                 continue;
             write_level(records, name, level);
-            if (slice_equal_str(name, "eligible.leader.replicas.version") && level > 0)
+            if (slice_equal_str(name, FEATURE_ELR) && level > 0)
                 fix_min_isr(c, records);
         }
 }

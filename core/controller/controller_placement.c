@@ -205,13 +205,8 @@ static void place_one(struct racks *racks, int32_t factor, broker_id *out)
 
 struct refusal controller__check_factor(struct controller *c, int32_t factor)
 {
-    if (c->opts->replication_factor_max > 0 && factor > c->opts->replication_factor_max)
-        return controller__refuse(
-            c, KE_INVALID_REPLICATION_FACTOR,
-            "Replication factor %d is not possible yet: this release does not replicate between "
-            "brokers. Use a replication factor of %d.",
-            factor, c->opts->replication_factor_max);
-    return NO_REFUSAL;
+    return factor > 1 ? controller__require(c, CAPABILITY_REPLICATION, KE_INVALID_REPLICATION_FACTOR)
+                      : NO_REFUSAL;
 }
 
 struct refusal controller__place(struct controller *c, const struct image_topic *topic, int32_t count,

@@ -6,6 +6,7 @@
 #include "core/base/err.h"
 #include "core/controller/controller.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/release.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/gen/errors.h"
 
@@ -17,6 +18,11 @@ struct refusal {
 #define NO_REFUSAL ((struct refusal){KE_NONE, SLICE_NULL})
 struct refusal controller__refuse(struct controller *c, enum kafka_error code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+// The upgrade gate: refuses with `code`, naming the node, while a registered one lacks the capability.
+struct refusal controller__require(struct controller *c, enum capability what, enum kafka_error code);
+// The same for new partitions of the topic with this name.
+struct refusal controller__require_for_topic(struct controller *c, struct slice name);
 
 // BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH or KE_NONE.
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch);
@@ -61,7 +67,7 @@ bool controller__add_partition(struct controller *c, struct record_list *records
 // Judges replicas that a user has listed; `factor` -1 = any, else the number that other partitions have.
 struct refusal controller__check_assignment(struct controller *c, const broker_id *ids, int32_t count,
                                             int32_t factor);
-// The release's limit on replicas.
+// The upgrade gate for partitions of `factor` replicas.
 struct refusal controller__check_factor(struct controller *c, int32_t factor);
 
 // ---- change of a partition (partition_change.c)

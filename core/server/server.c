@@ -225,7 +225,7 @@ static void fill_controller(struct server *s)
                                                   .unclean_election = c->unclean_election,
                                                   .delete_topics = c->delete_topics,
                                                   .session_timeout_ms = c->broker_session_ms,
-                                                  .replication_factor_max = 1,
+
                                                   .imbalance_limit = c->imbalance_percent / 100.0,
                                                   .configs = s->validator};
 }

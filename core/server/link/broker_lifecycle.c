@@ -6,6 +6,7 @@
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
@@ -87,6 +88,8 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
+    q.features[q.features_count++] = (struct kp_broker_registration_request_feature){
+        .name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_CURRENT};
     q.log_dirs = arena_dup(&arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
     int err = kp_broker_registration_request_encode(&q, out, version);

@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/controller_registration_request.h"
 #include "core/protocol/gen/controller_registration_response.h"
@@ -59,6 +60,8 @@ static int encode(struct channel_request *cr, int16_t version, struct rope *out)
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
+    q.features[q.features_count++] = (struct kp_controller_registration_request_feature){
+        .name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_CURRENT};
     int err = kp_controller_registration_request_encode(&q, out, version);
     arena_fini(&arena);
     return err;

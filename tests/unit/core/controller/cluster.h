@@ -9,6 +9,7 @@
 #include "core/base/base64.h"
 #include "core/controller/controller.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/release.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
 #include "core/protocol/gen/alter_partition_request.h"
@@ -115,8 +116,10 @@ cluster_registration(struct cluster *k, broker_id id, uint64_t incarnation, cons
     in->listeners[0].port = 9092;
     int32_t count;
     const struct feature_range *ranges = feature_ranges(&count);
-    in->features = arena_zalloc(&k->arena, (size_t)count * sizeof *in->features);
-    in->features_count = count;
+    in->features = arena_zalloc(&k->arena, ((size_t)count + 1) * sizeof *in->features);
+    in->features_count = count + 1; // without the last one it is a broker of the first release
+    in->features[count].name = SLICE_LIT(FEATURE_RELEASE);
+    in->features[count].max_supported_version = RELEASE_CURRENT;
     for (int32_t i = 0; i < count; i++) {
         in->features[i].name = slice_str(ranges[i].name);
         in->features[i].min_supported_version = ranges[i].min;

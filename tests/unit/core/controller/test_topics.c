@@ -119,18 +119,6 @@ static void more_replicas_than_brokers_and_no_live_broker_are_refused(void **sta
     assert_int_equal(cluster_create(k, "t", 1, 1), KE_INVALID_REPLICATION_FACTOR);
 }
 
-static void until_brokers_replicate_one_replica_is_the_most(void **state)
-{
-    struct cluster *k = *state;
-    k->opts.replication_factor_max = 1;
-    struct kp_create_topics_response_creatable_topic_result r =
-        cluster_create_with(k, cluster_topic(k, "t", 1, 3));
-    assert_int_equal(r.error_code, KE_INVALID_REPLICATION_FACTOR);
-    assert_non_null(
-        strstr((const char *)arena_dup_slice(&k->arena, r.error_message).data, "does not replicate"));
-    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
-}
-
 static void added_partitions_go_on_with_the_striping(void **state)
 {
     struct cluster *k = *state;
@@ -456,7 +444,6 @@ int main(void)
         cmocka_unit_test(brokers_without_racks_share_evenly),
         T(a_fenced_broker_follows_but_never_leads),
         T(more_replicas_than_brokers_and_no_live_broker_are_refused),
-        T(until_brokers_replicate_one_replica_is_the_most),
         T(added_partitions_go_on_with_the_striping),
         T(names_are_judged),
         T(names_that_differ_in_dot_and_underscore_collide),

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Release levels of registered nodes, and the table of what each level can do.
+#include "core/metadata/release.h"
+
+#include "core/metadata/metadata_version.h"
+
+static const struct {
+    int16_t since;       // first release level that has it
+    bool stock;          // Apache Kafka has it
+    const char *action;  // completes "cannot ..."
+    const char *feature; // feature that needs it; may be NULL
+    const char *topic;   // internal topic that needs it; may be NULL
+} capabilities[CAPABILITY_COUNT] = {
+    [CAPABILITY_REPLICATION] = {RELEASE_REPLICATED, true, "replicate partitions", NULL, NULL},
+    [CAPABILITY_REASSIGNMENT] = {RELEASE_REPLICATED, true, "move replicas", NULL, NULL},
+    [CAPABILITY_GROUPS] = {RELEASE_REPLICATED, true, "coordinate consumer groups", "group.version",
+                           "__consumer_offsets"},
+    [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},
+    [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
+                                NULL},
+};
+
+// What the first release registers, in its order. Frozen: it does not follow feature_ranges().
+static const struct feature_range first_release[] = {
+    {"eligible.leader.replicas.version", 0, 1},
+    {"group.version", 0, 1},
+    {"kraft.version", 0, 1},
+    {"metadata.version", 7, 33},
+    {"share.version", 0, 2},
+    {"streams.version", 0, 1},
+    {"transaction.version", 0, 2},
+};
+#define FIRST_RELEASE_FEATURES ((int32_t)(sizeof first_release / sizeof *first_release))
+
+static bool same_range(const struct image_feature_range *a, const struct feature_range *b)
+{
+    return slice_equal_str(a->name, b->name) && a->min == b->min && a->max == b->max;
+}
+
+static bool has_first_release_ranges(const struct image_feature_range *features, int32_t count)
+{
+    if (count != FIRST_RELEASE_FEATURES)
+        return false;
+    for (int32_t i = 0; i < count; i++) {
+        bool found = false;
+        for (int32_t k = 0; k < count && !found; k++)
+            found = same_range(&features[k], &first_release[i]);
+        if (!found)
+            return false;
+    }
+    return true;
+}
+
+int16_t release_of(const struct image_feature_range *features, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++)
+        if (slice_equal_str(features[i].name, FEATURE_RELEASE))
+            return features[i].max;
+    return has_first_release_ranges(features, count) ? RELEASE_FIRST : RELEASE_STOCK;
+}
+
+bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count)
+{
+    if (!has_first_release_ranges(features, count))
+        return false;
+    for (int32_t i = 0; i < count; i++)
+        if (!same_range(&features[i], &first_release[i]))
+            return true;
+    return false;
+}
+
+static bool node_can(const char *role, node_id id, int16_t level, enum capability what, struct errmsg *why)
+{
+    bool stock = level == RELEASE_STOCK;
+    if (stock ? capabilities[what].stock : level >= capabilities[what].since)
+        return true;
+    if (why)
+        (void)err_set(why, ERR_UNSUPPORTED,
+                      "%s %d runs %s, which cannot %s. %s it, or unregister it if it is gone for good.", role,
+                      id, stock ? "Apache Kafka" : "an older Kraft release", capabilities[what].action,
+                      stock ? "Replace" : "Upgrade");
+    return false;
+}
+
+bool release_broker_can(const struct image_broker *broker, enum capability what)
+{
+    return node_can("Broker", broker->id, release_of(broker->features, broker->features_count), what, NULL);
+}
+
+bool release_cluster_can(const struct image *image, enum capability what, struct errmsg *why)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (!node_can("Broker", b->id, release_of(b->features, b->features_count), what, why))
+            return false;
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
+        if (!node_can("Controller", c->id, release_of(c->features, c->features_count), what, why))
+            return false;
+    return true;
+}
+
+bool capability_of_feature(struct slice feature, enum capability *out)
+{
+    for (*out = 0; *out < CAPABILITY_COUNT; (*out)++)
+        if (capabilities[*out].feature && slice_equal_str(feature, capabilities[*out].feature))
+            return true;
+    return false;
+}
+
+bool capability_of_topic(struct slice topic, enum capability *out)
+{
+    for (*out = 0; *out < CAPABILITY_COUNT; (*out)++)
+        if (capabilities[*out].topic && slice_equal_str(topic, capabilities[*out].topic))
+            return true;
+    return false;
+}

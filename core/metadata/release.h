@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// The upgrade gate: which release each registered node runs, and what the cluster may therefore do.
+//
+// Kraft nodes register the pseudo-feature FEATURE_RELEASE with their release level as its maximum. It is
+// never finalized. Registrations stay in the image while a node is stopped, so the gate needs no probe.
+//
+// The first release registers no such feature, and the same ranges as Apache Kafka 4.4. The two differ only
+// in the order of the list, which the image does not keep, so the controller marks stock nodes when they
+// register (release_needs_stock_mark).
+//
+// To gate something new: add a release level, make it RELEASE_CURRENT, and add a capability with its row in
+// release.c.
+#ifndef KRAFT_METADATA_RELEASE_H
+#define KRAFT_METADATA_RELEASE_H
+
+#include "core/base/err.h"
+#include "core/metadata/image.h"
+
+#define FEATURE_RELEASE "kraft.release"
+#define FEATURE_ELR "eligible.leader.replicas.version"
+
+enum release_level {
+    RELEASE_FIRST = 0,      // one replica per partition, no coordinators
+    RELEASE_REPLICATED = 1, // replication, reassignment, consumer groups
+    RELEASE_CURRENT = RELEASE_REPLICATED,
+    RELEASE_STOCK = INT16_MAX, // not Kraft
+};
+
+enum capability {
+    CAPABILITY_REPLICATION,  // partitions with more than one replica
+    CAPABILITY_REASSIGNMENT, // moving replicas, and the metadata of move plans
+    CAPABILITY_GROUPS,       // __consumer_offsets, group.version
+    CAPABILITY_ELR,          // eligible.leader.replicas.version
+    CAPABILITY_OWN_RECORDS,  // metadata records that only Kraft can replay; stock nodes lack it too
+    CAPABILITY_COUNT
+};
+
+// Release level of the node that registered these features (as the image has them).
+int16_t release_of(const struct image_feature_range *features, int32_t count);
+// Whether a registration with these features, in the order of the request, comes from a stock node that
+// release_of would mistake for the first release.
+bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count);
+
+bool release_broker_can(const struct image_broker *broker, enum capability what);
+// Whether every registered broker and controller, running or not, has the capability. If not, `why` (may be
+// NULL) names the first node that lacks it and the remedy. Decide on the controller: stock controllers do
+// not mark stock nodes, so a broker under them would see a closed gate.
+bool release_cluster_can(const struct image *image, enum capability what, struct errmsg *why);
+
+// The capability needed to raise a feature, or to create a topic of this name. False: none.
+bool capability_of_feature(struct slice feature, enum capability *out);
+bool capability_of_topic(struct slice topic, enum capability *out);
+
+#endif
