@@ -7,8 +7,8 @@
 #include "tests/sim/cluster/format.h"
 
 #define METADATA_DIR "/data/__cluster_metadata-0"
-#define SNAPSHOTS_MAX 10     // two stay, and what was young when the last one was taken
-#define METADATA_LOGS_MAX 10 // segments
+#define SNAPSHOTS_MAX 10  // two stay, and what was young when the last one was taken
+#define SPARE_SEGMENTS 10 // rolled early, or too young to be pruned at the last snapshot
 
 // ---- partitions -----------------------------------------------------------------------------------------
 static bool is_overdue(const struct partition *p, time_ms wall)
@@ -76,15 +76,23 @@ static bool clocks_jump(const struct plan *p)
     return false;
 }
 
+// The log reaches back to the older of two snapshots, so it holds up to two snapshot intervals.
+static unsigned segments_max(const struct plan *p)
+{
+    uint64_t retained = 2ull * p->snapshot_bytes;
+    return SPARE_SEGMENTS +
+           (p->metadata_segment_bytes ? (unsigned)(retained / p->metadata_segment_bytes) : 0);
+}
+
 static const char *unpruned(const struct sim_node *n)
 {
     if (!n->sim->plan->snapshot_bytes || clocks_jump(n->sim->plan))
         return NULL;
     unsigned snapshots = count_files(n, METADATA_DIR, ".checkpoint"),
              logs = count_files(n, METADATA_DIR, ".log");
-    return snapshots > SNAPSHOTS_MAX  ? "old snapshots of the metadata stay on the disk"
-           : logs > METADATA_LOGS_MAX ? "the metadata log is not cut"
-                                      : NULL;
+    return snapshots > SNAPSHOTS_MAX           ? "old snapshots of the metadata stay on the disk"
+           : logs > segments_max(n->sim->plan) ? "the metadata log is not cut"
+                                               : NULL;
 }
 
 const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms)
