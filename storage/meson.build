@@ -33,8 +33,6 @@ storage_lib = static_library('storage', files(
     'small_file.c',
     'sparse_index.c',
     'txn_index.c',
-    'vfs_faulty.c',
-    'vfs_faulty_disk.c',
     'vfs_posix.c',
   ), include_directories: root_inc, dependencies: [base_dep, record_dep])
 storage_dep = declare_dependency(link_with: storage_lib, include_directories: root_inc,

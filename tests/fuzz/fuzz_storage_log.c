@@ -9,7 +9,7 @@
 #include "core/record/builder.h"
 #include "storage/log.h"
 #include "storage/log_dir.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "tests/fuzz/fuzz.h"
 
 static void put_file(struct vfs *fs, const char *path, const void *data, size_t len)

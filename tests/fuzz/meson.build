@@ -12,7 +12,7 @@ targets = {
   'requests': [protocol_dep],
   'responses': [protocol_dep],
   'storage_files': [storage_dep],
-  'storage_log': [storage_dep],
+  'storage_log': [faulty_disk_dep],
 }
 
 zstd_program = find_program('zstd', required: false)

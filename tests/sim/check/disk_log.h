@@ -3,7 +3,7 @@
 #ifndef KRAFT_SIM_DISK_LOG_H
 #define KRAFT_SIM_DISK_LOG_H
 
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 // Where the last look ended, so that the next one need not begin with the file; zero at first.
 struct disk_log_cursor {

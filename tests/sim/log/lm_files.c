@@ -15,7 +15,7 @@
 #include "storage/meta_properties.h"
 #include "storage/partition_metadata.h"
 #include "storage/small_file.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "tests/sim/log/lm_run.h"
 
 #define DIR "/data"

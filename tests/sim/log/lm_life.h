@@ -5,7 +5,7 @@
 
 #include "storage/layout.h"
 #include "storage/log_dir.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "tests/sim/log/lm_book.h"
 
 #define LM_LOGS 2              // partitions of one topic

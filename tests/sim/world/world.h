@@ -11,7 +11,7 @@
 #define KRAFT_SIM_WORLD_H
 
 #include "core/base/node.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 struct world;
 struct world_host; // a machine: a name, a disk, and at most one running node

@@ -16,6 +16,6 @@ foreach name : ['clock', 'disk', 'network', 'trace']
     include_directories: root_inc, dependencies: [raft_cluster_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
 test('sim vfs faults', executable('test_vfs_faults', 'test_vfs_faults.c', include_directories: root_inc,
-  dependencies: [storage_dep, base_dep, cmocka_dep]), suite: 'quick')
+  dependencies: [faulty_disk_dep, base_dep, cmocka_dep]), suite: 'quick')
 test('sim checks on a cluster', executable('test_sim_checks_cluster', 'test_checks_cluster.c',
     dependencies: [sim_check_dep, sim_cluster_dep, cmocka_dep]), suite: 'quick')

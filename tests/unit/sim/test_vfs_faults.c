@@ -9,7 +9,7 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 #define PAGE 4096u
 

@@ -6,7 +6,7 @@
 #include "core/record/builder.h"
 #include "storage/log.h"
 #include "storage/log_dir.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 // What a batch shall be; zero fields have the usual value.
 struct batch_spec {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 storage_fixture_lib = static_library('storage_fixture', files('fixture.c', 'model.c'),
-  include_directories: root_inc, dependencies: [storage_dep, cmocka_dep])
+  include_directories: root_inc, dependencies: [faulty_disk_dep, cmocka_dep])
 foreach t : [
     'epoch_cache',
     'formats',

@@ -15,7 +15,7 @@
 #include "storage/partition_metadata.h"
 #include "storage/sparse_index.h"
 #include "storage/txn_index.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 // ---- names ------------------------------------------------------------------------------------------------
 static void segment_files_have_20_digits_and_a_suffix(void **state)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "storage/file_cache.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 struct world {
     struct vfs *fs;

@@ -12,7 +12,7 @@
 
 #include "core/base/mem.h"
 #include "storage/meta_properties.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "tests/sim/log/lm_run.h"
 #include "tools/kraft-format/format.h"
 

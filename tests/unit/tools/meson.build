@@ -5,6 +5,6 @@ test('docs/configuration', find_program('sh'), args: ['-c', '"$0" | diff - "$1"'
 # The directories of a node by seeds: the tool's own code, without the files that speak with the machine.
 format_model = executable('format_model', model_runner, files('format_model.c', '../../../tools/kraft-format/records.c', '../../../tools/kraft-format/run.c'),
   include_directories: root_inc, implicit_include_directories: false,
-  dependencies: [raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep])
+  dependencies: [raft_room_dep, faulty_disk_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep])
 test('format_model', format_model, args: ['--seeds', '500'], suite: 'quick')
 test('format_model long', format_model, args: ['--seeds', '10000', '--first', '1000'], suite: 'long', timeout: 600)

@@ -13,7 +13,7 @@
 #include "core/server/partition/partition_wake.h"
 #include "storage/file_cache.h"
 #include "storage/log_dir.h"
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 
 #define APPENDS 5000 // batches of each appender
 #define RECORDS 3    // records of a batch

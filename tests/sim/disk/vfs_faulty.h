@@ -12,8 +12,8 @@
 // Linux. What nobody syncs is written in the end (after 4 MiB or 4096 changes of a file). Time stands still
 // unless vfs_faulty_set_time moves it (mtimes). Thread-safe (one lock); deterministic if the calls come in
 // the same order.
-#ifndef KRAFT_STORAGE_VFS_FAULTY_H
-#define KRAFT_STORAGE_VFS_FAULTY_H
+#ifndef KRAFT_SIM_VFS_FAULTY_H
+#define KRAFT_SIM_VFS_FAULTY_H
 
 #include "storage/vfs.h"
 

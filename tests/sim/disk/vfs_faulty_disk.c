@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Files, directories and crashes of the faulty disk. Long because what is durable and what a crash leaves are
 // two sides of the same few lists.
-#include "storage/vfs_faulty_disk.h"
+#include "tests/sim/disk/vfs_faulty_disk.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 

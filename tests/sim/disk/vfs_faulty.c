@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The vfs of the faulty disk: every call is counted, may be failed by a rule, and then acts on the disk in
 // memory. Long because the vfs has many calls and each is short: they stand together as in vfs_posix.c.
-#include "storage/vfs_faulty.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
-#include "storage/vfs_faulty_disk.h"
+#include "tests/sim/disk/vfs_faulty_disk.h"
 
 struct fault_rule {
     uint64_t n;   // fails when it has counted down to 1; 0 = no rule

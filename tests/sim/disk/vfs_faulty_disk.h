@@ -3,8 +3,8 @@
 //
 // Each file has its bytes of now and its durable bytes; the changes between the two stand in a list. Names
 // work the same way, with one journal for the whole disk. Not thread-safe: vfs_faulty.c holds its lock.
-#ifndef KRAFT_STORAGE_VFS_FAULTY_DISK_H
-#define KRAFT_STORAGE_VFS_FAULTY_DISK_H
+#ifndef KRAFT_SIM_VFS_FAULTY_DISK_H
+#define KRAFT_SIM_VFS_FAULTY_DISK_H
 
 #include "storage/vfs.h"
 
