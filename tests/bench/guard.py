@@ -21,7 +21,7 @@ import tempfile
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import run  # noqa: E402
+import brokers  # noqa: E402
 
 # A turn of the loop makes four calls (poll, receive, write, send) for all requests that it finds.
 CALLS_MAX = {5: 0.81, 64: 0.08}
@@ -30,7 +30,7 @@ INSTRUCTIONS_MARGIN = 1.10
 FAULTS_MAX = 80  # the index in memory grows by a page every 0.8 MB of such requests
 
 
-class Guarded(run.Kraft):
+class Guarded(brokers.Kraft):
     """Kraft, under another program where `wrap` names one."""
 
     def __init__(self, opts, work, wrap=()):
@@ -103,7 +103,7 @@ def compiler(build):
 
 def main():
     args = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    args.add_argument('--build', default=os.path.join(run.TOP, 'build'), help='build directory')
+    args.add_argument('--build', default=os.path.join(brokers.TOP, 'build'), help='build directory')
     opts = args.parse_args()
     opts.build = os.path.abspath(opts.build)
     bad = 0

@@ -6,8 +6,13 @@ Usage: tests/bench/run.py [--rows P1,P3,...] [--pairs 5] [--peers kraft,kafka,nu
 
 A row is run by every peer in turn (A B C, A B C, ...), each time on a fresh topic. What is printed is the median of the
 ratios of neighbouring runs, and the median and range of each figure. docs/benchmarks.md has the method.
+
+The single-node rows are in this file. Every rows_*.py beside it adds rows by defining ROWS (names) and run(bench, rows),
+and optionally FIGURES, MARKS and LIMITS in the form that they have here.
 """
 import argparse
+import glob
+import importlib
 import json
 import os
 import shutil
@@ -19,9 +24,9 @@ import subprocess
 import sys
 import time
 
-TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from brokers import HOST, PEERS, TOP, NullTrio, Trio
+
 MIB = 1 << 20
-HOST = '127.0.0.1'
 
 # name: (what it is, load options, bytes that the run writes, unit that counts)
 PRODUCE = {
@@ -40,146 +45,6 @@ FEWER_FOR_KAFKA = {'P4a': 40000, 'P4b': 10000}  # requests; its rates are so low
 ROWS = list(PRODUCE) + ['F1', 'L1', 'M1', 'S1']
 
 
-def wait_port(port, seconds, alive):
-    """Seconds until ApiVersions is answered on the port, polled every millisecond."""
-    start = time.monotonic()
-    request = b'\x00\x00\x00\x0e' + b'\x00\x12\x00\x00' + b'\x00\x00\x00\x07' + b'\x00\x04' + b'ping'
-    while time.monotonic() - start < seconds:
-        try:
-            with socket.create_connection((HOST, port), timeout=1) as s:
-                s.settimeout(5)
-                s.sendall(request)
-                if len(s.recv(4)) == 4 and alive() is None:
-                    return time.monotonic() - start
-        except OSError:
-            time.sleep(0.001)
-        if alive() is not None:
-            raise SystemExit('a broker stopped while starting')
-    raise SystemExit(f'no answer on port {port} in {seconds} s')
-
-
-def free_ports():
-    """Two ports beside each other that nobody listens on: several runs may share a machine."""
-    while True:
-        with socket.socket() as a, socket.socket() as b:
-            a.bind((HOST, 0))
-            port = a.getsockname()[1]
-            try:
-                b.bind((HOST, port + 1))
-                return port
-            except OSError:
-                continue
-
-
-class Peer:
-    """A broker process on a fresh directory."""
-    name = ''
-
-    def __init__(self, opts, work):
-        self.opts, self.dir, self.port = opts, os.path.join(work, self.name), free_ports()
-        self.process, self.log = None, None
-
-    def command(self):
-        raise NotImplementedError
-
-    def prepare(self):
-        """Makes the directory and what must be there before the first start."""
-
-    def start(self):
-        shutil.rmtree(self.dir, ignore_errors=True)
-        os.makedirs(self.dir)
-        self.prepare()
-        with open(os.path.join(self.dir, 'out.log'), 'wb') as log:
-            begun = time.monotonic()
-            self.process = subprocess.Popen(self.command(), stdout=log, stderr=log, start_new_session=True)
-        wait_port(self.port, 60, self.process.poll)
-        return time.monotonic() - begun
-
-    def stop(self):
-        if self.process:
-            self.process.send_signal(signal.SIGTERM)
-            try:
-                self.process.wait(30)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait()
-            self.process = None
-        shutil.rmtree(self.dir, ignore_errors=True)
-
-    def cpu(self):
-        """CPU seconds of all threads, exact to the nanosecond where the kernel tells."""
-        base, total = f'/proc/{self.process.pid}/task', 0
-        for task in os.listdir(base):
-            try:
-                with open(f'{base}/{task}/schedstat') as f:
-                    total += int(f.read().split()[0])
-            except OSError:
-                pass
-        return total / 1e9
-
-    def faults(self):
-        """Page faults since the start, minor and major."""
-        with open(f'/proc/{self.process.pid}/stat') as f:
-            fields = f.read().rsplit(')', 1)[1].split()
-        return int(fields[7]) + int(fields[9])
-
-    def memory(self):
-        """(RSS, anonymous) in MiB."""
-        with open(f'/proc/{self.process.pid}/status') as f:
-            fields = dict(line.split(':', 1) for line in f if ':' in line)
-        return tuple(int(fields[k].split()[0]) / 1024 for k in ('VmRSS', 'RssAnon'))
-
-
-class Kraft(Peer):
-    name = 'kraft'
-
-    def prepare(self):
-        tools = os.path.join(self.opts.build, 'tools')
-        config = os.path.join(self.dir, 'server.properties')
-        with open(config, 'w') as f:
-            f.write(f'process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://{HOST}:{self.port},CONTROLLER://{HOST}:{self.port + 1}\n'
-                    f'controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers={HOST}:{self.port + 1}\n'
-                    f'log.dirs={self.dir}/data\nauto.create.topics.enable=false\nlog.segment.delete.delay.ms=100\n')
-        uuid = subprocess.check_output([f'{tools}/kraft-format', 'random-uuid'], text=True).strip()
-        subprocess.check_call([f'{tools}/kraft-format', 'format', '--cluster-id', uuid, '--config', config, '--standalone'], stdout=subprocess.DEVNULL)
-
-    def command(self):
-        return [os.path.join(self.opts.build, 'tools', 'kraft-server'), os.path.join(self.dir, 'server.properties')]
-
-
-class Kafka(Peer):
-    name = 'kafka'
-
-    def java(self, heap):
-        lib = self.opts.kafka
-        return ['java', f'-Xms{heap}', f'-Xmx{heap}', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:InitiatingHeapOccupancyPercent=35',
-                '-cp', f'{lib}/*:{os.path.join(TOP, "tests", "bench", "kafka")}']
-
-    def prepare(self):
-        config = os.path.join(self.dir, 'server.properties')
-        with open(config, 'w') as f:
-            f.write(f'process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://{HOST}:{self.port},CONTROLLER://{HOST}:{self.port + 1}\n'
-                    f'controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers={HOST}:{self.port + 1}\n'
-                    f'log.dirs={self.dir}/data\nauto.create.topics.enable=false\nlog.segment.delete.delay.ms=100\n'
-                    'offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n')
-        tool = self.java('256m') + ['kafka.tools.StorageTool']
-        uuid = subprocess.check_output(tool + ['random-uuid'], text=True, stderr=subprocess.DEVNULL).split()[-1]
-        subprocess.check_call(tool + ['format', '-t', uuid, '-c', config, '--standalone'], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def command(self):
-        return self.java('1g') + ['kafka.Kafka', os.path.join(self.dir, 'server.properties')]
-
-
-class Null(Peer):
-    name = 'null'
-
-    def command(self):
-        return [os.path.join(self.opts.build, 'tests', 'bench', 'null_broker'), str(self.port), self.dir]
-
-
-PEERS = {p.name: p for p in (Kraft, Kafka, Null)}
-
-
 def fetch_kafka(lib):
     """Apache Kafka's jars by Maven, once."""
     if not os.path.isdir(lib) or not os.listdir(lib):
@@ -193,6 +58,14 @@ class Bench:
         self.opts = opts
         self.work = os.path.join(opts.build, 'bench-work')
         self.results, self.topic = {}, 0
+
+    def single(self, name):
+        """One node of this peer, not started."""
+        return PEERS[name](self.opts, self.work)
+
+    def trio(self, name, settings=None):
+        """Three nodes of this peer, for use in a `with` statement."""
+        return (NullTrio if name == 'null' else Trio)(name, self.opts, self.work, settings)
 
     def load(self, peer, mode, *args):
         out = subprocess.run([os.path.join(self.opts.build, 'tests', 'bench', 'load'), mode, '--port', str(peer.port), *map(str, args)],
@@ -283,7 +156,7 @@ class Bench:
     def record(self, row, peer, result):
         result['load'] = os.getloadavg()[0]
         self.results.setdefault(row, {}).setdefault(peer.name, []).append(result)
-        show = {k: result[k] for k in ('gb_per_s', 'requests_per_s', 'cpu_s_per_gb', 'cpu_us_per_request', 'faults_per_s', 'us_p50', 'us_p99', 'start_ms', 'rss_mib', 'anon_mib') if k in result}
+        show = {k: result[k] for k, _, _ in FIGURES if k in result}
         print(f'{row} {peer.name}: ' + ' '.join(f'{k}={v:.4g}' for k, v in show.items()), file=sys.stderr, flush=True)
 
     def save(self):
@@ -291,12 +164,21 @@ class Bench:
             with open(self.opts.json, 'w') as f:
                 json.dump(self.results, f, indent=1)
 
-    def run(self):
+    def run(self, modules):
         os.makedirs(self.work, exist_ok=True)
-        rows, names = self.opts.rows, self.opts.peers
-        if 'kafka' in names:
+        if 'kafka' in self.opts.peers:
             fetch_kafka(self.opts.kafka)
-        peers = [PEERS[n](self.opts, self.work) for n in names]
+        try:
+            self.run_single_node([r for r in self.opts.rows if r in ROWS])
+            for module in modules:
+                if rows := [r for r in self.opts.rows if r in module.ROWS]:
+                    module.run(self, rows)
+                    self.save()
+        finally:
+            shutil.rmtree(self.work, ignore_errors=True)
+
+    def run_single_node(self, rows):
+        peers = [self.single(name) for name in self.opts.peers]
         try:
             for row in ('S1', 'M1'):
                 if row not in rows:
@@ -328,7 +210,6 @@ class Bench:
         finally:
             for peer in peers:
                 peer.stop()
-            shutil.rmtree(self.work, ignore_errors=True)
 
 
 FIGURES = [('gb_per_s', 'GB/s', 1), ('requests_per_s', 'requests/s', 1), ('cpu_s_per_gb', 'CPU-s/GB', -1), ('cpu_us_per_request', 'CPU us/request', -1),
@@ -341,12 +222,12 @@ def median_range(values):
 
 # What a first version must reach: row, figure, its name there, how many times Kafka's, how many times the null broker's,
 # and whether more or less is better. The mark is Kafka's multiple, or the null broker's where that is easier; rows with
-# `both` must reach the null broker's multiple in any case.
+# `both` must reach the null broker's multiple in any case. A multiple may be None.
 MARKS = [('P1', 'gb_per_s', 'P1 GB/s', 2, 0.6, 1, 'both'), ('P1', 'cpu_s_per_gb', 'P2 CPU-s/GB', 0.5, 1.6, -1, ''), ('P3a', 'requests_per_s', 'P3 1 connection, requests/s', 2.5, 0.6, 1, ''),
          ('P3b', 'requests_per_s', 'P3 100 connections, requests/s', 2.5, 0.6, 1, ''), ('P4a', 'requests_per_s', 'P4 requests/s', 5, 0.4, 1, 'both'),
          ('F1', 'gb_per_s', 'F1 GB/s', 1.5, 0.6, 1, 'both'), ('F1', 'cpu_s_per_gb', 'F1 CPU-s/GB', 1, 1.6, -1, ''),
          ('L1', 'us_p50', 'L1 p50 us', 1 / 3, 1.6, -1, ''), ('L1', 'us_p99', 'L1 p99 us', 1 / 3, 1.6, -1, ''), ('L1', 'us_p999', 'L1 p99.9 us', 1 / 3, 1.6, -1, '')]
-LIMITS = [('M1', 'rss_mib', 'M1 RSS MiB', 16), ('S1', 'start_ms', 'S1 start ms', 200)]
+LIMITS = [('M1', 'rss_mib', 'M1 RSS MiB', 8), ('S1', 'start_ms', 'S1 start ms', 200)]
 
 
 def median_ratio(results, row, key, other):
@@ -365,12 +246,14 @@ def verdicts(results):
         a, b = median_ratio(results, row, key, 'kafka'), median_ratio(results, row, key, 'null')
         if a is None and b is None:
             continue
-        by_kafka, by_null = a is not None and a * sign >= vs_kafka * sign, b is not None and b * sign >= vs_null * sign
+        by_kafka = None not in (a, vs_kafka) and a * sign >= vs_kafka * sign
+        by_null = None not in (b, vs_null) and b * sign >= vs_null * sign
         word = ('both' if by_kafka and by_null else 'by Kafka' if by_kafka else 'by null' if by_null else 'no')
         if both and not by_null:
             word = 'no'
         than = '>=' if sign > 0 else '<='
-        lines.append(f'| {name} | {show(a)} | {than} {vs_kafka:.3g} | {show(b)} | {than} {vs_null:.3g} | {word} |')
+        marks = ['' if mark is None else f'{than} {mark:.3g}' for mark in (vs_kafka, vs_null)]
+        lines.append(f'| {name} | {show(a)} | {marks[0]} | {show(b)} | {marks[1]} | {word} |')
     for row, key, name, limit in LIMITS:
         values = [r[key] for r in results.get(row, {}).get('kraft', [])]
         if values:
@@ -379,8 +262,10 @@ def verdicts(results):
     return '\n'.join(lines) + '\n'
 
 
-def markdown(results):
-    lines = ['| row | figure | kraft | kafka | null | kraft / kafka | kraft / null |', '|---|---|---|---|---|---|---|']
+def markdown(results, names):
+    others = [n for n in names if n != 'kraft']
+    head = ['row', 'figure', *names, *(f'kraft / {n}' for n in others)]
+    lines = ['| ' + ' | '.join(head) + ' |', '|' + '---|' * len(head)]
     for row, peers in results.items():
         for key, label, _ in FIGURES:
             if not any(key in r for runs in peers.values() for r in runs):
@@ -390,23 +275,44 @@ def markdown(results):
                 mine, theirs = values.get('kraft', []), values.get(other, [])
                 pairs = [a / b for a, b in zip(mine, theirs) if b]
                 return f'{statistics.median(pairs):.3g}' if pairs else ''
-            cells = [median_range(values[n]) if values.get(n) else '' for n in ('kraft', 'kafka', 'null')]
-            lines.append(f'| {row} | {label} | {cells[0]} | {cells[1]} | {cells[2]} | {ratio("kafka")} | {ratio("null")} |')
+            cells = [median_range(values[n]) if values.get(n) else '' for n in names]
+            lines.append('| ' + ' | '.join([row, label, *cells, *map(ratio, others)]) + ' |')
     return '\n'.join(lines) + '\n'
 
 
+def load_row_modules():
+    """Imports every rows_*.py and adds its figures and goals to the tables."""
+    files = sorted(glob.glob('rows_*.py', root_dir=os.path.join(TOP, 'tests', 'bench')))
+    modules = [importlib.import_module(name.removesuffix('.py')) for name in files]
+    for module in modules:
+        known = {key for key, _, _ in FIGURES}
+        FIGURES.extend(f for f in getattr(module, 'FIGURES', []) if f[0] not in known)
+        MARKS.extend(getattr(module, 'MARKS', []))
+        LIMITS.extend(getattr(module, 'LIMITS', []))
+    return modules
+
+
 def main():
+    modules = load_row_modules()
+    all_rows = ROWS + [row for module in modules for row in module.ROWS]
     args = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    args.add_argument('--rows', default=','.join(ROWS), help='rows to run: ' + ' '.join(ROWS))
+    args.add_argument('--rows', default=','.join(all_rows), help='rows to run: ' + ' '.join(all_rows))
+    args.add_argument('--short', action='store_true', help='smaller loads and shorter waits in the cluster rows')
     args.add_argument('--pairs', type=int, default=5, help='how often every peer runs a row')
     args.add_argument('--peers', default='kraft,kafka,null')
     args.add_argument('--build', default=os.path.join(TOP, 'build'), help='build directory')
+    args.add_argument('--baseline', help='build directory of another Kraft version, measured as peer "baseline"')
     args.add_argument('--kafka', default='', help="folder of Apache Kafka's jars; fetched by Maven when it is missing")
     args.add_argument('--idle', type=float, default=60, help='seconds to wait in M1')
     args.add_argument('--json', help='file for every run of every peer')
     args.add_argument('--markdown', help='file for the table')
     opts = args.parse_args()
     opts.rows, opts.peers = opts.rows.split(','), opts.peers.split(',')
+    if unknown := [r for r in opts.rows if r not in all_rows] + [p for p in opts.peers if p not in PEERS]:
+        args.error(f'unknown rows or peers: {", ".join(unknown)}')
+    if ('baseline' in opts.peers) != bool(opts.baseline):
+        args.error('the peer "baseline" and --baseline go together')
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit('terminated'))  # stops the servers on the way out
     opts.build = os.path.abspath(opts.build)
     opts.kafka = opts.kafka or os.path.join(opts.build, 'kafka-lib')
     with open('/proc/sys/net/ipv4/tcp_congestion_control') as f:
@@ -415,10 +321,10 @@ def main():
         print(f'congestion control is {congestion}: set net.ipv4.tcp_congestion_control=cubic, or loopback is paced', file=sys.stderr)
     bench = Bench(opts)
     try:
-        bench.run()
+        bench.run(modules)
     finally:
         bench.save()
-        table = verdicts(bench.results) + '\n' + markdown(bench.results)
+        table = verdicts(bench.results) + '\n' + markdown(bench.results, opts.peers)
         if opts.markdown:
             with open(opts.markdown, 'w') as f:
                 f.write(table)
