@@ -5,9 +5,10 @@
 
 const struct kp_api_info *kp_api_find(int key)
 {
-    if (key < 0 || key >= KP_API_COUNT || !kp_apis[key].name)
+    int slot = KP_API_SLOT(key);
+    if (slot < 0 || slot >= KP_API_SLOTS || kp_apis[slot].key != key || !kp_apis[slot].name)
         return NULL;
-    return &kp_apis[key];
+    return &kp_apis[slot];
 }
 
 int kp_api_request_header_version(const struct kp_api_info *api, int version)
@@ -23,9 +24,10 @@ int kp_api_response_header_version(const struct kp_api_info *api, int version)
 
 const struct kp_message_type *kp_message_of_api(int api_key, enum kp_direction direction)
 {
-    if (api_key < 0 || api_key >= KP_API_COUNT)
+    if (!kp_api_find(api_key))
         return NULL;
-    return direction == KP_REQUEST ? kp_message_requests[api_key] : kp_message_responses[api_key];
+    int slot = KP_API_SLOT(api_key);
+    return direction == KP_REQUEST ? kp_message_requests[slot] : kp_message_responses[slot];
 }
 
 const struct kp_message_type *kp_message_of_metadata(uint32_t record_type)

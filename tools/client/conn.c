@@ -222,8 +222,9 @@ int kclient_receive(struct kclient_conn *c, int api_key, int version, void *resp
 int kclient_version(const struct kclient_conn *c, int api_key, int limit)
 {
     const struct kp_api_info *api = kp_api_find(api_key);
-    int high = api->max_version < c->max_version[api_key] ? api->max_version : c->max_version[api_key];
-    int low = api->min_version > c->min_version[api_key] ? api->min_version : c->min_version[api_key];
+    int slot = KP_API_SLOT(api_key);
+    int high = api->max_version < c->max_version[slot] ? api->max_version : c->max_version[slot];
+    int low = api->min_version > c->min_version[slot] ? api->min_version : c->min_version[slot];
     if (limit >= 0 && high > limit)
         high = limit;
     return high >= low ? high : -1;
@@ -245,15 +246,15 @@ int kclient_call(struct kclient_conn *c, int api_key, int version, const void *r
 
 static void learn_versions(struct kclient_conn *c, const struct kp_api_versions_response *r)
 {
-    for (int i = 0; i < KP_API_COUNT; i++) {
+    for (int i = 0; i < KP_API_SLOTS; i++) {
         c->min_version[i] = 0;
         c->max_version[i] = -1;
     }
     for (int32_t i = 0; i < r->api_keys_count; i++) {
         const struct kp_api_versions_response_api_version *a = &r->api_keys[i];
         if (kp_api_find(a->api_key)) {
-            c->min_version[a->api_key] = a->min_version;
-            c->max_version[a->api_key] = a->max_version;
+            c->min_version[KP_API_SLOT(a->api_key)] = a->min_version;
+            c->max_version[KP_API_SLOT(a->api_key)] = a->max_version;
         }
     }
 }

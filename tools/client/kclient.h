@@ -29,8 +29,8 @@ struct kclient_conn {
     uint16_t port;                     // where it leads
     int32_t next_correlation;          // of the next request
     int32_t awaited;                   // lowest correlation id that the next response may have
-    int16_t min_version[KP_API_COUNT]; // what the server advertises; 0 to -1 where it has no such API
-    int16_t max_version[KP_API_COUNT];
+    int16_t min_version[KP_API_SLOTS]; // what the server advertises; 0 to -1 where it has no such API
+    int16_t max_version[KP_API_SLOTS];
 };
 
 // Connects and asks which versions the server has. The address is HOST and port; a name is tried at all its

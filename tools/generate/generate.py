@@ -60,7 +60,9 @@ def main():
             return 0
         errors = schema.parse_errors(next(f for f in args.files if f.endswith(".table")))
         for name, text in texts(messages, apis, errors).items():
-            (Path(args.out) / name).write_text(text)
+            path = Path(args.out) / name
+            if not path.exists() or path.read_text() != text:  # unchanged outputs trigger no rebuild
+                path.write_text(text)
     except schema.SchemaError as e:
         print(f"generate: {e}", file=sys.stderr)
         return 1

@@ -125,7 +125,11 @@ def message_header(message):
     return "\n".join(out) + "\n"
 
 
+EXTENSION_BASE = 20000  # first key of Kraft's own APIs
+
+
 def apis_header(apis):
+    kafka_count = max(a.key for a in apis if a.key < EXTENSION_BASE) + 1
     out = [
         NOTE + "// The API keys and, per key, what the protocol says of it.",
         "#ifndef KRAFT_PROTOCOL_GEN_APIS_H",
@@ -139,7 +143,11 @@ def apis_header(apis):
     out += [f"    KP_API_{snake(a.name).upper()} = {a.key}," for a in apis if not a.removed]
     out += [
         "};",
-        f"#define KP_API_COUNT {apis[-1].key + 1} // one past the highest key",
+        f"#define KP_API_COUNT {kafka_count} // one past the highest key of Kafka",
+        f"#define KP_API_EXTENSION_BASE {EXTENSION_BASE} // first key of Kraft's own APIs",
+        "// Tables of APIs are dense: Kraft's own keys take the slots after Kafka's.",
+        "#define KP_API_SLOT(key) ((key) < KP_API_EXTENSION_BASE ? (key) : (key) - KP_API_EXTENSION_BASE + KP_API_COUNT)",
+        f"#define KP_API_SLOTS (KP_API_SLOT({apis[-1].key}) + 1)",
         "",
         "#define KP_LISTENER_BROKER 1u     // served on broker listeners",
         "#define KP_LISTENER_CONTROLLER 2u // served on controller listeners",
@@ -156,7 +164,7 @@ def apis_header(apis):
         "    bool cluster_action;   // server to server: needs ClusterAction on the cluster",
         "};",
         "",
-        "extern const struct kp_api_info kp_apis[KP_API_COUNT]; // by key; see `name`",
+        "extern const struct kp_api_info kp_apis[KP_API_SLOTS]; // by KP_API_SLOT; see `name`",
         "",
         "// Row of a key; NULL where the key is unknown or no longer in use.",
         "const struct kp_api_info *kp_api_find(int key);",

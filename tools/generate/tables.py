@@ -216,9 +216,9 @@ def lookup_source(messages, apis, names):
     responses = {m.key: m for m in messages if m.kind == "response"}
     metadata = {m.key: m for m in messages if m.kind == "metadata"}
 
-    def pointers(name, count, rows):
+    def pointers(name, count, rows, index="{}"):
         lines = [f"const struct kp_message_type *const {name}[{count}] = {{"]
-        lines += [f"    [{key}] = &kp_{m.c_name}_type," for key, m in sorted(rows.items())]
+        lines += [f"    [{index.format(key)}] = &kp_{m.c_name}_type," for key, m in sorted(rows.items())]
         return lines + ["};"]
 
     out = [
@@ -235,18 +235,18 @@ def lookup_source(messages, apis, names):
     out.append("const struct kp_message_type *const kp_message_types[] = {")
     out += [f"    &kp_{m.c_name}_type," for m in by_name]
     out += ["};", f"const unsigned kp_message_types_count = {len(by_name)};", ""]
-    out += pointers("kp_message_requests", "KP_API_COUNT", requests)
-    out += pointers("kp_message_responses", "KP_API_COUNT", responses)
+    out += pointers("kp_message_requests", "KP_API_SLOTS", requests, "KP_API_SLOT({})")
+    out += pointers("kp_message_responses", "KP_API_SLOTS", responses, "KP_API_SLOT({})")
     out += pointers("kp_message_metadata", max(metadata) + 1, metadata)
     out += [f"const unsigned kp_message_metadata_count = {max(metadata) + 1};", ""]
-    out.append("const struct kp_api_info kp_apis[KP_API_COUNT] = {")
+    out.append("const struct kp_api_info kp_apis[KP_API_SLOTS] = {")
     for a in apis:
         if a.removed:
             out.append(f"    [{a.key}] = {{.name = NULL, .key = {a.key}, .max_version = -1, .max_stable = -1}},")
             continue
         listeners = " | ".join(f"KP_LISTENER_{name.upper()}" for name in a.listeners) or "0"
         out.append(
-            f'    [{a.key}] = {{"{a.name}", {a.key}, {a.versions[0]}, {a.versions[1]}, {a.stable}, {a.flexible}, '
+            f'    [KP_API_SLOT({a.key})] = {{"{a.name}", {a.key}, {a.versions[0]}, {a.versions[1]}, {a.stable}, {a.flexible}, '
             f"{listeners}, {str(a.forwarded).lower()}, {str(a.cluster_action).lower()}}},"
         )
     out += ["};", ""]

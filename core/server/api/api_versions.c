@@ -15,18 +15,20 @@
 #define FEATURES_MIN0_FROM 4 // version that may carry a lowest level of 0
 #define CLUSTER_FROM 5       // version with cluster id and node id
 
-static void list_apis(struct request *rq, struct kp_api_versions_response *out, bool only_self)
+// Kraft's own APIs are listed only to its own tools: some clients fail on keys that they do not know.
+static void list_apis(struct request *rq, struct kp_api_versions_response *out, bool only_self,
+                      bool extensions)
 {
     out->api_keys = arena_alloc(&rq->arena, REQUEST_APIS_MAX * sizeof *out->api_keys);
-    for (int key = 0; key < REQUEST_APIS_MAX; key++) {
-        const struct request_api *api = request_table[key];
+    for (int slot = 0; slot < (extensions ? KP_API_SLOTS : KP_API_COUNT); slot++) {
+        const struct request_api *api = request_table[slot];
         bool served = api != NULL && (rq->listener->controller ? api->on_controller : api->on_broker) != NULL;
-        if (!served || (only_self && key != KP_API_API_VERSIONS)) {
+        if (!served || (only_self && api->key != KP_API_API_VERSIONS)) {
             continue;
         }
         struct kp_api_versions_response_api_version *v = &out->api_keys[out->api_keys_count++];
         kp_api_versions_response_api_version_init(v);
-        v->api_key = (int16_t)key;
+        v->api_key = (int16_t)api->key;
         v->min_version = api->advertised_min;
         v->max_version = api->version_max;
     }
@@ -111,7 +113,7 @@ static void handle(struct request *rq)
     kp_api_versions_response_init(&out);
     if (rq->unsupported_version) {
         out.error_code = KE_UNSUPPORTED_VERSION;
-        list_apis(rq, &out, true);
+        list_apis(rq, &out, true, false);
         REQUEST_REPLY(rq, api_versions_response, &out);
         return;
     }
@@ -122,7 +124,7 @@ static void handle(struct request *rq)
     out.throttle_time_ms = rq->throttle_ms;
     out.error_code = judge(rq, in);
     if (out.error_code == KE_NONE) {
-        list_apis(rq, &out, false);
+        list_apis(rq, &out, false, slice_equal_str(in->client_software_name, "kraft-tools"));
         if (rq->version >= FEATURES_FROM) {
             list_features(rq, &out);
         }

@@ -171,7 +171,7 @@ static void handler_done(struct request *rq, int16_t error, struct slice answer,
         return;
     }
     log_warn(request_broker(rq)->log, "forward", "a request could not be forwarded", "api=%s error=%s",
-             kp_apis[rq->api_key].name, kafka_error_name(error));
+             kp_apis[KP_API_SLOT(rq->api_key)].name, kafka_error_name(error));
     request_close(rq); // the client tries again elsewhere
 }
 

@@ -198,7 +198,8 @@ struct rope *request_reply_begin(struct request *rq)
     struct rope *out = c != NULL && c->first == rq ? &c->out : &rq->reply;
     rq->out = out;
     rq->reply_start = out->len;
-    bool flexible = rq->api_key != KP_API_API_VERSIONS && rq->version >= kp_apis[rq->api_key].flexible_from;
+    bool flexible =
+        rq->api_key != KP_API_API_VERSIONS && rq->version >= kp_apis[KP_API_SLOT(rq->api_key)].flexible_from;
     size_t prefix = rq->embedded_cb != NULL ? 0 : 4; // an embedded reply is framed by what it is in
     uint8_t *head = rope_reserve(out, prefix + 4 + flexible);
     rq->reply_size = prefix > 0 ? head : NULL;
@@ -215,7 +216,7 @@ void request_reply_end(struct request *rq, int err)
     size_t size = rq->out->len - rq->reply_start;
     if (err != 0 || size > INT32_MAX) {
         log_error(rq->loop->log, "request", "a reply could not be encoded", "api=%s version=%d error=%s",
-                  kp_apis[rq->api_key].name, rq->version, err_text(err));
+                  kp_apis[KP_API_SLOT(rq->api_key)].name, rq->version, err_text(err));
         if (rq->embedded_cb != NULL) {
             rope_clear(&rq->reply); // the embedder sees an empty reply
         } else if (rq->conn != NULL) {
@@ -261,8 +262,8 @@ bool request_decoded(struct request *rq, int err)
         return true;
     }
     log_warn(rq->loop->log, "request", "malformed request, connection closed",
-             "api=%s version=%d client=" SLICE_FMT " error=%s", kp_apis[rq->api_key].name, rq->version,
-             SLICE_ARG(rq->ctx->client_host), err_text(err));
+             "api=%s version=%d client=" SLICE_FMT " error=%s", kp_apis[KP_API_SLOT(rq->api_key)].name,
+             rq->version, SLICE_ARG(rq->ctx->client_host), err_text(err));
     request_close(rq);
     return false;
 }
@@ -274,8 +275,8 @@ bool request_has_room(struct request *rq, size_t count, size_t each)
         return true;
     }
     log_warn(rq->loop->log, "request", "request asks for too much at once, connection closed",
-             "api=%s version=%d client=" SLICE_FMT " count=%zu", kp_apis[rq->api_key].name, rq->version,
-             SLICE_ARG(rq->ctx->client_host), count);
+             "api=%s version=%d client=" SLICE_FMT " count=%zu", kp_apis[KP_API_SLOT(rq->api_key)].name,
+             rq->version, SLICE_ARG(rq->ctx->client_host), count);
     request_close(rq);
     return false;
 }
@@ -314,7 +315,7 @@ static int parse_header(struct request *rq, const uint8_t *p, size_t len)
     rq->version = (int16_t)bytes_load_be16(p + 2);
     rq->correlation_id = (int32_t)bytes_load_be32(p + 4);
     const struct kp_api_info *info = kp_api_find(rq->api_key);
-    rq->api = rq->api_key >= 0 && rq->api_key < REQUEST_APIS_MAX ? request_table[rq->api_key] : NULL;
+    rq->api = info ? request_table[KP_API_SLOT(rq->api_key)] : NULL;
     if (info == NULL || rq->api == NULL) {
         return ERR_UNSUPPORTED;
     }

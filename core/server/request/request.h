@@ -59,8 +59,8 @@ struct request_api {
     request_handler *on_controller; // on a controller listener
 };
 
-#define REQUEST_APIS_MAX 128                                            // api keys end below this
-extern const struct request_api *const request_table[REQUEST_APIS_MAX]; // by api key; NULL = nowhere served
+#define REQUEST_APIS_MAX 128                                            // slots of the table
+extern const struct request_api *const request_table[REQUEST_APIS_MAX]; // by KP_API_SLOT; NULL: not served
 
 // A Kafka listener: what its connections may ask for. Made once, before node_listen; constant afterwards.
 struct request_listener {

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include "core/protocol/gen/apis.h"
 #include "core/protocol/json.h"
 #include "tests/vectors/vectors.h"
 
@@ -187,7 +188,7 @@ static void every_version_of_every_message_is_in_the_vectors(void **state)
     for (unsigned t = 0; t < kp_message_types_count; t++)
         for (int version = kp_message_types[t]->min_version; version <= kp_message_types[t]->max_version;
              version++)
-            if (!seen[t][version])
+            if (!seen[t][version] && kp_message_types[t]->key < KP_API_EXTENSION_BASE)
                 fail_msg("%s v%d has no vector", kp_message_types[t]->name, version);
     free(seen);
 }

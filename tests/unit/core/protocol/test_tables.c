@@ -91,11 +91,12 @@ static void an_error_code_that_does_not_exist_has_a_name_all_the_same(void **sta
 
 static void every_api_has_both_messages_and_removed_ones_have_none(void **state)
 {
-    for (int key = -1; key <= KP_API_COUNT; key++) {
+    for (int key = -1; key <= INT16_MAX; key++) {
         const struct kp_api_info *api = kp_api_find(key);
         assert_int_equal(kp_message_of_api(key, KP_REQUEST) != NULL, api != NULL);
         assert_int_equal(kp_message_of_api(key, KP_RESPONSE) != NULL, api != NULL);
         if (api) {
+            assert_int_equal(api->key, key);
             assert_int_equal(kp_message_of_api(key, KP_REQUEST)->flexible_from, api->flexible_from);
             assert_int_equal(kp_message_of_api(key, KP_RESPONSE)->max_version, api->max_version);
         }
