@@ -12,6 +12,8 @@ import kafka
 import kraft
 import quorum
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope='module')
 def node():

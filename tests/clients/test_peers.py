@@ -18,7 +18,8 @@ def peer(request):
 
 
 def by_peer(*names):
-    return pytest.mark.parametrize('peer', names or PEERS, indirect=True)
+    cases = [pytest.param(name, marks=pytest.mark.slow if name == 'java' else ()) for name in names or PEERS]
+    return pytest.mark.parametrize('peer', cases, indirect=True)
 
 
 def what_it_sends(peer, count):
@@ -38,6 +39,7 @@ def test_20000_records_come_back_equal(node, peer, codec, acks):
 
 @by_peer()
 @pytest.mark.parametrize('codec', records.CODECS)
+@pytest.mark.slow
 def test_a_million_lines_of_text_come_back_equal(node, peer, codec, million_lines, tmp_path):
     topic = f'{peer.name}-{codec}-million'
     peers.make_topic(node, topic)
@@ -50,6 +52,7 @@ def test_a_million_lines_of_text_come_back_equal(node, peer, codec, million_line
 
 @pytest.mark.parametrize('codec', records.CODECS)
 @by_peer()
+@pytest.mark.slow
 def test_what_one_client_writes_the_others_read(node, peer, codec, kcat, confluent, java):
     topic = f'{peer.name}-{codec}-for-others'
     peers.make_topic(node, topic)

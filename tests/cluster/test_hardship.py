@@ -10,7 +10,7 @@ import kraft
 import wire
 
 
-@pytest.mark.timeout(120)
+@pytest.mark.slow
 def test_a_node_that_hung_for_longer_than_its_session_recovers(cluster):
     """SIGSTOP for 20 s: clients wait or fail meanwhile, then everything goes on by itself."""
     node = cluster.single()

@@ -12,6 +12,8 @@ import pytest
 import nemeses
 import trial
 
+pytestmark = pytest.mark.slow
+
 MINUTES = float(os.environ.get('KRAFT_NEMESIS_MINUTES', '1'))
 DISK_MIB = 96 if MINUTES <= 10 else 400 + int(MINUTES * 4)  # what is written, and the metadata log until it is cut
 

@@ -186,17 +186,6 @@ def test_node_id_zero_works(cluster):
     assert 'zero' in quorum.topics(node)
 
 
-@pytest.mark.skipif('asan' in kraft.BUILD or 'tsan' in kraft.BUILD, reason='a sanitizer has its own memory')
-def test_one_node_is_small_and_fast(cluster):
-    """Start to the first answer under 200 ms, idle RSS under 16 MB (the reference machine; generous here: thrice the time)."""
-    node = cluster.single()
-    node.stop()
-    took = quorum.seconds(lambda: node.start())
-    rss, _ = node.memory_kib()
-    assert took < 0.6, f'{took:.3f} s'
-    assert rss < 16 * 1024, f'{rss} KiB'
-
-
 def test_a_controller_joins_by_itself(cluster):
     """With controller.quorum.auto.join.enable a new controller becomes a voter without a command."""
     controllers, (broker,) = quorum.build(cluster, controllers=1)

@@ -4,9 +4,13 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 import kafka
 import kraft
 import quorum
+
+pytestmark = pytest.mark.slow
 
 
 class StockBroker:

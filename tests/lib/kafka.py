@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Apache Kafka's own client and tools, fetched by Maven once, as users of both would run them."""
+import fcntl
 import os
 import shutil
 import subprocess
@@ -13,10 +14,12 @@ JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 
 
 def classpath():
-    if not os.path.isdir(LIB) or not any(n.startswith('kafka_2') for n in os.listdir(LIB)):
-        os.makedirs(LIB, exist_ok=True)
-        shutil.copy(os.path.join(HOME, 'pom.xml'), LIB)
-        subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={LIB}'], cwd=LIB, check=True)
+    os.makedirs(LIB, exist_ok=True)
+    with open(os.path.join(LIB, 'lock'), 'w') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
+        if not any(n.startswith('kafka_2') for n in os.listdir(LIB)):
+            shutil.copy(os.path.join(HOME, 'pom.xml'), LIB)
+            subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={LIB}'], cwd=LIB, check=True)
     return f'{LIB}/*:{HOME}'
 
 

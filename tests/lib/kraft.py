@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real Kraft processes for tests: format, start, stop, kill, and what to ask them."""
+import itertools
 import os
 import random
 import shutil
@@ -15,6 +16,16 @@ HOST = '127.0.0.1'
 SANITIZED = any(k in os.environ for k in ('ASAN_OPTIONS', 'TSAN_OPTIONS'))  # memory is then not measured
 
 
+def port_range():
+    """Parallel test workers take turns through disjoint ranges, so a stopped node finds its port free when it restarts."""
+    worker = int(os.environ.get('PYTEST_XDIST_WORKER', 'gw0')[2:])
+    ports = range(15000 + worker, 29000, int(os.environ.get('PYTEST_XDIST_WORKER_COUNT', 1)))
+    return itertools.cycle(random.SystemRandom().sample(ports, len(ports)))
+
+
+PORTS = port_range()
+
+
 def tool(name):
     return os.path.join(BUILD, 'tools', name)
 
@@ -23,7 +34,7 @@ def free_ports(count):
     """Ports that nobody listens on now, from below the ephemeral range so that no client takes them meanwhile."""
     found = []
     while len(found) < count:
-        port = random.randrange(15000, 32000)
+        port = next(PORTS)
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:

@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 import sys
+import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -168,14 +169,22 @@ def tracked():
         return found
 
 
+def last_pass(stamp: str | None) -> float:
+    """When these rules last passed, so that only files changed since then are read; 0 if they never did."""
+    passed = os.path.getmtime(stamp) if stamp and os.path.exists(stamp) else 0
+    return passed if os.path.getctime(__file__) < passed else 0
+
+
 def main():
     args = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     args.add_argument('--gen', help='build directory whose generated sources are checked too')
     args.add_argument('--stamp', help='file to write when nothing was found')
     opts = args.parse_args()
     lint = Lint()
+    began = time.time() - 1  # file times are coarser than the clock
+    passed = last_pass(opts.stamp)
     for path in sorted(tracked()):
-        if path.endswith(('.c', '.h', '.py', '.sh', 'meson.build')):
+        if path.endswith(('.c', '.h', '.py', '.sh', 'meson.build')) and os.path.getctime(os.path.join(TOP, path)) >= passed:
             with open(os.path.join(TOP, path), encoding='utf-8', errors='replace') as f:
                 text = f.read()
             if text.strip():
@@ -183,7 +192,7 @@ def main():
     if opts.gen:
         gen = os.path.join(opts.gen, 'core', 'protocol', 'gen')
         for name in sorted(os.listdir(gen)) if os.path.isdir(gen) else []:
-            if name.endswith(('.c', '.h')):
+            if name.endswith(('.c', '.h')) and os.path.getctime(os.path.join(gen, name)) >= passed:
                 with open(os.path.join(gen, name), encoding='utf-8', errors='replace') as f:
                     lint.file('core/protocol/gen/' + name, f.read(), generated=True)
     for note in lint.notes:
@@ -196,6 +205,7 @@ def main():
     if opts.stamp:
         with open(opts.stamp, 'w', encoding='utf-8', errors='replace') as f:
             f.write('ok\n')
+        os.utime(opts.stamp, (began, began))
     return 0
 
 

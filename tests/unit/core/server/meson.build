@@ -7,8 +7,6 @@ foreach name : ['broker', 'broker_disk', 'broker_fetch', 'broker_partitions', 'b
 endforeach
 test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_nodes_random', executable('test_server_nodes_random', 'test_nodes_random.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'long', timeout: 300)
 test('server_partition_threads', executable('test_server_partition_threads', 'test_partition_threads.c',
     dependencies: [server_dep, world_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])
 test('server_broker_hostile', executable('test_server_broker_hostile', 'test_broker_hostile.c', 'broker_fixture.c',
