@@ -66,6 +66,7 @@ struct controller_opts {
     bool delete_topics;          // delete.topic.enable
     uint32_t session_timeout_ms; // broker.session.timeout.ms
     uint32_t balance_grace_ms;   // a broker gets no leaders back for this long after it was unfenced
+    struct uuid local_broker;    // incarnation of the broker in this process; zero if there is none
     double imbalance_limit;      // leader.imbalance.per.broker.percentage / 100
     const struct config_validator *configs; // NULL: every config is taken as it is
 };
@@ -79,6 +80,7 @@ struct controller {
     time_ms wall;                         // wall clock
     int16_t kraft_version;                // of the quorum: 0 static voters, 1 dynamic
     log_offset next_offset;               // offset that the first record of this operation gets
+    struct slice client_id;               // of the request; null for an internal operation
     struct controller_random random;      // random bits
     struct arena *arena;                  // takes responses, records and texts
     struct slice

@@ -16,17 +16,17 @@
 
 // Copies the features of a registration request into its record and marks a stock node (release.h). A macro
 // because the four generated structs are distinct types with the same fields.
-#define COPY_FEATURES(arena, record, request)                                                                \
+#define COPY_FEATURES(c, record, request)                                                                    \
     do {                                                                                                     \
         int32_t count = (request)->features_count > 0 ? (request)->features_count : 0;                       \
-        struct image_feature_range *ranges = arena_alloc(arena, ((size_t)count + 1) * sizeof *ranges);       \
+        struct image_feature_range *ranges = arena_alloc((c)->arena, ((size_t)count + 1) * sizeof *ranges);  \
         for (int32_t f = 0; f < count; f++)                                                                  \
             ranges[f] = (struct image_feature_range){(request)->features[f].name,                            \
                                                      (request)->features[f].min_supported_version,           \
                                                      (request)->features[f].max_supported_version};          \
-        if (release_needs_stock_mark(ranges, count))                                                         \
+        if (release_needs_stock_mark(ranges, count, (c)->client_id))                                         \
             ranges[count++] = (struct image_feature_range){SLICE_LIT(FEATURE_RELEASE), 0, RELEASE_STOCK};    \
-        (record)->features = arena_zalloc(arena, (size_t)count * sizeof *(record)->features + 1);            \
+        (record)->features = arena_zalloc((c)->arena, (size_t)count * sizeof *(record)->features + 1);       \
         (record)->features_count = count;                                                                    \
         for (int32_t f = 0; f < count; f++) {                                                                \
             (record)->features[f].name = ranges[f].name;                                                     \
@@ -185,7 +185,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].port = in->listeners[i].port;
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
-    COPY_FEATURES(c->arena, r, in);
+    COPY_FEATURES(c, r, in);
     if (version >= 3 && in->log_dirs_count > 0) {
         r->log_dirs = in->log_dirs;
         r->log_dirs_count = in->log_dirs_count;
@@ -276,7 +276,7 @@ void controller_register_controller(struct controller *c, const struct kp_contro
         r->end_points[i].port = in->listeners[i].port;
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
-    COPY_FEATURES(c->arena, r, in);
+    COPY_FEATURES(c, r, in);
 }
 
 void controller_unregister_controller(struct controller *c, const struct kp_unregister_controller_request *in,

@@ -35,8 +35,12 @@ struct controller_session *controller_session_of(struct controller_sessions *s, 
         (void)hmap_put_u64(&s->by_id, (uint32_t)id, session);
     }
     if (session->epoch != epoch)
-        *session = (struct controller_session){
-            .id = id, .epoch = epoch, .heard = s->started, .metadata_offset = -1, .shutdown_offset = -1};
+        *session = (struct controller_session){.id = id,
+                                               .epoch = epoch,
+                                               .heard = s->started,
+                                               .unfenced = s->started,
+                                               .metadata_offset = -1,
+                                               .shutdown_offset = -1};
     return session;
 }
 

@@ -14,6 +14,9 @@ struct controller_session {
     broker_epoch epoch;         // registration that it belongs to
     mono_us heard;              // time of the last valid heartbeat (or of the table's start)
     log_offset metadata_offset; // what the broker has replayed, from its heartbeats; -1 not heard yet
+    mono_us unfenced;           // when it was last unfenced (or the table's start)
+    bool contacted;             // it has registered with or sent a heartbeat to this controller
+    bool rebalancing;           // a balance run for it was cut short by the batch limit
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none

@@ -59,12 +59,16 @@ int16_t release_of(const struct image_feature_range *features, int32_t count)
     return has_first_release_ranges(features, count) ? RELEASE_FIRST : RELEASE_STOCK;
 }
 
-bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count)
+bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
+                              struct slice client_id)
 {
     if (!has_first_release_ranges(features, count))
         return false;
     for (int32_t i = 0; i < count; i++)
         if (!same_range(&features[i], &first_release[i]))
+            return true;
+    for (size_t i = 0; i < client_id.len; i++) // the first release sends its node id
+        if (client_id.data[i] < '0' || client_id.data[i] > '9')
             return true;
     return false;
 }

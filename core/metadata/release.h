@@ -4,9 +4,9 @@
 // Kraft nodes register the pseudo-feature FEATURE_RELEASE with their release level as its maximum. It is
 // never finalized. Registrations stay in the image while a node is stopped, so the gate needs no probe.
 //
-// The first release registers no such feature, and the same ranges as Apache Kafka 4.4. The two differ only
-// in the order of the list, which the image does not keep, so the controller marks stock nodes when they
-// register (release_needs_stock_mark).
+// The first release registers no such feature, and the same ranges as Apache Kafka 4.4. It is recognized by
+// the exact form of its request (order of the list, client id), which the image does not keep, so the
+// controller marks stock nodes when they register (release_needs_stock_mark).
 //
 // To gate something new: add a release level, make it RELEASE_CURRENT, and add a capability with its row in
 // release.c.
@@ -39,7 +39,8 @@ enum capability {
 int16_t release_of(const struct image_feature_range *features, int32_t count);
 // Whether a registration with these features, in the order of the request, comes from a stock node that
 // release_of would mistake for the first release.
-bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count);
+bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
+                              struct slice client_id);
 
 bool release_broker_can(const struct image_broker *broker, enum capability what);
 // Whether every registered broker and controller, running or not, has the capability. If not, `why` (may be

@@ -322,6 +322,7 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
     controller_node_context(cn, op->arena, &c);
     c.image = cn->latest;
     c.next_offset = next_offset;
+    c.client_id = op->rq ? op->rq->client_id : SLICE_NULL;
     op->type->decide(op, &c, records);
 }
 
