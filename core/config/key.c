@@ -4,76 +4,62 @@
 
 #include "core/config/table.h"
 
-#define PARTS_MAX 3
 #define NAME_BYTES_MAX 96 // longer names are near nothing
 
-struct part {
-    const struct config_key *keys; // sorted by name
-    size_t count;                  // of them
+static const struct config_table *const tables[] = {
+    &config__broker_groups,  &config__broker_listeners,    &config__broker_log,      &config__broker_node,
+    &config__broker_quorum,  &config__broker_replication,  &config__broker_security, &config__broker_share,
+    &config__broker_tiered,  &config__broker_transactions, &config__topic,           &config__group,
+    &config__client_metrics, &config__quota_client,        &config__quota_ip,
 };
-
-// The parts of a kind in order; those not used have a count of 0.
-static void parts_of(enum config_kind kind, struct part out[PARTS_MAX])
-{
-    memset(out, 0, sizeof(struct part) * PARTS_MAX);
-    switch (kind) {
-    case CONFIG_KIND_BROKER:
-        out[0] = (struct part){config__broker_a, config__broker_a_count};
-        out[1] = (struct part){config__broker_i, config__broker_i_count};
-        out[2] = (struct part){config__broker_r, config__broker_r_count};
-        break;
-    case CONFIG_KIND_TOPIC:
-        out[0] = (struct part){config__topic, config__topic_count};
-        break;
-    case CONFIG_KIND_GROUP:
-        out[0] = (struct part){config__group, config__group_count};
-        break;
-    case CONFIG_KIND_CLIENT_METRICS:
-        out[0] = (struct part){config__client_metrics, config__client_metrics_count};
-        break;
-    case CONFIG_KIND_QUOTA_CLIENT:
-        out[0] = (struct part){config__quota_client, config__quota_client_count};
-        break;
-    case CONFIG_KIND_QUOTA_IP:
-        out[0] = (struct part){config__quota_ip, config__quota_ip_count};
-        break;
-    }
-}
+#define TABLE_COUNT (sizeof tables / sizeof(const struct config_table *))
 
 size_t config_key_count(enum config_kind kind)
 {
-    struct part parts[PARTS_MAX];
-    parts_of(kind, parts);
-    return parts[0].count + parts[1].count + parts[2].count;
+    size_t count = 0;
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        count += tables[i]->keys[0].kind == kind ? tables[i]->count : 0;
+    }
+    return count;
 }
 
-const struct config_key *config_key_at(enum config_kind kind, size_t index)
+// The number of keys in the table that sort at or before `name`.
+static size_t upper_bound(const struct config_table *t, struct slice name)
 {
-    struct part parts[PARTS_MAX];
-    parts_of(kind, parts);
-    for (int i = 0; i < PARTS_MAX; i++) {
-        if (index < parts[i].count) {
-            return &parts[i].keys[index];
+    size_t low = 0, high = t->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (slice_compare(name, slice_str(t->keys[middle].name)) < 0) {
+            high = middle;
+        } else {
+            low = middle + 1;
         }
-        index -= parts[i].count;
     }
-    return NULL;
+    return low;
+}
+
+const struct config_key *config_key_next(enum config_kind kind, const struct config_key *previous)
+{
+    struct slice name = slice_str(previous ? previous->name : "");
+    const struct config_key *next = NULL;
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        const struct config_table *t = tables[i];
+        size_t at = t->keys[0].kind == kind ? upper_bound(t, name) : t->count;
+        if (at < t->count &&
+            (!next || slice_compare(slice_str(t->keys[at].name), slice_str(next->name)) < 0)) {
+            next = &t->keys[at];
+        }
+    }
+    return next;
 }
 
 static const struct config_key *find_exact(enum config_kind kind, struct slice name)
 {
-    size_t low = 0, high = config_key_count(kind);
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        const struct config_key *k = config_key_at(kind, middle);
-        int order = slice_compare(name, slice_str(k->name));
-        if (order == 0) {
-            return k;
-        }
-        if (order < 0) {
-            high = middle;
-        } else {
-            low = middle + 1;
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        const struct config_table *t = tables[i];
+        size_t at = t->keys[0].kind == kind ? upper_bound(t, name) : 0;
+        if (at > 0 && slice_equal(name, slice_str(t->keys[at - 1].name))) {
+            return &t->keys[at - 1];
         }
     }
     return NULL;
@@ -142,8 +128,8 @@ const char *config_nearest(enum config_kind kind, struct slice name)
     }
     size_t limit = name.len / 4 < 4 ? name.len / 4 : 4;
     size_t best_distance = limit + 1;
-    for (size_t i = 0; i < config_key_count(kind); i++) {
-        struct slice known = slice_str(config_key_at(kind, i)->name);
+    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
+        struct slice known = slice_str(k->name);
         size_t gap = known.len > name.len ? known.len - name.len : name.len - known.len;
         if (gap >= best_distance || known.len > NAME_BYTES_MAX) {
             continue;

@@ -72,9 +72,9 @@ struct config_key {
 // allows one, and then "MECHANISM." before the sasl keys; the key without prefix is given.
 const struct config_key *config_find(enum config_kind kind, struct slice name);
 
-// All keys of a kind, sorted by name: config_key_at(kind, 0 .. config_key_count(kind) - 1).
 size_t config_key_count(enum config_kind kind);
-const struct config_key *config_key_at(enum config_kind kind, size_t index);
+// Iterates over the keys of a kind in name order. Start with NULL; the result is NULL after the last key.
+const struct config_key *config_key_next(enum config_kind kind, const struct config_key *previous);
 
 static inline bool config_is_sensitive(const struct config_key *k)
 {

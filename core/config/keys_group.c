@@ -2,7 +2,7 @@
 // Group and client metrics keys, and quotas.
 #include "core/config/table.h"
 
-const struct config_key config__group[] = {
+static const struct config_key group_keys[] = {
     {.name = "consumer.assignment.interval.ms",
      .value = "1000",
      .valid = "[0,...]",
@@ -184,9 +184,9 @@ const struct config_key config__group[] = {
      .importance = CONFIG_MEDIUM,
      .flags = CONFIG_INTERNAL},
 };
-const size_t config__group_count = sizeof config__group / sizeof *config__group;
+const struct config_table config__group = CONFIG_TABLE(group_keys);
 
-const struct config_key config__client_metrics[] = {
+static const struct config_key client_metrics_keys[] = {
     {.name = "interval.ms",
      .value = "300000",
      .kind = CONFIG_KIND_CLIENT_METRICS,
@@ -203,9 +203,9 @@ const struct config_key config__client_metrics[] = {
      .type = CONFIG_LIST,
      .importance = CONFIG_MEDIUM},
 };
-const size_t config__client_metrics_count = sizeof config__client_metrics / sizeof *config__client_metrics;
+const struct config_table config__client_metrics = CONFIG_TABLE(client_metrics_keys);
 
-const struct config_key config__quota_client[] = {
+static const struct config_key quota_client_keys[] = {
     {.name = "consumer_byte_rate",
      .value = "9223372036854775807",
      .kind = CONFIG_KIND_QUOTA_CLIENT,
@@ -227,9 +227,9 @@ const struct config_key config__quota_client[] = {
      .type = CONFIG_DOUBLE,
      .importance = CONFIG_MEDIUM},
 };
-const size_t config__quota_client_count = sizeof config__quota_client / sizeof *config__quota_client;
+const struct config_table config__quota_client = CONFIG_TABLE(quota_client_keys);
 
-const struct config_key config__quota_ip[] = {
+static const struct config_key quota_ip_keys[] = {
     {.name = "connection_creation_rate",
      .value = "2147483647",
      .valid = "[0,...]",
@@ -237,4 +237,4 @@ const struct config_key config__quota_ip[] = {
      .type = CONFIG_INT,
      .importance = CONFIG_MEDIUM},
 };
-const size_t config__quota_ip_count = sizeof config__quota_ip / sizeof *config__quota_ip;
+const struct config_table config__quota_ip = CONFIG_TABLE(quota_ip_keys);

@@ -2,7 +2,7 @@
 // Topic keys.
 #include "core/config/table.h"
 
-const struct config_key config__topic[] = {
+static const struct config_key topic_keys[] = {
     {.name = "cleanup.policy",
      .value = "delete",
      .valid = "[compact, delete]",
@@ -305,4 +305,4 @@ const struct config_key config__topic[] = {
      .flags = CONFIG_OBEYED,
      .doc = "Whether a replica out of sync may lead when no other is left, at the price of lost records."},
 };
-const size_t config__topic_count = sizeof config__topic / sizeof *config__topic;
+const struct config_table config__topic = CONFIG_TABLE(topic_keys);

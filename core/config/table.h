@@ -5,11 +5,19 @@
 
 #include "core/config/key.h"
 
-extern const struct config_key config__broker_a[], config__broker_i[], config__broker_r[]; // in this order
-extern const struct config_key config__topic[], config__group[], config__client_metrics[];
-extern const struct config_key config__quota_client[], config__quota_ip[];
-extern const size_t config__broker_a_count, config__broker_i_count, config__broker_r_count;
-extern const size_t config__topic_count, config__group_count, config__client_metrics_count;
-extern const size_t config__quota_client_count, config__quota_ip_count;
+struct config_table {
+    const struct config_key *keys; // sorted by name, all of one kind
+    size_t count;                  // at least 1
+};
+#define CONFIG_TABLE(keys)                                                                                   \
+    {                                                                                                        \
+        (keys), sizeof(keys) / sizeof *(keys)                                                                \
+    }
+
+extern const struct config_table config__broker_groups, config__broker_listeners, config__broker_log,
+    config__broker_node, config__broker_quorum, config__broker_replication, config__broker_security,
+    config__broker_share, config__broker_tiered, config__broker_transactions;
+extern const struct config_table config__topic, config__group, config__client_metrics, config__quota_client,
+    config__quota_ip;
 
 #endif

@@ -60,8 +60,7 @@ static void print_obeyed(enum config_kind kind, const char *title)
     bool broker = kind == CONFIG_KIND_BROKER;
     printf("\n## %s\n\n| key | type | default | allowed | %s | meaning |\n|---|---|---|---|---|---|\n", title,
            broker ? "may change" : "broker key behind it");
-    for (size_t i = 0; i < config_key_count(kind); i++) {
-        const struct config_key *k = config_key_at(kind, i);
+    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
         if (!(k->flags & CONFIG_OBEYED) || (k->flags & CONFIG_INTERNAL)) {
             continue;
         }
@@ -86,8 +85,7 @@ static void print_idle(enum config_kind kind, const char *title)
 {
     const char *separator = "";
     printf("\n### %s\n\n", title);
-    for (size_t i = 0; i < config_key_count(kind); i++) {
-        const struct config_key *k = config_key_at(kind, i);
+    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
         if (!(k->flags & (CONFIG_OBEYED | CONFIG_INTERNAL))) {
             printf("%s`%s`", separator, k->name);
             separator = ",\n";

@@ -106,8 +106,7 @@ static void describe_all_keys(struct describing *d, const asked_resource *r, con
 {
     size_t count = config_key_count((enum config_kind)r->resource_type);
     out->configs = arena_alloc(&d->rq->arena, (count + 1) * sizeof *out->configs);
-    for (size_t i = 0; i < count; i++) {
-        const struct config_key *k = config_key_at((enum config_kind)r->resource_type, i);
+    for (const struct config_key *k = NULL; (k = config_key_next((enum config_kind)r->resource_type, k));) {
         struct slice name = slice_str(k->name);
         if (is_asked(r, name))
             add_key(d, chain, k, name, out);

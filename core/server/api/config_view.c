@@ -99,8 +99,7 @@ static void each_key(void *data, int8_t type, void (*each)(void *to, struct slic
 {
     if (!has_kind(type))
         return;
-    for (size_t i = 0; i < config_key_count((enum config_kind)type); i++) {
-        const struct config_key *k = config_key_at((enum config_kind)type, i);
+    for (const struct config_key *k = NULL; (k = config_key_next((enum config_kind)type, k));) {
         if (!(k->flags & CONFIG_INTERNAL))
             each(to, slice_str(k->name));
     }

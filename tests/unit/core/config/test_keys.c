@@ -64,9 +64,13 @@ static void keys_are_sorted_and_defaults_are_allowed(void **state)
     enum config_kind kinds[] = {CONFIG_KIND_BROKER,         CONFIG_KIND_TOPIC,        CONFIG_KIND_GROUP,
                                 CONFIG_KIND_CLIENT_METRICS, CONFIG_KIND_QUOTA_CLIENT, CONFIG_KIND_QUOTA_IP};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        for (size_t n = 0; n < config_key_count(kinds[i]); n++) {
-            const struct config_key *k = config_key_at(kinds[i], n);
-            assert_true(n == 0 || strcmp(config_key_at(kinds[i], n - 1)->name, k->name) < 0);
+        size_t seen = 0;
+        const char *previous = "";
+        for (const struct config_key *k = NULL; (k = config_key_next(kinds[i], k));) {
+            assert_true(strcmp(previous, k->name) < 0);
+            assert_ptr_equal(config_find(kinds[i], slice_str(k->name)), k);
+            previous = k->name;
+            seen++;
             struct errmsg msg;
             if (k->value && config_check(k, slice_str(k->value), &msg)) {
                 fail_msg("%s", msg.text);
@@ -76,6 +80,8 @@ static void keys_are_sorted_and_defaults_are_allowed(void **state)
                 assert_non_null(config_find(CONFIG_KIND_BROKER, slice_str(k->broker_keys[b])));
             }
         }
+        assert_int_equal(seen,
+                         config_key_count(kinds[i])); // fails for a key that is out of order or listed twice
     }
 }
 
