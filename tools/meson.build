@@ -2,12 +2,19 @@
 # The programs, each in its folder; declared here so that they lie side by side in the build folder.
 subdir('lint')
 
+cli_lib = static_library('cli', files('cli/args.c', 'cli/help.c'),
+  c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
+  include_directories: root_inc,
+  implicit_include_directories: false,
+  dependencies: [base_dep])
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: [base_dep])
+
 executable('kraft-dump',
   files('kraft-dump/decode.c', 'kraft-dump/file.c', 'kraft-dump/indexes.c', 'kraft-dump/log.c', 'kraft-dump/main.c',
         'kraft-dump/metadata.c', 'kraft-dump/segment.c', 'kraft-dump/wire.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [metadata_dep, record_dep, protocol_dep, base_dep, jansson_dep],
+  dependencies: [cli_dep, metadata_dep, record_dep, protocol_dep, base_dep, jansson_dep],
   install: true)
 
 kclient_lib = static_library('kclient',
@@ -19,13 +26,26 @@ kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: ro
   dependencies: [protocol_dep, base_dep])
 
 executable('kraft-admin',
-  files('kraft-admin/admin.c', 'kraft-admin/args.c', 'kraft-admin/cluster.c', 'kraft-admin/configs.c', 'kraft-admin/consume.c',
-        'kraft-admin/features.c', 'kraft-admin/lines.c', 'kraft-admin/main.c', 'kraft-admin/offsets.c', 'kraft-admin/partitions.c',
-        'kraft-admin/produce.c', 'kraft-admin/quorum.c',
-        'kraft-admin/table.c', 'kraft-admin/topics.c', 'kraft-admin/topics_describe.c'),
+  files(
+    'kraft-admin/admin.c',
+    'kraft-admin/cluster.c',
+    'kraft-admin/configs.c',
+    'kraft-admin/consume.c',
+    'kraft-admin/features.c',
+    'kraft-admin/lines.c',
+    'kraft-admin/main.c',
+    'kraft-admin/offsets.c',
+    'kraft-admin/partitions.c',
+    'kraft-admin/produce.c',
+    'kraft-admin/quorum.c',
+    'kraft-admin/table.c',
+    'kraft-admin/topics.c',
+    'kraft-admin/topics_describe.c',
+    'kraft-admin/view.c',
+  ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [kclient_dep, record_dep, protocol_dep, base_dep, jansson_dep],
+  dependencies: [cli_dep, kclient_dep, record_dep, protocol_dep, base_dep, jansson_dep],
   install: true)
 
 kraft_server = executable('kraft-server',
@@ -33,14 +53,14 @@ kraft_server = executable('kraft-server',
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [net_dep, server_dep, base_dep],
+  dependencies: [cli_dep, net_dep, server_dep, base_dep],
   install: true)
 
 kraft_format = executable('kraft-format',
   files('kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/records.c', 'kraft-format/run.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
+  dependencies: [cli_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
   install: true)
 
 config_manual = executable('config-manual', files('generate/config_manual.c'),

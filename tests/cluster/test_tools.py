@@ -69,6 +69,34 @@ def test_a_group_of_commands_tells_what_is_in_it(shared_node):
         assert f'{word} describe' in admin(shared_node, word, '--help').stdout
 
 
+@pytest.mark.parametrize('program', ['kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server'])
+def test_every_program_has_version_and_help(program):
+    assert subprocess.check_output([kraft.tool(program), '--version'], text=True).startswith(f'{program} 0.')
+    assert f'Usage: {program}' in subprocess.check_output([kraft.tool(program), '-h'], text=True)
+
+
+def test_common_options_may_come_before_or_inside_the_command(shared_node):
+    expected = admin_json(shared_node, 'features', 'describe')
+    for args in ['--output', 'json', 'features', 'describe'], ['features', '--output=json', 'describe']:
+        assert json.loads(admin(shared_node, *args).stdout) == expected
+
+
+def test_abbreviated_options_are_refused(shared_node):
+    assert 'unknown option: --all' in admin(shared_node, 'configs', 'alter', '--all', '--set', 'a=b', status=2).stderr
+
+
+def test_tables_show_the_values_of_the_json_answer(shared_node):
+    n = shared_node
+    assert admin(n, 'topics', 'create', '--topic', 'table', '--config', 'retention.ms=5').stdout == 'created topic table: 1 partition, replication factor 1\n'
+    topic_id = admin_json(n, 'topics', 'describe', '--topic', 'table')[0]['topic_id']
+    assert admin(n, 'topics', 'describe', '--topic', 'table').stdout.splitlines() == [
+        f'topic table  id {topic_id}  partitions 1',
+        '  retention.ms=5',
+        '  PARTITION  LEADER  EPOCH  REPLICAS  IN SYNC  STATE',
+        '  0          1       0      1         1        ok']
+    assert admin(n, 'cluster').stdout.splitlines()[2].split() == ['1', '*', n.host, str(n.port), '-', 'running']
+
+
 def test_a_server_that_is_not_there_exits_3():
     port = kraft.free_ports(1)[0]
     done = kraft.admin(f'{kraft.HOST}:{port}', 'topics', 'list', check=False)

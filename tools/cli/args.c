@@ -1,73 +1,230 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the command line of kraft-admin.
-#include "tools/kraft-admin/args.h"
+// Parses a command line with getopt_long: a first pass finds the command, a second reads its options.
+#include "tools/cli/args.h"
 
 #include <errno.h>
-#include <stdio.h>
+#include <getopt.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const common[] = {"bootstrap-server=", "output=", "timeout=", "client-id=", "help", NULL};
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "tools/cli/help.h"
 
-// Gives the known entry of an option's name, or NULL.
-static const char *find_known(const char *const *known, const char *name, size_t len)
+#define KNOWN_MAX 64  // options that one command accepts
+#define NAME_BYTES 48 // longest option name, with its NUL
+#define OPERAND 1     // what getopt_long returns for an operand
+#define LONG_ONLY 256 // first code for options without a letter
+
+// The accepted options in getopt_long's form.
+struct grammar {
+    const struct args_option *rows[KNOWN_MAX]; // parallel to `longs`
+    char names[KNOWN_MAX][NAME_BYTES];         // without the letter
+    struct option longs[KNOWN_MAX + 1];        // ends with zeros
+    char letters[2 * KNOWN_MAX + 3];           // the optstring
+    int count;                                 // of options
+};
+
+static void grammar_add(struct grammar *g, const struct args_option *table)
 {
-    for (; *known; known++)
-        if (strncmp(*known, name, len) == 0 && ((*known)[len] == 0 || strcmp(*known + len, "=") == 0))
-            return *known;
+    for (const struct args_option *o = table; o && o->name; o++) {
+        MUST(g->count < KNOWN_MAX);
+        int i = g->count++;
+        size_t len = strcspn(o->name, ","), used = strlen(g->letters);
+        int code = o->name[len] ? (unsigned char)o->name[len + 1] : LONG_ONLY + i;
+        snprintf(g->names[i], NAME_BYTES, "%.*s", (int)len, o->name);
+        g->rows[i] = o;
+        g->longs[i] = (struct option){g->names[i], o->value ? required_argument : no_argument, NULL, code};
+        if (code < LONG_ONLY)
+            snprintf(g->letters + used, sizeof g->letters - used, "%c%s", code, o->value ? ":" : "");
+    }
+}
+
+static const struct args_option *grammar_find(const struct grammar *g, int code)
+{
+    for (int i = 0; i < g->count; i++)
+        if (g->longs[i].val == code)
+            return g->rows[i];
     return NULL;
 }
 
-static bool wrong(struct args *a, const char *what, const char *name)
+static bool reject(struct args *a, const char *problem, const char *argument)
 {
-    snprintf(a->error, sizeof(a->error), "%s: %.100s", what, name);
+    snprintf(a->error, sizeof a->error, "%s: %.100s", problem, argument);
     return false;
 }
 
-static bool add_option(struct args *a, const char *name, const char *value)
+static bool is_allowed(const char *choices, const char *value)
 {
+    if (!strchr(choices, '|'))
+        return true;
+    for (const char *at = choices; *at;) {
+        size_t len = strcspn(at, "|");
+        if (strlen(value) == len && strncmp(at, value, len) == 0)
+            return true;
+        at += len + (at[len] == '|');
+    }
+    return false;
+}
+
+static bool add_option(struct args *a, const struct grammar *g, int code, const char *argument)
+{
+    const struct args_option *o = grammar_find(g, code == ':' || code == '?' ? optopt : code);
+    // Abbreviations are refused: `--all` must not silently mean `--all-brokers`.
+    if (!o || (argument[1] == '-' && strcspn(argument + 2, "=") != strcspn(o->name, ",")))
+        return reject(a, "unknown option", argument);
+    if (code == ':' || code == '?')
+        return reject(a, o->value ? "option needs a value" : "option takes no value", argument);
+    if (o->value && !is_allowed(o->value, optarg)) {
+        snprintf(a->error, sizeof a->error, "%.*s must be one of %s", (int)strcspn(argument, "="), argument,
+                 o->value);
+        return false;
+    }
     if (a->options_count == ARGS_OPTIONS_MAX)
-        return wrong(a, "too many options", name);
-    a->options[a->options_count++] = (struct args_option){name, value};
+        return reject(a, "too many options", argument);
+    a->options[a->options_count++] = (struct args_given){o, o->value ? optarg : NULL};
     return true;
 }
 
-bool args_parse(struct args *a, int argc, char **argv, const char *const *known)
+// Collects options and words up to the first error. Without a->command it knows only the common options.
+static bool scan(struct args *a, int argc, char **argv)
 {
-    memset(a, 0, sizeof(*a));
-    for (int i = 0; i < argc; i++) {
-        const char *text = argv[i];
-        if (strcmp(text, "-h") == 0)
-            text = "--help";
-        if (strncmp(text, "--", 2) != 0 || text[2] == 0) {
-            if (a->words_count == ARGS_OPTIONS_MAX)
-                return wrong(a, "too many words", text);
-            a->words[a->words_count++] = text;
-            continue;
-        }
-        text += 2;
-        size_t len = strcspn(text, "=");
-        const char *entry = find_known(known, text, len);
-        if (!entry)
-            entry = find_known(common, text, len);
-        if (!entry)
-            return wrong(a, "unknown option", argv[i]);
-        bool takes_value = entry[len] == '=';
-        const char *value = text[len] == '=' ? text + len + 1 : NULL;
-        if (takes_value && !value && i + 1 < argc)
-            value = argv[++i];
-        if (takes_value != (value != NULL))
-            return wrong(a, takes_value ? "a value is missing after" : "no value is taken by", argv[i]);
-        if (!add_option(a, entry, value))
+    struct grammar g = {.letters = "-:"};
+    if (a->command) {
+        grammar_add(&g, a->command->options);
+        grammar_add(&g, a->command->unlisted);
+    }
+    grammar_add(&g, a->program->options);
+    grammar_add(&g, help_options);
+    a->options_count = a->words_count = 0;
+    optind = 0; // restarts getopt_long
+    for (int at = 1, code; (code = getopt_long(argc, argv, g.letters, g.longs, NULL)) != -1; at = optind) {
+        if (code == OPERAND)
+            a->words[a->words_count++] = optarg;
+        else if (!add_option(a, &g, code, argv[at]))
             return false;
     }
+    for (int i = optind; i < argc; i++) // after "--"
+        a->words[a->words_count++] = argv[i];
     return true;
 }
 
-static bool is_named(const struct args_option *o, const char *name)
+// The number of leading words that spell the command's name, or 0.
+static int match(const struct args_command *c, const struct args *a)
 {
-    size_t len = strlen(name);
-    return strncmp(o->name, name, len) == 0 && (o->name[len] == 0 || o->name[len] == '=');
+    size_t first = strcspn(c->name, " ");
+    if (first == 0 || a->words_count < 1 || strlen(a->words[0]) != first ||
+        strncmp(a->words[0], c->name, first) != 0)
+        return 0;
+    if (!c->name[first])
+        return 1;
+    return a->words_count > 1 && strcmp(a->words[1], c->name + first + 1) == 0 ? 2 : 0;
+}
+
+static const struct args_command *longest_match(const struct args *a)
+{
+    const struct args_command *best = NULL;
+    for (const struct args_command *const *c = a->program->commands; *c; c++)
+        if (match(*c, a) > (best ? match(best, a) : 0))
+            best = *c;
+    return best;
+}
+
+static void drop_words(struct args *a, int count)
+{
+    a->words_count -= count;
+    for (int i = 0; i < a->words_count; i++)
+        a->words[i] = a->words[i + count];
+}
+
+static int print_version(const struct args *a)
+{
+    printf("%s %s\n", a->program->name, KRAFT_VERSION);
+    return 0;
+}
+
+static int without_command(const struct args *a, bool scanned, bool help)
+{
+    if (args_flag(a, "version"))
+        return print_version(a);
+    if (a->words_count == 0 && !scanned && !help)
+        return args_usage(a, "%s (a command's own options come after the command)", a->error);
+    const char *first = a->words_count ? a->words[0] : "";
+    bool listed = help_print_commands(help ? stdout : stderr, a->program, first);
+    bool group = a->words_count == 0 || (a->words_count == 1 && listed) ||
+                 (listed && strcmp(a->words[1], "help") == 0);
+    if (group)
+        return help ? 0 : ARGS_USAGE;
+    return args_usage(a, "there is no command %s%s%s", first, a->words_count > 1 ? " " : "",
+                      a->words_count > 1 ? a->words[1] : "");
+}
+
+static int parse(struct args *a, int argc, char **argv)
+{
+    const struct args_program *program = a->program;
+    bool scanned = scan(a, argc, argv), has_commands = program->commands[0] != NULL;
+    bool help = has_commands && a->words_count > 0 && strcmp(a->words[0], "help") == 0;
+    drop_words(a, help);
+    a->command = longest_match(a);
+    int name_words = a->command ? match(a->command, a) : 0;
+    if (!has_commands || (a->words_count == 0 && !scanned))
+        a->command = program->implied;
+    if (!a->command) {
+        help |= args_flag(a, "help") || (a->words_count == 2 && strcmp(a->words[1], "help") == 0);
+        return without_command(a, scanned, help);
+    }
+    scanned = scan(a, argc, argv);
+    if (help || args_flag(a, "help")) {
+        help_print_command(stdout, program, a->command);
+        return 0;
+    }
+    if (args_flag(a, "version"))
+        return print_version(a);
+    if (!scanned)
+        return args_usage(a, "%s", a->error);
+    drop_words(a, name_words);
+    if (a->words_count > 0 && !a->command->operands)
+        return args_usage(a, "unexpected argument %s: values follow an option, as in --option VALUE",
+                          a->words[0]);
+    return ARGS_RUN;
+}
+
+int args_parse(struct args *a, const struct args_program *program, int argc, char **argv)
+{
+    *a = (struct args){.program = program, .words = mem_calloc((size_t)argc + 1, sizeof(char *))};
+    int status = parse(a, argc, argv);
+    // The operands move into argv, so that the caller has nothing to free.
+    for (int i = 0; i < a->words_count; i++)
+        argv[1 + i] = a->words[i];
+    mem_free(a->words);
+    a->words = argv + 1;
+    return status;
+}
+
+int args_usage(const struct args *a, const char *fmt, ...)
+{
+    const char *command = a->command ? a->command->name : "", *space = *command ? " " : "";
+    va_list args;
+    fflush(stdout);
+    fprintf(stderr, "%s%s%s: ", a->program->name, space, command);
+    va_start(args, fmt);
+    vfprintf(stderr, fmt, args);
+    va_end(args);
+    fprintf(stderr, "\nRun '%s%s%s --help' for usage.\n", a->program->name, space, command);
+    return ARGS_USAGE;
+}
+
+static bool is_named(const struct args_given *given, const char *name)
+{
+    size_t len = strcspn(given->option->name, ",");
+    return strlen(name) == len && strncmp(given->option->name, name, len) == 0;
+}
+
+bool args_is(const struct args *a, const char *name, const char *value)
+{
+    const char *given = args_value(a, name);
+    return given && strcmp(given, value) == 0;
 }
 
 bool args_flag(const struct args *a, const char *name)
@@ -90,7 +247,7 @@ const char *args_value(const struct args *a, const char *name)
 const char *args_each(const struct args *a, const char *name, int *next)
 {
     while (*next < a->options_count) {
-        const struct args_option *o = &a->options[(*next)++];
+        const struct args_given *o = &a->options[(*next)++];
         if (is_named(o, name))
             return o->value;
     }

@@ -1,34 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
-// The command line of kraft-admin: words, and options of the form --name value, --name=value or --name.
-#ifndef KRAFT_TOOLS_ADMIN_ARGS_H
-#define KRAFT_TOOLS_ADMIN_ARGS_H
+// The command-line parser of all programs. One table per command drives both parsing and --help.
+#ifndef KRAFT_TOOLS_CLI_ARGS_H
+#define KRAFT_TOOLS_CLI_ARGS_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ARGS_OPTIONS_MAX 256 // options and words of one command line
+#define ARGS_OPTIONS_MAX 512 // options on one command line
+#define ARGS_RUN (-1)        // result of args_parse: run the command
+#define ARGS_USAGE 2         // exit status for a bad command line
 
+// A table of options ends with {0}.
 struct args_option {
-    const char *name;  // without the dashes
-    const char *value; // NULL: a flag
-};
-struct args {
-    struct args_option options[ARGS_OPTIONS_MAX]; // as they came
-    int options_count;                            // of them
-    const char *words[ARGS_OPTIONS_MAX];          // what is no option
-    int words_count;                              // of them
-    char error[200];                              // why the line cannot be understood
+    const char *name;  // without dashes; "config,c" also accepts -c
+    const char *value; // placeholder such as "FILE", or the allowed values as "a|b"; NULL for a flag
+    const char *help;  // wrapped when printed
 };
 
-// Reads argv[0..argc). `known` lists the options, ended by NULL; a name that takes a value ends in '='.
-// Options that every command has are known anyway: bootstrap-server=, output=, timeout=, client-id=, help.
-// False: see `error`.
-bool args_parse(struct args *a, int argc, char **argv, const char *const *known);
+struct args_command {
+    const char *name;                   // one or two words; "" in a program without commands
+    const char *purpose;                // one line for the list of commands
+    const struct args_option *options;  // may be NULL
+    const char *example;                // one command per line; may be NULL
+    const char *details;                // text printed after the options; may be NULL
+    const char *operands;               // for the usage line, such as "FILE..."; NULL if none are accepted
+    const struct args_option *unlisted; // accepted for compatibility but not in --help; may be NULL
+};
+
+struct args_program {
+    const char *name;                           // of the executable
+    const char *purpose;                        // one line
+    const struct args_command *const *commands; // ends with NULL
+    const struct args_command *implied;         // runs when no command is named; may be NULL
+    const struct args_option *options;          // accepted before and after any command; may be NULL
+    const char *footer;                         // ends every help page
+};
+
+struct args_given {
+    const struct args_option *option; // its row in the table
+    const char *value;                // NULL for a flag
+};
+
+struct args {
+    const struct args_program *program;          // the tables
+    const struct args_command *command;          // the selected command
+    struct args_given options[ARGS_OPTIONS_MAX]; // in command-line order
+    int options_count;                           // of them
+    char **words;                                // operands; points into argv
+    int words_count;                             // of them
+    char error[200];                             // set when args_number fails
+};
+
+// Parses main's arguments. Returns ARGS_RUN, or an exit status after printing help, the version or an error.
+int args_parse(struct args *a, const struct args_program *program, int argc, char **argv);
+// Prints a usage error with a pointer to --help and returns ARGS_USAGE.
+int args_usage(const struct args *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 bool args_flag(const struct args *a, const char *name);
-const char *args_value(const struct args *a, const char *name);           // the last one; NULL: not given
+const char *args_value(const struct args *a, const char *name);           // the last one; NULL if absent
+bool args_is(const struct args *a, const char *name, const char *value);  // compares args_value
 const char *args_each(const struct args *a, const char *name, int *next); // all, in order; *next starts at 0
-// Whole number of an option; `otherwise` where it is not given. False: no number in the range; see `error`.
+// Reads an integer option, or `otherwise` if it is absent. Sets `error` and returns false for a bad value.
 bool args_number(struct args *a, const char *name, int64_t low, int64_t high, int64_t otherwise,
                  int64_t *out);
 

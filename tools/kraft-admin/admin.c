@@ -22,7 +22,7 @@ int admin_usage(struct admin *a, const char *fmt, ...)
     va_start(args, fmt);
     say(a, fmt, args);
     va_end(args);
-    fprintf(stderr, "kraft-admin %s --help shows how it is used.\n", a->verb);
+    fprintf(stderr, "Run 'kraft-admin %s --help' for usage.\n", a->verb);
     return ADMIN_USAGE;
 }
 
@@ -119,6 +119,15 @@ int admin_print_json(json_t *document)
     json_dumpf(document, stdout, JSON_INDENT(2));
     putchar('\n');
     json_decref(document);
+    return ADMIN_OK;
+}
+
+int admin_print(struct admin *a, json_t *answer, const struct view *view)
+{
+    if (a->json)
+        return admin_print_json(answer);
+    view_print(view, answer, stdout);
+    json_decref(answer);
     return ADMIN_OK;
 }
 

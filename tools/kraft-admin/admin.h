@@ -8,8 +8,8 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/client/kclient.h"
-#include "tools/kraft-admin/args.h"
-#include "tools/kraft-admin/table.h"
+#include "tools/cli/args.h"
+#include "tools/kraft-admin/view.h"
 
 #define ADMIN_OK 0          // done
 #define ADMIN_REFUSED 1     // the cluster refused it, or part of it; the reason is on standard error
@@ -27,10 +27,7 @@ struct admin {
 
 // A verb: name of one or two words, options, help text, and what it does with the open cluster.
 struct admin_verb {
-    const char *name;            // e.g. "topics create"
-    const char *const *options;  // of args_parse
-    const char *purpose;         // line in the list of verbs
-    const char *help;            // after the usage line: options, examples
+    struct args_command command; // must come first
     int (*run)(struct admin *a); // gives the exit code
 };
 
@@ -58,6 +55,8 @@ int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_respon
 
 // Writes out what was printed. ADMIN_OK, or ADMIN_REFUSED where some of it could not be written; says so.
 int admin_flush(struct admin *a);
+// Prints an answer as JSON or through the view, as --output says, and frees it. Returns ADMIN_OK.
+int admin_print(struct admin *a, json_t *answer, const struct view *view);
 // Prints and frees the document of --output json.
 int admin_print_json(json_t *document);
 json_t *admin_text(struct slice s); // JSON text; null stays null

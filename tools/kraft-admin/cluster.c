@@ -10,7 +10,13 @@ static int cluster(struct admin *a)
 {
     struct kp_describe_cluster_request q;
     struct kp_describe_cluster_response r;
-    struct table t;
+    static const struct view view = {.line = "cluster {cluster_id}  controller {controller}",
+                                     .rows = "nodes",
+                                     .columns = {{"NODE", "{node}{controller? *:}"},
+                                                 {"HOST", "{host}"},
+                                                 {"PORT", "{port}"},
+                                                 {"RACK", "{rack|-}"},
+                                                 {"STATE", "{fenced?fenced:running}"}}};
     kp_describe_cluster_request_init(&q);
     q.include_fenced_brokers = true;
     q.endpoint_type = args_flag(&a->args, "controllers") ? 2 : 1;
@@ -20,28 +26,17 @@ static int cluster(struct admin *a)
     if (r.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     json_t *nodes = json_array();
-    table_init(&t, "NODE|HOST|PORT|RACK|STATE");
     for (int32_t i = 0; i < r.brokers_count; i++) {
         const struct kp_describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];
-        json_array_append_new(nodes, json_pack("{s:i, s:o, s:i, s:o, s:b}", "node", b->broker_id, "host",
+        json_array_append_new(nodes, json_pack("{s:i, s:o, s:i, s:o, s:b, s:b}", "node", b->broker_id, "host",
                                                admin_text(b->host), "port", b->port, "rack",
-                                               admin_text(b->rack), "fenced", b->is_fenced));
-        table_add(&t, "%d%s", b->broker_id, b->broker_id == r.controller_id ? " *" : "");
-        table_add(&t, SLICE_FMT, SLICE_ARG(b->host));
-        table_add(&t, "%d", b->port);
-        table_add(&t, SLICE_FMT, SLICE_ARG(slice_is_null(b->rack) ? SLICE_LIT("-") : b->rack));
-        table_add(&t, b->is_fenced ? "fenced" : "running");
+                                               admin_text(b->rack), "fenced", b->is_fenced, "controller",
+                                               b->broker_id == r.controller_id));
     }
-    if (a->json) {
-        (void)admin_print_json(json_pack("{s:o, s:i, s:O}", "cluster_id", admin_text(r.cluster_id),
-                                         "controller", r.controller_id, "nodes", nodes));
-    } else {
-        printf("cluster " SLICE_FMT "  controller %d\n", SLICE_ARG(r.cluster_id), r.controller_id);
-        table_print(&t, stdout);
-    }
-    json_decref(nodes);
-    table_fini(&t);
-    return ADMIN_OK;
+    return admin_print(a,
+                       json_pack("{s:o, s:i, s:o}", "cluster_id", admin_text(r.cluster_id), "controller",
+                                 r.controller_id, "nodes", nodes),
+                       &view);
 }
 
 static int unregister(struct admin *a)
@@ -61,27 +56,29 @@ static int unregister(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, slice_str(text), r.error_code, r.error_message);
-    if (a->json)
-        return admin_print_json(json_pack("{s:i}", "broker", (int)id));
-    printf("broker %d is no longer registered\n", (int)id);
-    return ADMIN_OK;
+    static const struct view view = {.line = "broker {broker} is no longer registered"};
+    return admin_print(a, json_pack("{s:i}", "broker", (int)id), &view);
 }
 
-static const char *const cluster_options[] = {"controllers", NULL};
-static const char *const unregister_options[] = {"broker=", NULL};
+static const struct args_option cluster_options[] = {
+    {"controllers", NULL, "list the controllers instead; connect to a controller listener"},
+    {0},
+};
+static const struct args_option unregister_options[] = {
+    {"broker", "ID", "a broker that has stopped for good (required)"},
+    {0},
+};
 
 const struct admin_verb cluster_verbs[] = {
-    {"cluster", cluster_options, "show the nodes",
-     "  --controllers    the controllers instead of the brokers; only a controller's listener tells them\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin cluster --bootstrap-server localhost:9092\n",
+    {{.name = "cluster",
+      .purpose = "list the brokers",
+      .options = cluster_options,
+      .example = "kraft-admin cluster --bootstrap-server localhost:9092"},
      cluster},
-    {"brokers unregister", unregister_options, "forget a broker that will not come back",
-     "  --broker ID    it must not run any more\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin brokers unregister --broker 4\n",
+    {{.name = "brokers unregister",
+      .purpose = "remove the registration of a stopped broker",
+      .options = unregister_options,
+      .example = "kraft-admin brokers unregister --broker 4"},
      unregister},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

@@ -110,14 +110,16 @@ static int configs_describe(struct admin *a)
     const char *name, *key = args_value(&a->args, "key");
     bool all = args_flag(&a->args, "all") || key, docs = args_flag(&a->args, "docs");
     bool found = false;
-    struct table t;
+    const struct view view = {.columns = {{"KEY", "{key}"},
+                                          {"VALUE", "{value}{sensitive?(hidden):}"},
+                                          {"FROM", "{source}"},
+                                          {docs ? "MEANING" : NULL, "{documentation}"}}};
     if (!resource_of(a, &type, &name))
         return ADMIN_USAGE;
     int status = describe(a, type, slice_str(name), docs, &r);
     if (status)
         return status;
     json_t *rows = json_array();
-    table_init(&t, docs ? "KEY|VALUE|FROM|MEANING" : "KEY|VALUE|FROM");
     for (int32_t i = 0; i < r.results[0].configs_count; i++) {
         const struct kp_describe_configs_response_describe_configs_resource_result *c =
             &r.results[0].configs[i];
@@ -131,22 +133,8 @@ static int configs_describe(struct admin *a)
                                         admin_text(c->value), "source", source_name(c->config_source),
                                         "read_only", c->read_only, "sensitive", c->is_sensitive,
                                         "documentation", admin_text(c->documentation)));
-        table_add(&t, SLICE_FMT, SLICE_ARG(c->name));
-        if (c->is_sensitive)
-            table_add(&t, "(hidden)");
-        else
-            table_add(&t, SLICE_FMT, SLICE_ARG(c->value));
-        table_add(&t, "%s", source_name(c->config_source));
-        if (docs)
-            table_add(&t, SLICE_FMT, SLICE_ARG(c->documentation));
     }
-    if (a->json) {
-        (void)admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
+    (void)admin_print(a, rows, &view);
     return found || !key ? ADMIN_OK : admin_refused(a, "there is no config %s", key);
 }
 
@@ -210,31 +198,40 @@ static int configs_alter(struct admin *a)
     return status;
 }
 
-static const char *const describe_options[] = {
-    "topic=", "broker=", "all-brokers", "group=", "client-metrics=", "all", "docs", "key=", NULL};
-static const char *const alter_options[] = {
-    "topic=", "broker=", "all-brokers", "group=", "client-metrics=", "set=", "delete=", "dry-run", NULL};
+// clang-format off
+#define RESOURCE_OPTIONS \
+    {"topic", "NAME", "select a topic"}, \
+    {"broker", "ID", "select one broker"}, \
+    {"all-brokers", NULL, "select the defaults for all brokers"}, \
+    {"group", "ID", "select a group"}, \
+    {"client-metrics", "NAME", "select a client metrics subscription"}
+// clang-format on
 
-#define RESOURCES                                                                                            \
-    "  --topic NAME | --broker ID | --all-brokers | --group ID | --client-metrics NAME\n"                    \
-    "                       whose configs; --all-brokers are the defaults of every broker\n"
+static const struct args_option describe_options[] = {
+    RESOURCE_OPTIONS,
+    {"all", NULL, "include configs that have their default value"},
+    {"key", "KEY", "show only this config"},
+    {"docs", NULL, "include a description of each config"},
+    {0},
+};
+static const struct args_option alter_options[] = {
+    RESOURCE_OPTIONS,
+    {"set", "KEY=VALUE", "set a config; repeatable"},
+    {"delete", "KEY", "restore the default; repeatable"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
 
 const struct admin_verb configs_verbs[] = {
-    {"configs describe", describe_options, "show configs and where their values come from",
-     RESOURCES "  --all                also those at their default\n"
-               "  --key KEY            only this one\n"
-               "  --docs               with what each means\n"
-               "\n"
-               "Example:\n"
-               "  kraft-admin configs describe --broker 1 --all\n",
+    {{.name = "configs describe",
+      .purpose = "show configs and their sources",
+      .options = describe_options,
+      .example = "kraft-admin configs describe --broker 1 --all"},
      configs_describe},
-    {"configs alter", alter_options, "set and delete configs",
-     RESOURCES "  --set KEY=VALUE      may be given again\n"
-               "  --delete KEY         back to the default; may be given again\n"
-               "  --dry-run            only tell whether it would be accepted\n"
-               "\n"
-               "Example:\n"
-               "  kraft-admin configs alter --topic orders --set retention.ms=3600000\n",
+    {{.name = "configs alter",
+      .purpose = "set or delete configs",
+      .options = alter_options,
+      .example = "kraft-admin configs alter --topic orders --set retention.ms=3600000"},
      configs_alter},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

@@ -450,25 +450,25 @@ static int consume(struct admin *a)
     return status;
 }
 
-static const char *const options[] = {
-    "topic=",         "from-beginning", "partition=", "offset=", "max-messages=", "idle-timeout=", "format=",
-    "key-separator=", "exit-eof",       "committed",  NULL};
+static const struct args_option consume_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"from-beginning", NULL, "start at the first record (default: only new records)"},
+    {"partition", "N", "the partition (default: all)"},
+    {"offset", "WHERE", "earliest, latest, or a number together with --partition"},
+    {"max-messages", "N", "exit after N records"},
+    {"idle-timeout", "MS", "exit after this long without a record"},
+    {"exit-eof", NULL, "exit at the end of all partitions"},
+    {"format", "FORMAT", "value (default), key-value or json; one record per line"},
+    {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
+    {"committed", NULL, "skip aborted transactions and wait for open ones"},
+    {0},
+};
 
 const struct admin_verb consume_verbs[] = {
-    {"consume", options, "print records",
-     "  --topic NAME\n"
-     "  --from-beginning       from the first record (only records that come from now on)\n"
-     "  --partition N          (all)\n"
-     "  --offset WHERE         a number (with --partition), earliest or latest\n"
-     "  --max-messages N       end after so many\n"
-     "  --idle-timeout MS      end after so long without a record\n"
-     "  --exit-eof             end when the ends of all partitions are reached\n"
-     "  --format FORMAT        value, key-value or json, one record a line (value)\n"
-     "  --key-separator TEXT   between key and value (a tab)\n"
-     "  --committed            leave out aborted transactions, and wait for open ones\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin consume --topic orders --from-beginning --exit-eof --format json\n",
+    {{.name = "consume",
+      .purpose = "print the records of a topic",
+      .options = consume_options,
+      .example = "kraft-admin consume --topic orders --from-beginning --exit-eof --format json"},
      consume},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

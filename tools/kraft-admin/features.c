@@ -31,41 +31,32 @@ static int ask(struct admin *a, struct kp_api_versions_response *r)
 static int apis(struct admin *a)
 {
     struct kp_api_versions_response r;
-    struct table t;
+    static const struct view view = {
+        .columns = {{"KEY", "{key}"}, {"API", "{api|?}"}, {"VERSIONS", "{min_version}-{max_version}"}}};
     int status = ask(a, &r);
     if (status)
         return status;
     json_t *rows = json_array();
-    table_init(&t, "KEY|API|VERSIONS");
     for (int32_t i = 0; i < r.api_keys_count; i++) {
         const struct kp_api_versions_response_api_version *v = &r.api_keys[i];
         const struct kp_api_info *api = kp_api_find(v->api_key);
         json_array_append_new(rows, json_pack("{s:i, s:s?, s:i, s:i}", "key", v->api_key, "api",
                                               api ? api->name : NULL, "min_version", v->min_version,
                                               "max_version", v->max_version));
-        table_add(&t, "%d", v->api_key);
-        table_add(&t, "%s", api ? api->name : "?");
-        table_add(&t, "%d-%d", v->min_version, v->max_version);
     }
-    if (a->json) {
-        (void)admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
-    return ADMIN_OK;
+    return admin_print(a, rows, &view);
 }
 
 static int features_describe(struct admin *a)
 {
     struct kp_api_versions_response r;
-    struct table t;
+    static const struct view view = {.columns = {{"FEATURE", "{feature}"},
+                                                 {"LEVEL", "{level}"},
+                                                 {"SUPPORTED", "{min_supported}-{max_supported}"}}};
     int status = ask(a, &r);
     if (status)
         return status;
     json_t *rows = json_array();
-    table_init(&t, "FEATURE|LEVEL|SUPPORTED");
     for (int32_t i = 0; i < r.supported_features_count; i++) {
         const struct kp_api_versions_response_supported_feature_key *f = &r.supported_features[i];
         int level = 0;
@@ -75,18 +66,8 @@ static int features_describe(struct admin *a)
         json_array_append_new(rows, json_pack("{s:o, s:i, s:i, s:i}", "feature", admin_text(f->name), "level",
                                               level, "min_supported", f->min_version, "max_supported",
                                               f->max_version));
-        table_add(&t, SLICE_FMT, SLICE_ARG(f->name));
-        table_add(&t, "%d", level);
-        table_add(&t, "%d-%d", f->min_version, f->max_version);
     }
-    if (a->json) {
-        (void)admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
-    return ADMIN_OK;
+    return admin_print(a, rows, &view);
 }
 
 static int features_set(struct admin *a)
@@ -134,26 +115,27 @@ static int features_set(struct admin *a)
     return ADMIN_OK;
 }
 
-static const char *const no_options[] = {NULL};
-static const char *const set_options[] = {"feature=", "downgrade", "unsafe", "dry-run", NULL};
+static const struct args_option set_options[] = {
+    {"feature", "NAME=LEVEL", "the new level; 0 disables the feature; repeatable"},
+    {"downgrade", NULL, "allow a downgrade that loses no metadata"},
+    {"unsafe", NULL, "allow a downgrade that may lose metadata"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
 
 const struct admin_verb features_verbs[] = {
-    {"apis", no_options, "show which requests the server answers",
-     "Example:\n"
-     "  kraft-admin apis --bootstrap-server localhost:9092\n",
+    {{.name = "apis",
+      .purpose = "list the APIs and versions that the server supports",
+      .example = "kraft-admin apis --bootstrap-server localhost:9092"},
      apis},
-    {"features describe", no_options, "show features and their levels",
-     "Example:\n"
-     "  kraft-admin features describe\n",
+    {{.name = "features describe",
+      .purpose = "show feature levels",
+      .example = "kraft-admin features describe"},
      features_describe},
-    {"features set", set_options, "raise or lower levels of features",
-     "  --feature NAME=LEVEL    may be given again; level 0 switches it off\n"
-     "  --downgrade             also downwards, where nothing is lost by it\n"
-     "  --unsafe                downwards in any case\n"
-     "  --dry-run               only tell whether it would be accepted\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin features set --feature metadata.version=30 --dry-run\n",
+    {{.name = "features set",
+      .purpose = "upgrade or downgrade features",
+      .options = set_options,
+      .example = "kraft-admin features set --feature metadata.version=30 --dry-run"},
      features_set},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

@@ -68,7 +68,11 @@ int topics_offsets(struct admin *a)
 {
     struct kp_metadata_response m;
     struct partition_offset *start, *end;
-    struct table t;
+    static const struct view view = {.columns = {{"PARTITION", "{partition}"},
+                                                 {"START", "{start_offset}"},
+                                                 {"END", "{end_offset}"},
+                                                 {"RECORDS", "{records}"},
+                                                 {"LEADER", "{leader}"}}};
     const char *name = admin_need(a, "topic");
     if (!name)
         return ADMIN_USAGE;
@@ -77,7 +81,6 @@ int topics_offsets(struct admin *a)
         (status = offsets_of(a, &m.topics[0], OFFSET_LATEST, false, &end)))
         return status;
     json_t *rows = json_array();
-    table_init(&t, "PARTITION|START|END|RECORDS|LEADER");
     for (int32_t i = 0; i < m.topics[0].partitions_count; i++) {
         int error = start[i].error ? start[i].error : end[i].error;
         if (error) {
@@ -86,21 +89,11 @@ int topics_offsets(struct admin *a)
             continue;
         }
         json_array_append_new(rows,
-                              json_pack("{s:s, s:i, s:I, s:I, s:i}", "topic", name, "partition",
+                              json_pack("{s:s, s:i, s:I, s:I, s:i, s:I}", "topic", name, "partition",
                                         start[i].partition, "start_offset", (json_int_t)start[i].offset,
-                                        "end_offset", (json_int_t)end[i].offset, "leader", start[i].leader));
-        table_add(&t, "%d", start[i].partition);
-        table_add(&t, "%lld", (long long)start[i].offset);
-        table_add(&t, "%lld", (long long)end[i].offset);
-        table_add(&t, "%lld", (long long)(end[i].offset - start[i].offset));
-        table_add(&t, "%d", start[i].leader);
+                                        "end_offset", (json_int_t)end[i].offset, "leader", start[i].leader,
+                                        "records", (json_int_t)(end[i].offset - start[i].offset)));
     }
-    if (a->json) {
-        (void)admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
+    (void)admin_print(a, rows, &view);
     return status;
 }

@@ -24,7 +24,7 @@ static int read_partition(struct admin *a, int32_t *out)
 
 static int print_elections(struct admin *a, const struct kp_elect_leaders_response *r)
 {
-    int status = ADMIN_OK, elected = 0;
+    int status = ADMIN_OK;
     json_t *rows = json_array();
     for (int32_t t = 0; t < r->replica_election_results_count; t++) {
         const struct kp_elect_leaders_response_replica_election_result *topic =
@@ -39,19 +39,13 @@ static int print_elections(struct admin *a, const struct kp_elect_leaders_respon
                 status = admin_refusal(a, slice_str(name), p->error_code, p->error_message);
                 continue;
             }
-            elected++;
             json_array_append_new(rows, json_pack("{s:o, s:i}", "topic", admin_text(topic->topic),
                                                   "partition", p->partition_id));
-            if (!a->json)
-                printf("%s has a new leader\n", name);
         }
     }
-    if (a->json)
-        (void)admin_print_json(rows);
-    else
-        json_decref(rows);
-    if (!a->json && elected == 0 && status == ADMIN_OK)
-        printf("all are led as they should be\n");
+    const struct view view = {.line = "{topic}-{partition} has a new leader",
+                              .empty = status ? NULL : "no election is needed"};
+    (void)admin_print(a, rows, &view);
     return status;
 }
 
@@ -140,44 +134,41 @@ static int topics_trim(struct admin *a)
     const struct kp_delete_records_response_delete_records_partition_result *p = &r.topics[0].partitions[0];
     if (p->error_code)
         return admin_refusal(a, topic.name, p->error_code, SLICE_NULL);
-    if (a->json)
-        return admin_print_json(json_pack("{s:s, s:i, s:I}", "topic", name, "partition", partition,
-                                          "start_offset", (json_int_t)p->low_watermark));
-    printf("%s-%d starts at offset %lld now\n", name, partition, (long long)p->low_watermark);
-    return ADMIN_OK;
+    static const struct view view = {.line = "{topic}-{partition} starts at offset {start_offset} now"};
+    return admin_print(a,
+                       json_pack("{s:s, s:i, s:I}", "topic", name, "partition", partition, "start_offset",
+                                 (json_int_t)p->low_watermark),
+                       &view);
 }
 
 // ---- log-dirs
 
 static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs_result *d, node_id broker,
-                    struct table *t, json_t *rows)
+                    json_t *rows)
 {
     int64_t bytes = 0;
     int replicas = 0;
+    const char *state = d->error_code ? kafka_error_name(d->error_code) : "online";
     for (int32_t i = 0; i < d->topics_count; i++)
         for (int32_t k = 0; k < d->topics[i].partitions_count; k++, replicas++)
             bytes += d->topics[i].partitions[k].partition_size;
     json_array_append_new(rows,
-                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I}", "broker", broker, "directory",
-                                    admin_text(d->log_dir), "state",
-                                    d->error_code ? kafka_error_name(d->error_code) : "online", "replicas",
-                                    replicas, "bytes", (json_int_t)bytes, "total_bytes",
-                                    (json_int_t)d->total_bytes, "usable_bytes", (json_int_t)d->usable_bytes));
-    table_add(t, "%d", broker);
-    table_add(t, SLICE_FMT, SLICE_ARG(d->log_dir));
-    table_add(t, "%s",
-              d->error_code    ? kafka_error_name(d->error_code)
-              : d->is_cordoned ? "cordoned"
-                               : "online");
-    table_add(t, "%d", replicas);
-    table_add(t, "%.1f", (double)bytes / 1e6);
-    table_add(t, "%.1f", (double)d->usable_bytes / 1e6);
+                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s}", "broker", broker, "directory",
+                                    admin_text(d->log_dir), "state", state, "replicas", replicas, "bytes",
+                                    (json_int_t)bytes, "total_bytes", (json_int_t)d->total_bytes,
+                                    "usable_bytes", (json_int_t)d->usable_bytes, "status",
+                                    d->is_cordoned && !d->error_code ? "cordoned" : state));
 }
 
 static int log_dirs(struct admin *a)
 {
     struct kp_describe_log_dirs_request q;
-    struct table t;
+    static const struct view view = {.columns = {{"BROKER", "{broker}"},
+                                                 {"DIRECTORY", "{directory}"},
+                                                 {"STATE", "{status}"},
+                                                 {"REPLICAS", "{replicas}"},
+                                                 {"USED MB", "{bytes/MB}"},
+                                                 {"FREE MB", "{usable_bytes/MB}"}}};
     int64_t only = -1;
     int status = ADMIN_OK, rc;
     bool found = false;
@@ -188,7 +179,6 @@ static int log_dirs(struct admin *a)
     if ((rc = kclient_refresh(a->client, &a->err)))
         return admin_failed(a, rc);
     json_t *rows = json_array();
-    table_init(&t, "BROKER|DIRECTORY|STATE|REPLICAS|USED MB|FREE MB");
     for (size_t i = 0; i < a->client->brokers_count; i++) {
         struct kp_describe_log_dirs_response r;
         node_id broker = a->client->brokers[i].id;
@@ -200,46 +190,46 @@ static int log_dirs(struct admin *a)
             continue;
         }
         for (int32_t k = 0; k < r.results_count; k++)
-            add_dir(&r.results[k], broker, &t, rows);
+            add_dir(&r.results[k], broker, rows);
     }
     if (!found && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
-    if (a->json) {
-        (void)admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
+    (void)admin_print(a, rows, &view);
     return status;
 }
 
-static const char *const elect_options[] = {"topic=", "partition=", "unclean", NULL};
-static const char *const trim_options[] = {"topic=", "partition=", "before=", NULL};
-static const char *const log_dirs_options[] = {"broker=", NULL};
+static const struct args_option elect_options[] = {
+    {"topic", "NAME", "the topic (default: all)"},
+    {"partition", "N", "the partition (default: all)"},
+    {"unclean", NULL, "elect an out-of-sync replica if no other is left; may lose acknowledged records"},
+    {0},
+};
+static const struct args_option trim_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"partition", "N", "the partition (required)"},
+    {"before", "OFFSET", "the first offset to keep, or -1 to delete all records (required)"},
+    {0},
+};
+static const struct args_option log_dirs_options[] = {
+    {"broker", "ID", "the broker (default: all)"},
+    {0},
+};
 
 const struct admin_verb partitions_verbs[] = {
-    {"topics elect", elect_options, "give partitions back to their preferred leader",
-     "  --topic NAME     (all topics)\n"
-     "  --partition N    (all partitions of the topic)\n"
-     "  --unclean        any replica may lead where none in sync is left: acknowledged records may be lost\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics elect --topic orders\n",
+    {{.name = "topics elect",
+      .purpose = "elect the preferred leaders of partitions",
+      .options = elect_options,
+      .example = "kraft-admin topics elect --topic orders"},
      topics_elect},
-    {"topics trim", trim_options, "delete the oldest records of a partition",
-     "  --topic NAME\n"
-     "  --partition N\n"
-     "  --before OFFSET    first offset to keep; -1: keep nothing\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics trim --topic orders --partition 0 --before 120000\n",
+    {{.name = "topics trim",
+      .purpose = "delete the oldest records of a partition",
+      .options = trim_options,
+      .example = "kraft-admin topics trim --topic orders --partition 0 --before 120000"},
      topics_trim},
-    {"log-dirs", log_dirs_options, "show the log directories of the brokers",
-     "  --broker ID    (all brokers)\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin log-dirs\n",
+    {{.name = "log-dirs",
+      .purpose = "show the brokers' log directories",
+      .options = log_dirs_options,
+      .example = "kraft-admin log-dirs"},
      log_dirs},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

@@ -408,24 +408,24 @@ static int produce(struct admin *a)
     return status;
 }
 
-static const char *const options[] = {"topic=",       "file=", "partition=",   "key-separator=",
-                                      "compression=", "acks=", "batch-bytes=", "idempotent",
-                                      "quiet",        NULL};
+static const struct args_option produce_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"file", "FILE", "the input (default: standard input)"},
+    {"key-separator", "TEXT", "split each line into key and value at the first TEXT"},
+    {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
+    {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"},
+    {"acks", "ACKS", "0, 1 or all (default)"},
+    {"idempotent", NULL, "do not store a record twice when it is retried"},
+    {"batch-bytes", "N", "maximum batch size before compression (default: 500000)"},
+    {"quiet", NULL, "do not print progress"},
+    {0},
+};
 
 const struct admin_verb produce_verbs[] = {
-    {"produce", options, "send lines as records",
-     "  --topic NAME\n"
-     "  --file FILE               (standard input)\n"
-     "  --key-separator TEXT      what stands before it in a line is the record's key\n"
-     "  --partition N             (by the key, as Java clients do it; without key in turn)\n"
-     "  --compression CODEC       none, gzip, snappy, lz4, zstd (none)\n"
-     "  --acks 0|1|all            which replicas must have it before it counts as sent (all)\n"
-     "  --idempotent              records that must be sent again are not stored twice\n"
-     "  --batch-bytes N           (500000)\n"
-     "  --quiet                   no progress lines\n"
-     "\n"
-     "Example:\n"
-     "  seq 1000 | kraft-admin produce --topic numbers --compression lz4\n",
+    {{.name = "produce",
+      .purpose = "send each input line as a record",
+      .options = produce_options,
+      .example = "seq 1000 | kraft-admin produce --topic numbers --compression lz4"},
      produce},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

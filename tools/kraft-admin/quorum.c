@@ -47,7 +47,7 @@ static const struct kp_describe_quorum_response_node *node_of(const struct kp_de
 }
 
 static void add_replica(struct admin *a, const struct kp_describe_quorum_response *r, const quorum_state *s,
-                        const replica_state *replica, const char *role, struct table *t, json_t *rows)
+                        const replica_state *replica, const char *role, json_t *rows)
 {
     char directory[UUID_TEXT_BYTES];
     const struct kp_describe_quorum_response_node *node = node_of(r, replica->replica_id);
@@ -58,53 +58,45 @@ static void add_replica(struct admin *a, const struct kp_describe_quorum_respons
     json_int_t lag = end >= 0 && leader_end >= 0 ? (json_int_t)(leader_end - end) : -1;
     if (replica->replica_id == s->leader_id)
         role = "leader";
+    const char *address = NULL;
+    if (node && node->listeners_count > 0)
+        address = arena_printf(&a->arena, SLICE_FMT "://" SLICE_FMT ":%u", SLICE_ARG(node->listeners[0].name),
+                               SLICE_ARG(node->listeners[0].host), node->listeners[0].port);
     uuid_format(replica->replica_directory_id, directory);
     json_array_append_new(
-        rows, json_pack("{s:i, s:s, s:s, s:I, s:I, s:I, s:I}", "node", replica->replica_id, "role", role,
-                        "directory_id", directory, "log_end_offset", (json_int_t)end, "lag", lag,
+        rows, json_pack("{s:i, s:s, s:s, s:I, s:I, s:I, s:I, s:s?, s:o}", "node", replica->replica_id, "role",
+                        role, "directory_id", directory, "log_end_offset", (json_int_t)end, "lag", lag,
                         "last_fetch_timestamp", (json_int_t)replica->last_fetch_timestamp,
-                        "last_caught_up_timestamp", (json_int_t)replica->last_caught_up_timestamp));
-    table_add(t, "%d", replica->replica_id);
-    table_add(t, "%s", role);
-    table_add(t, "%lld", (long long)end);
-    if (lag < 0)
-        table_add(t, "-");
-    else
-        table_add(t, "%lld", (long long)lag);
-    table_add(t, "%s", uuid_is_zero(replica->replica_directory_id) ? "-" : directory);
-    if (node && node->listeners_count > 0)
-        table_add(t, SLICE_FMT "://" SLICE_FMT ":%u", SLICE_ARG(node->listeners[0].name),
-                  SLICE_ARG(node->listeners[0].host), node->listeners[0].port);
-    else
-        table_add(t, "-");
+                        "last_caught_up_timestamp", (json_int_t)replica->last_caught_up_timestamp,
+                        "directory", uuid_is_zero(replica->replica_directory_id) ? NULL : directory,
+                        "address", admin_text(slice_str(address))));
 }
 
 static int quorum_describe(struct admin *a)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    struct table t;
+    static const struct view view = {.line =
+                                         "leader {leader}  epoch {epoch}  high watermark {high_watermark}",
+                                     .rows = "replicas",
+                                     .columns = {{"NODE", "{node}"},
+                                                 {"ROLE", "{role}"},
+                                                 {"LOG END", "{log_end_offset}"},
+                                                 {"LAG", "{lag|-}"},
+                                                 {"DIRECTORY", "{directory|-}"},
+                                                 {"ADDRESS", "{address|-}"}}};
     int status = ask(a, &r, &s);
     if (status)
         return status;
     json_t *rows = json_array();
-    table_init(&t, "NODE|ROLE|LOG END|LAG|DIRECTORY|ADDRESS");
     for (int32_t i = 0; i < s->current_voters_count; i++)
-        add_replica(a, &r, s, &s->current_voters[i], "voter", &t, rows);
+        add_replica(a, &r, s, &s->current_voters[i], "voter", rows);
     for (int32_t i = 0; i < s->observers_count; i++)
-        add_replica(a, &r, s, &s->observers[i], "observer", &t, rows);
-    if (a->json) {
-        (void)admin_print_json(json_pack("{s:i, s:i, s:I, s:O}", "leader", s->leader_id, "epoch",
-                                         s->leader_epoch, "high_watermark", (json_int_t)s->high_watermark,
-                                         "replicas", rows));
-    } else {
-        printf("leader %d  epoch %d  high watermark %lld\n", s->leader_id, s->leader_epoch,
-               (long long)s->high_watermark);
-        table_print(&t, stdout);
-    }
-    json_decref(rows);
-    table_fini(&t);
-    return ADMIN_OK;
+        add_replica(a, &r, s, &s->observers[i], "observer", rows);
+    return admin_print(a,
+                       json_pack("{s:i, s:i, s:I, s:o}", "leader", s->leader_id, "epoch", s->leader_epoch,
+                                 "high_watermark", (json_int_t)s->high_watermark, "replicas", rows),
+                       &view);
 }
 
 // Directory id of a node: from --directory-id, else what the quorum tells of it. False: an error was printed.
@@ -181,10 +173,8 @@ static int quorum_add(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
-    if (a->json)
-        return admin_print_json(json_pack("{s:i}", "node", q.voter_id));
-    printf("node %d is a voter now\n", q.voter_id);
-    return ADMIN_OK;
+    static const struct view view = {.line = "node {node} is a voter now"};
+    return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
 }
 
 static int quorum_remove(struct admin *a)
@@ -206,35 +196,36 @@ static int quorum_remove(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
-    if (a->json)
-        return admin_print_json(json_pack("{s:i}", "node", q.voter_id));
-    printf("node %d is no longer a voter\n", q.voter_id);
-    return ADMIN_OK;
+    static const struct view view = {.line = "node {node} is no longer a voter"};
+    return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
 }
 
-static const char *const describe_options[] = {NULL};
-static const char *const add_options[] = {"node=", "directory-id=", "listener=", NULL};
-static const char *const remove_options[] = {"node=", "directory-id=", NULL};
+static const struct args_option add_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
+    {"listener", "NAME://HOST:PORT", "its address for the other controllers (required); repeatable"},
+    {0},
+};
+static const struct args_option remove_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
+    {0},
+};
 
 const struct admin_verb quorum_verbs[] = {
-    {"quorum describe", describe_options, "show the controllers' log and who votes",
-     "Example:\n"
-     "  kraft-admin quorum describe --bootstrap-server localhost:9092\n",
+    {{.name = "quorum describe",
+      .purpose = "show the voters and observers of the metadata log",
+      .example = "kraft-admin quorum describe --bootstrap-server localhost:9092"},
      quorum_describe},
-    {"quorum add", add_options, "make a running controller a voter",
-     "  --node ID                    its node.id\n"
-     "  --listener NAME://HOST:PORT  where the other controllers reach it; may be given again\n"
-     "  --directory-id ID            of its metadata directory (what the quorum knows of it)\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin quorum add --node 4 --listener CONTROLLER://host4:9093\n",
+    {{.name = "quorum add",
+      .purpose = "make a running controller a voter",
+      .options = add_options,
+      .example = "kraft-admin quorum add --node 4 --listener CONTROLLER://host4:9093"},
      quorum_add},
-    {"quorum remove", remove_options, "take a controller's vote away",
-     "  --node ID            its node.id\n"
-     "  --directory-id ID    of its metadata directory (what the quorum knows of it)\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin quorum remove --node 2\n",
+    {{.name = "quorum remove",
+      .purpose = "remove a controller from the voters",
+      .options = remove_options,
+      .example = "kraft-admin quorum remove --node 2"},
      quorum_remove},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

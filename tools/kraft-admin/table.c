@@ -2,31 +2,12 @@
 // Gathers cells and prints them in columns.
 #include "tools/kraft-admin/table.h"
 
-#include <stdarg.h>
 #include <string.h>
 
 #include "core/base/mem.h"
 
-void table_init(struct table *t, const char *heads)
+void table_add(struct table *t, const char *text)
 {
-    memset(t, 0, sizeof(*t));
-    t->text = mem_strdup(heads);
-    for (char *at = t->text; at && t->columns < TABLE_COLUMNS_MAX;) {
-        char *bar = strchr(at, '|');
-        t->heads[t->columns++] = at;
-        if (bar)
-            *bar++ = 0;
-        at = bar;
-    }
-}
-
-void table_add(struct table *t, const char *fmt, ...)
-{
-    char text[1024];
-    va_list args;
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
     if (t->filled == t->room) {
         t->room = t->room ? 2 * t->room : 64;
         t->cells = mem_realloc(t->cells, (size_t)t->room * sizeof(*t->cells));
@@ -75,6 +56,5 @@ void table_fini(struct table *t)
     for (int i = 0; i < t->filled; i++)
         mem_free(t->cells[i]);
     mem_free(t->cells);
-    mem_free(t->text);
     memset(t, 0, sizeof(*t));
 }

@@ -8,18 +8,15 @@
 #define TABLE_COLUMNS_MAX 16
 
 struct table {
-    char *text;                           // copy of the heads; owned
-    const char *heads[TABLE_COLUMNS_MAX]; // column heads, in `text`
+    const char *heads[TABLE_COLUMNS_MAX]; // column heads
     int columns;                          // of them
     char **cells;                         // row by row; owned
     int filled;                           // cells so far
     int room;                             // cells there is room for
 };
 
-// `heads` are separated by '|'; copied.
-void table_init(struct table *t, const char *heads);
 // Adds the next cell; rows fill from left to right.
-void table_add(struct table *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void table_add(struct table *t, const char *text);
 void table_print(const struct table *t, FILE *out);
 void table_fini(struct table *t);
 

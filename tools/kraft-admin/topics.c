@@ -19,14 +19,16 @@ static int topics_list(struct admin *a)
 {
     struct kp_metadata_response m;
     bool internal = args_flag(&a->args, "internal");
-    struct table t;
+    static const struct view view = {.columns = {{"TOPIC", "{topic}"},
+                                                 {"PARTITIONS", "{partitions}"},
+                                                 {"REPLICAS", "{replication_factor}"},
+                                                 {"ID", "{topic_id}"}}};
     json_t *rows = json_array();
     int status = admin_metadata(a, NULL, &m);
     if (status) {
         json_decref(rows);
         return status;
     }
-    table_init(&t, "TOPIC|PARTITIONS|REPLICAS|ID");
     for (int32_t i = 0; i < m.topics_count; i++) {
         const struct kp_metadata_response_metadata_response_topic *topic = &m.topics[i];
         char id[UUID_TEXT_BYTES];
@@ -38,18 +40,8 @@ static int topics_list(struct admin *a)
                               json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(topic->name),
                                         "topic_id", id, "partitions", topic->partitions_count,
                                         "replication_factor", replicas, "internal", topic->is_internal));
-        table_add(&t, SLICE_FMT, SLICE_ARG(topic->name));
-        table_add(&t, "%d", topic->partitions_count);
-        table_add(&t, "%d", replicas);
-        table_add(&t, "%s", id);
     }
-    if (a->json) {
-        status = admin_print_json(rows);
-    } else {
-        table_print(&t, stdout);
-        json_decref(rows);
-    }
-    table_fini(&t);
+    (void)admin_print(a, rows, &view);
     return status;
 }
 
@@ -122,15 +114,11 @@ static int print_created(struct admin *a, const struct kp_create_topics_response
                               json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id",
                                         id, "partitions", t->num_partitions, "replication_factor",
                                         t->replication_factor, "dry_run", dry_run));
-        if (!a->json)
-            printf("%s topic " SLICE_FMT ": %d partition%s, replication factor %d\n",
-                   dry_run ? "would create" : "created", SLICE_ARG(t->name), t->num_partitions,
-                   t->num_partitions == 1 ? "" : "s", t->replication_factor);
     }
-    if (a->json)
-        admin_print_json(rows);
-    else
-        json_decref(rows);
+    static const struct view view = {.line =
+                                         "{dry_run?would create:created} topic {topic}: {partitions} "
+                                         "partition{partitions#}, replication factor {replication_factor}"};
+    (void)admin_print(a, rows, &view);
     return status;
 }
 
@@ -201,13 +189,9 @@ static int topics_delete(struct admin *a)
             continue;
         }
         json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
-        if (!a->json)
-            printf("deleted topic " SLICE_FMT "\n", SLICE_ARG(t->name));
     }
-    if (a->json)
-        admin_print_json(rows);
-    else
-        json_decref(rows);
+    static const struct view view = {.line = "deleted topic {topic}"};
+    (void)admin_print(a, rows, &view);
     return status;
 }
 
@@ -258,65 +242,73 @@ static int topics_alter(struct admin *a)
     return status;
 }
 
-static const char *const list_options[] = {"internal", NULL};
-static const char *const create_options[] = {
-    "topic=",  "partitions=", "replication-factor=", "replica-assignment=",
-    "config=", "dry-run",     "if-not-exists",       NULL};
-static const char *const describe_options[] = {"topic=", "unhealthy", NULL};
-static const char *const delete_options[] = {"topic=", "if-exists", NULL};
-static const char *const alter_options[] = {
-    "topic=", "partitions=", "config=", "delete-config=", "dry-run", NULL};
-static const char *const offsets_options[] = {"topic=", NULL};
+static const struct args_option list_options[] = {
+    {"internal", NULL, "include internal topics"},
+    {0},
+};
+static const struct args_option create_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"partitions", "N", "number of partitions (default: num.partitions)"},
+    {"replication-factor", "N", "replicas per partition (default: default.replication.factor)"},
+    {"replica-assignment", "LIST", "the brokers of each partition, such as 1:2,2:3"},
+    {"config", "KEY=VALUE", "set a topic config; repeatable"},
+    {"if-not-exists", NULL, "succeed if the topic already exists"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
+static const struct args_option describe_options[] = {
+    {"topic", "NAME", "the topic (default: all)"},
+    {"unhealthy", NULL, "show only offline and under-replicated partitions"},
+    {0},
+};
+static const struct args_option delete_options[] = {
+    {"topic", "NAME", "the topic (required); repeatable"},
+    {"if-exists", NULL, "succeed if the topic does not exist"},
+    {0},
+};
+static const struct args_option alter_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"partitions", "N", "the new, higher number of partitions"},
+    {"config", "KEY=VALUE", "set a topic config; repeatable"},
+    {"delete-config", "KEY", "restore the default; repeatable"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
+static const struct args_option offsets_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {0},
+};
 
 const struct admin_verb topics_verbs[] = {
-    {"topics list", list_options, "list the topics",
-     "  --internal           also the cluster's own topics\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics list --bootstrap-server localhost:9092\n",
+    {{.name = "topics list",
+      .purpose = "list the topics",
+      .options = list_options,
+      .example = "kraft-admin topics list --bootstrap-server localhost:9092"},
      topics_list},
-    {"topics create", create_options, "create a topic",
-     "  --topic NAME\n"
-     "  --partitions N              (the servers' num.partitions)\n"
-     "  --replication-factor N      (the servers' default.replication.factor)\n"
-     "  --replica-assignment LIST   brokers of each partition, as in 1:2,2:3, instead of the two above\n"
-     "  --config KEY=VALUE          may be given again\n"
-     "  --if-not-exists             a topic that exists is no error\n"
-     "  --dry-run                   only tell what would happen\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics create --topic orders --partitions 12 --replication-factor 3 --config "
-     "min.insync.replicas=2\n",
+    {{.name = "topics create",
+      .purpose = "create a topic",
+      .options = create_options,
+      .example = "kraft-admin topics create --topic orders --partitions 12 --replication-factor 3"},
      topics_create},
-    {"topics describe", describe_options, "show partitions, replicas and changed configs",
-     "  --topic NAME    (all topics)\n"
-     "  --unhealthy     only partitions without a leader or with replicas out of sync\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics describe --topic orders\n",
+    {{.name = "topics describe",
+      .purpose = "show partitions, replicas and config overrides",
+      .options = describe_options,
+      .example = "kraft-admin topics describe --topic orders"},
      topics_describe},
-    {"topics delete", delete_options, "delete topics with all their records",
-     "  --topic NAME    may be given again\n"
-     "  --if-exists     a topic that does not exist is no error\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics delete --topic orders\n",
+    {{.name = "topics delete",
+      .purpose = "delete topics and their records",
+      .options = delete_options,
+      .example = "kraft-admin topics delete --topic orders"},
      topics_delete},
-    {"topics alter", alter_options, "add partitions, change configs",
-     "  --topic NAME\n"
-     "  --partitions N          new number of partitions, above the present one\n"
-     "  --config KEY=VALUE      may be given again\n"
-     "  --delete-config KEY     back to the default; may be given again\n"
-     "  --dry-run               only tell what would happen\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics alter --topic orders --config retention.ms=3600000\n",
+    {{.name = "topics alter",
+      .purpose = "add partitions or change configs",
+      .options = alter_options,
+      .example = "kraft-admin topics alter --topic orders --config retention.ms=3600000"},
      topics_alter},
-    {"topics offsets", offsets_options, "show first and end offset of each partition",
-     "  --topic NAME\n"
-     "\n"
-     "Example:\n"
-     "  kraft-admin topics offsets --topic orders --output json\n",
+    {{.name = "topics offsets",
+      .purpose = "show the start and end offset of each partition",
+      .options = offsets_options,
+      .example = "kraft-admin topics offsets --topic orders --output json"},
      topics_offsets},
-    {NULL, NULL, NULL, NULL, NULL},
+    {.run = NULL},
 };

@@ -21,36 +21,14 @@ static int by_index(const void *a, const void *b)
 
 static json_t *partition_json(const partition_metadata *p)
 {
-    return json_pack("{s:i, s:i, s:i, s:o, s:o, s:o}", "partition", p->partition_index, "leader",
+    const char *state = p->leader_id < 0                              ? "no leader"
+                        : p->isr_nodes_count < p->replica_nodes_count ? "under-replicated"
+                                                                      : "ok";
+    return json_pack("{s:i, s:i, s:i, s:o, s:o, s:o, s:s}", "partition", p->partition_index, "leader",
                      p->leader_id, "leader_epoch", p->leader_epoch, "replicas",
                      admin_numbers_json(p->replica_nodes, p->replica_nodes_count), "isr",
                      admin_numbers_json(p->isr_nodes, p->isr_nodes_count), "offline",
-                     admin_numbers_json(p->offline_replicas, p->offline_replicas_count));
-}
-
-static void print_partitions(struct admin *a, const topic_metadata *topic, bool unhealthy_only)
-{
-    struct table t;
-    table_init(&t, "  PARTITION|LEADER|EPOCH|REPLICAS|IN SYNC|STATE");
-    for (int32_t i = 0; i < topic->partitions_count; i++) {
-        const partition_metadata *p = &topic->partitions[i];
-        if (unhealthy_only && !is_unhealthy(p))
-            continue;
-        table_add(&t, "  %d", p->partition_index);
-        if (p->leader_id < 0)
-            table_add(&t, "none");
-        else
-            table_add(&t, "%d", p->leader_id);
-        table_add(&t, "%d", p->leader_epoch);
-        table_add(&t, "%s", admin_numbers(a, p->replica_nodes, p->replica_nodes_count));
-        table_add(&t, "%s", admin_numbers(a, p->isr_nodes, p->isr_nodes_count));
-        table_add(&t, "%s",
-                  p->leader_id < 0                              ? "no leader"
-                  : p->isr_nodes_count < p->replica_nodes_count ? "under-replicated"
-                                                                : "ok");
-    }
-    table_print(&t, stdout);
-    table_fini(&t);
+                     admin_numbers_json(p->offline_replicas, p->offline_replicas_count), "state", state);
 }
 
 static int describe_one(struct admin *a, const topic_metadata *topic, bool unhealthy_only, json_t *out)
@@ -66,19 +44,11 @@ static int describe_one(struct admin *a, const topic_metadata *topic, bool unhea
         }
     int status = shown ? configs_of_topic(a, topic->name, configs) : ADMIN_OK;
     uuid_format(topic->topic_id, id);
-    if (shown && !a->json) {
-        printf("topic " SLICE_FMT "  id %s  partitions %d%s\n", SLICE_ARG(topic->name), id,
-               topic->partitions_count, topic->is_internal ? "  internal" : "");
-        const char *key;
-        json_t *value;
-        json_object_foreach(configs, key, value)
-            printf("  %s=%s\n", key, json_is_string(value) ? json_string_value(value) : "");
-        print_partitions(a, topic, unhealthy_only);
-    }
     if (shown)
-        json_array_append_new(out, json_pack("{s:o, s:s, s:b, s:O, s:O}", "topic", admin_text(topic->name),
-                                             "topic_id", id, "internal", topic->is_internal, "configs",
-                                             configs, "partitions", partitions));
+        json_array_append_new(out, json_pack("{s:o, s:s, s:b, s:O, s:i, s:O}", "topic",
+                                             admin_text(topic->name), "topic_id", id, "internal",
+                                             topic->is_internal, "configs", configs, "partition_count",
+                                             topic->partitions_count, "partitions", partitions));
     json_decref(partitions);
     json_decref(configs);
     return status;
@@ -86,6 +56,16 @@ static int describe_one(struct admin *a, const topic_metadata *topic, bool unhea
 
 int topics_describe(struct admin *a)
 {
+    static const struct view view = {
+        .line = "topic {topic}  id {topic_id}  partitions {partition_count}{internal?  internal:}",
+        .pairs = "configs",
+        .rows = "partitions",
+        .columns = {{"  PARTITION", "  {partition}"},
+                    {"LEADER", "{leader|none}"},
+                    {"EPOCH", "{leader_epoch}"},
+                    {"REPLICAS", "{replicas}"},
+                    {"IN SYNC", "{isr}"},
+                    {"STATE", "{state}"}}};
     struct kp_metadata_response m;
     const char *name = args_value(&a->args, "topic");
     bool unhealthy_only = args_flag(&a->args, "unhealthy");
@@ -95,9 +75,6 @@ int topics_describe(struct admin *a)
     json_t *out = json_array();
     for (int32_t i = 0; i < m.topics_count && status == ADMIN_OK; i++)
         status = describe_one(a, &m.topics[i], unhealthy_only, out);
-    if (a->json)
-        (void)admin_print_json(out);
-    else
-        json_decref(out);
+    (void)admin_print(a, out, &view);
     return status;
 }

@@ -9,19 +9,18 @@
 #include "core/base/err.h"
 #include "core/base/slice.h"
 #include "core/record/batch.h"
+#include "tools/cli/args.h"
 
 #define DUMP_OK 0    // all that was asked for was shown
 #define DUMP_BAD 1   // some of the input is damaged or unknown; the rest was shown
 #define DUMP_USAGE 2 // the command line cannot be understood
 #define DUMP_IO 3    // a file cannot be read, or the output not written
 
-// A subcommand: argv[0] is its name. Gives the exit status.
-typedef int dump_command(int argc, char **argv);
-
-dump_command dump_log, dump_metadata, dump_wire;
-
-// Prints to stderr and gives DUMP_USAGE.
-int dump_usage_error(const char *command, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+struct dump_command {
+    struct args_command command;   // must come first
+    int (*run)(struct args *args); // returns the exit status
+};
+extern const struct dump_command dump_log, dump_metadata, dump_wire;
 
 // ---- files
 

@@ -7,28 +7,6 @@
 
 #include "tools/kraft-dump/dump.h"
 
-static const char help[] =
-    "kraft-dump log shows the files of a log.\n"
-    "\n"
-    "Usage: kraft-dump log [OPTION]... FILE...\n"
-    "\n"
-    "FILE is a segment (.log), a metadata snapshot (.checkpoint), an index (.index, .timeindex, .txnindex) "
-    "or a producer\n"
-    "snapshot (.snapshot), also with .deleted, .cleaned or .swap behind.\n"
-    "\n"
-    "  --records              also the records of each batch (or --deep-iteration)\n"
-    "  --decode WHAT          metadata, groups, transactions, shares or none (by the folder's name)\n"
-    "  --from N, --to N       only what touches these offsets\n"
-    "  --output text|json     json: an object a line\n"
-    "\n"
-    "Examples:\n"
-    "  kraft-dump log data/orders-0/00000000000000000000.log\n"
-    "  kraft-dump log --records data/__cluster_metadata-0/*.log\n"
-    "  kraft-dump log --output json data/orders-0/*.timeindex\n"
-    "\n"
-    "Exit status: 0 all shown, 1 something is damaged or unknown, 2 bad command line, 3 a file cannot be "
-    "read.\n";
-
 typedef int show_file(const struct dump_file *f, const struct dump_log_options *opts);
 
 static const struct {
@@ -76,42 +54,12 @@ static bool parse_decoder(const char *text, enum dump_decoder *out)
     return false;
 }
 
-static bool parse_offset(const char *text, long long *out)
-{
-    char *end;
-    *out = strtoll(text, &end, 10);
-    return *text && !*end && *out >= 0;
-}
-
-// Takes option argv[i] (and its value). Gives how many words it took; 0: it is no option, -1: it is wrong.
-static int take_option(struct dump_log_options *o, int argc, char **argv, int i)
-{
-    const char *name = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";
-    if (strncmp(name, "--", 2) != 0)
-        return 0;
-    if (strcmp(name, "--records") == 0 || strcmp(name, "--deep-iteration") == 0) {
-        o->records = true;
-        return 1;
-    }
-    if (strcmp(name, "--decode") == 0)
-        return parse_decoder(value, &o->decoder) ? 2 : -1;
-    if (strcmp(name, "--from") == 0)
-        return parse_offset(value, &o->from) ? 2 : -1;
-    if (strcmp(name, "--to") == 0)
-        return parse_offset(value, &o->to) ? 2 : -1;
-    if (strcmp(name, "--output") == 0) {
-        o->json = strcmp(value, "json") == 0;
-        return o->json || strcmp(value, "text") == 0 ? 2 : -1;
-    }
-    return -1;
-}
-
-static int show(const char *path, const struct dump_log_options *opts, bool title)
+static int show(const struct args *args, const char *path, const struct dump_log_options *opts, bool title)
 {
     struct dump_file f;
     show_file *kind = kind_of(path);
     if (!kind)
-        return dump_usage_error("log", "%s: no file of a log is named like this", path);
+        return args_usage(args, "%s: unknown file extension", path);
     int status = dump_file_open(&f, path);
     if (status)
         return status;
@@ -122,30 +70,49 @@ static int show(const char *path, const struct dump_log_options *opts, bool titl
     return status;
 }
 
-int dump_log(int argc, char **argv)
+static int run(struct args *args)
 {
-    struct dump_log_options opts = {.to = LLONG_MAX};
-    int files = 0, status = DUMP_OK;
-    for (int i = 1; i < argc;) {
-        if (strcmp(argv[i], "--help") == 0) {
-            fputs(help, stdout);
-            return DUMP_OK;
-        }
-        int words = take_option(&opts, argc, argv, i);
-        if (words < 0)
-            return dump_usage_error("log", "%s is not understood", argv[i]);
-        if (words == 0) {
-            argv[1 + files++] = argv[i]; // keep the files together at the front
-            words = 1;
-        }
-        i += words;
-    }
-    if (files == 0)
-        return dump_usage_error("log", "no file was given");
-    for (int i = 0; i < files; i++) {
-        int one = show(argv[1 + i], &opts, files > 1);
+    int64_t from, to;
+    if (!args_number(args, "from", 0, INT64_MAX, 0, &from) ||
+        !args_number(args, "to", 0, INT64_MAX, INT64_MAX, &to))
+        return args_usage(args, "%s", args->error);
+    struct dump_log_options opts = {.json = args_is(args, "output", "json"),
+                                    .records =
+                                        args_flag(args, "records") || args_flag(args, "deep-iteration"),
+                                    .from = from,
+                                    .to = to};
+    const char *decoder = args_value(args, "decode");
+    if (decoder && !parse_decoder(decoder, &opts.decoder))
+        return args_usage(args, "--decode must be auto, none, metadata, groups, transactions or shares");
+    if (args->words_count == 0)
+        return args_usage(args, "no file was given");
+    int status = DUMP_OK;
+    for (int i = 0; i < args->words_count; i++) {
+        int one = show(args, args->words[i], &opts, args->words_count > 1);
         if (one > status)
             status = one;
     }
     return status;
 }
+
+static const struct args_option options[] = {
+    {"records", NULL, "print the records of each batch"},
+    {"deep-iteration", NULL, "same as --records"},
+    {"decode", "KIND", "auto (by directory name), none, metadata, groups, transactions or shares"},
+    {"from", "OFFSET", "skip batches before this offset"},
+    {"to", "OFFSET", "skip batches after this offset"},
+    {"output", "text|json", "json prints one object per line (default: text)"},
+    {0},
+};
+
+const struct dump_command dump_log = {
+    {.name = "log",
+     .options = options,
+     .purpose = "print segments, snapshots and indexes",
+     .operands = "FILE...",
+     .details =
+         "FILE is a segment (.log), a metadata snapshot (.checkpoint), an index (.index, .timeindex, "
+         ".txnindex) or a producer snapshot (.snapshot), optionally followed by .deleted, .cleaned or .swap.",
+     .example = "kraft-dump log --records data/orders-0/*.log"},
+    run,
+};

@@ -20,30 +20,6 @@
 #include "core/protocol/metadata_record.h"
 #include "tools/kraft-dump/dump.h"
 
-static const char help[] =
-    "kraft-dump metadata shows the state of the cluster as its metadata log tells it.\n"
-    "\n"
-    "Usage: kraft-dump metadata [OPTION]... DIRECTORY\n"
-    "\n"
-    "DIRECTORY is a node's metadata log directory, or the __cluster_metadata-0 in it. The node may be "
-    "running.\n"
-    "\n"
-    "  --at OFFSET           the state after the record at this offset (the end of the log)\n"
-    "  --diff FROM           what changed since the state after the record at FROM: lines with - and +\n"
-    "  --type NAME           only records of this type, e.g. TopicRecord\n"
-    "  --output text|json    json: an object a line\n"
-    "\n"
-    "Not everything at the end of the log need be committed: what the controllers have not agreed on may "
-    "still go.\n"
-    "\n"
-    "Examples:\n"
-    "  kraft-dump metadata data/metadata\n"
-    "  kraft-dump metadata --at 1200 --type PartitionRecord data/metadata\n"
-    "  kraft-dump metadata --diff 1200 data/metadata\n"
-    "\n"
-    "Exit status: 0 all shown, 1 something is damaged or unknown, 2 bad command line, 3 a file cannot be "
-    "read.\n";
-
 struct log_name {
     char name[256];     // file name
     log_offset offset;  // base offset of a segment; end offset of a snapshot
@@ -330,49 +306,16 @@ static char *find_dir(const char *given)
     return mem_strdup(dir ? path : given);
 }
 
-static bool parse_offset(const char *text, log_offset *out)
+static int run(struct args *args)
 {
-    char *end;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    return *text && !*end && !errno && *out >= 0;
-}
-
-int dump_metadata(int argc, char **argv)
-{
-    struct metadata m = {0};
-    const char *given = NULL;
-    log_offset at = INT64_MAX, since = -1;
-    for (int i = 1; i < argc; i++) {
-        const char *value = i + 1 < argc ? argv[i + 1] : "";
-        bool good = true;
-        if (strcmp(argv[i], "--help") == 0) {
-            fputs(help, stdout);
-            return DUMP_OK;
-        }
-        if (strncmp(argv[i], "--", 2) != 0) {
-            good = given == NULL;
-            given = argv[i];
-        } else if (strcmp(argv[i], "--at") == 0) {
-            good = parse_offset(value, &at);
-        } else if (strcmp(argv[i], "--diff") == 0) {
-            good = parse_offset(value, &since);
-        } else if (strcmp(argv[i], "--type") == 0) {
-            m.type = value;
-        } else if (strcmp(argv[i], "--output") == 0) {
-            m.json = strcmp(value, "json") == 0;
-            good = m.json || strcmp(value, "text") == 0;
-        } else {
-            good = false;
-        }
-        if (!good)
-            return dump_usage_error("metadata", "%s is not understood", argv[i]);
-        if (strncmp(argv[i], "--", 2) == 0)
-            i++;
-    }
-    if (!given)
-        return dump_usage_error("metadata", "no directory was given");
-    m.dir = find_dir(given);
+    struct metadata m = {.type = args_value(args, "type"), .json = args_is(args, "output", "json")};
+    log_offset at, since;
+    if (!args_number(args, "at", 0, INT64_MAX, INT64_MAX, &at) ||
+        !args_number(args, "diff", 0, INT64_MAX - 1, -1, &since))
+        return args_usage(args, "%s", args->error);
+    if (args->words_count != 1)
+        return args_usage(args, "give exactly one directory");
+    m.dir = find_dir(args->words[0]);
     int status = list_files(&m);
     if (status == DUMP_OK) {
         show(&m, at, since);
@@ -383,3 +326,22 @@ int dump_metadata(int argc, char **argv)
     mem_free(m.dir);
     return status;
 }
+
+static const struct args_option options[] = {
+    {"at", "OFFSET", "show the state after this offset (default: the end of the log)"},
+    {"diff", "OFFSET", "show the changes since this offset as - and + lines"},
+    {"type", "NAME", "show only one record type, such as TopicRecord"},
+    {"output", "text|json", "json prints one object per line (default: text)"},
+    {0},
+};
+
+const struct dump_command dump_metadata = {
+    {.name = "metadata",
+     .options = options,
+     .purpose = "print the cluster metadata at an offset",
+     .operands = "DIRECTORY",
+     .details = "DIRECTORY is a node's metadata log directory, or __cluster_metadata-0 inside it. The node "
+                "may be running. Records at the end of the log may not be committed yet.",
+     .example = "kraft-dump metadata --at 1200 --type PartitionRecord data/metadata"},
+    run,
+};

@@ -10,27 +10,6 @@
 #include "core/protocol/json.h"
 #include "tools/kraft-dump/dump.h"
 
-static const char help[] =
-    "kraft-dump wire turns protocol messages from hex to JSON and back.\n"
-    "\n"
-    "Usage: kraft-dump wire < LINES\n"
-    "       kraft-dump wire --list\n"
-    "\n"
-    "Each line of the input is a JSON object:\n"
-    "  message   name of the message, e.g. ProduceRequestData or PartitionRecord (--list prints all)\n"
-    "  version   its version\n"
-    "  hex       its bytes, without length prefix and header; or\n"
-    "  json      its fields\n"
-    "Each line of the output repeats message and version and has both json and hex; hex is what encoding "
-    "gives, also\n"
-    "where hex came in. A line that cannot be read gives an object with \"error\" and \"line\".\n"
-    "\n"
-    "Example:\n"
-    "  echo '{\"message\":\"HeartbeatResponseData\",\"version\":1,\"hex\":\"00000000001b\"}' | kraft-dump "
-    "wire\n"
-    "\n"
-    "Exit status: 0 all lines were turned, 1 some were not.\n";
-
 struct wire {
     const struct kp_message_type *type; // message of this line
     int version;                        // its version
@@ -175,21 +154,15 @@ static int list_messages(void)
     return DUMP_OK;
 }
 
-int dump_wire(int argc, char **argv)
+static int run(struct args *args)
 {
     struct wire w = {0};
     char *text = NULL;
     size_t room = 0;
     ssize_t len;
     int status = DUMP_OK;
-    if (argc == 2 && strcmp(argv[1], "--help") == 0) {
-        fputs(help, stdout);
-        return DUMP_OK;
-    }
-    if (argc == 2 && strcmp(argv[1], "--list") == 0)
+    if (args_flag(args, "list"))
         return list_messages();
-    if (argc > 1)
-        return dump_usage_error("wire", "%s is not understood; messages come on standard input", argv[1]);
     arena_init(&w.arena);
     for (long number = 1; (len = getline(&text, &room, stdin)) > 0; number++) {
         if (text[len - 1] == '\n')
@@ -201,3 +174,21 @@ int dump_wire(int argc, char **argv)
     free(text);
     return status;
 }
+
+static const struct args_option options[] = {
+    {"list", NULL, "list all message names and versions"},
+    {0},
+};
+
+const struct dump_command dump_wire = {
+    {.name = "wire",
+     .options = options,
+     .purpose = "convert protocol messages between hex and JSON",
+     .details = "Each line of standard input is a JSON object with \"message\" (a name from --list), "
+                "\"version\", and either \"hex\" (the bytes without length prefix and header) or \"json\" "
+                "(the fields). Each output line has all four; its hex is always re-encoded. A bad line "
+                "produces an object with \"error\" and \"line\".",
+     .example =
+         "echo '{\"message\":\"HeartbeatResponseData\",\"version\":0,\"hex\":\"001b\"}' | kraft-dump wire"},
+    run,
+};

@@ -4,189 +4,92 @@
 #include <string.h>
 
 #include "core/base/uuid.h"
+#include "tools/cli/args.h"
 #include "tools/kraft-format/format.h"
 
-static const char help[] =
-    "kraft-format prepares the directories of a node before its first start.\n"
-    "\n"
-    "Usage:\n"
-    "  kraft-format random-uuid\n"
-    "  kraft-format [format] --config FILE --cluster-id ID [OPTION]...\n"
-    "  kraft-format info --config FILE\n"
-    "\n"
-    "A first node, controller and broker in one:\n"
-    "  kraft-format format --config server.properties --cluster-id $(kraft-format random-uuid) --standalone\n"
-    "Three controllers at once, the same list on each of them (ids by random-uuid):\n"
-    "  kraft-format format -c server.properties -t ID \\\n"
-    "    --initial-controllers 1@host1:9093:DIR-ID1,2@host2:9093:DIR-ID2,3@host3:9093:DIR-ID3\n"
-    "\n"
-    "Options of format (in brackets: for short)\n"
-    "  --config FILE [-c]             the node's server.properties\n"
-    "  --cluster-id ID [-t]           id of the cluster, the same on every node: 22 characters\n"
-    "  --standalone [-s]              this controller alone is the first voter\n"
-    "  --initial-controllers LIST [-I]  the first voters: id@host:port:DIRECTORY-ID, separated by commas\n"
-    "  --no-initial-controllers [-N]  this node joins a cluster that is there already\n"
-    "  --add-scram TEXT [-S]          a user: SCRAM-SHA-256=[name=alice,password=secret] (or SHA-512; more:\n"
-    "                                 iterations=4096, salt=BASE64, saltedpassword=BASE64); may be repeated\n"
-    "  --ignore-formatted [-g]        leave directories alone that are formatted, format the others\n"
-    "  --release-version VERSION [-r] feature levels of this release, as 4.3\n"
-    "  --feature NAME=LEVEL [-f]      level of one feature; may be repeated\n"
-    "  --override KEY=VALUE           as if the file said so; may be repeated\n"
-    "  --dry-run                      check everything, write nothing\n"
-    "\n"
-    "Exit status: 0 done, 1 refused, 2 bad command line, 3 a file cannot be read or written.\n";
+static const struct args_option format_options[] = {
+    {"config,c", "FILE", "the node's server.properties (required)"},
+    {"override", "KEY=VALUE", "override a key of that file; repeatable"},
+    {"cluster-id,t", "ID", "the cluster id, the same on every node (required)"},
+    {"standalone,s", NULL, "make this controller the only initial voter"},
+    {"initial-controllers,I", "LIST",
+     "the initial voters as ID@HOST:PORT:DIRECTORY-ID, separated by commas; use the same list on each"},
+    {"no-initial-controllers,N", NULL, "join an existing quorum"},
+    {"add-scram,S", "CREDENTIAL",
+     "add a user, such as SCRAM-SHA-256=[name=alice,password=secret]; other fields are iterations, salt and "
+     "saltedpassword; repeatable"},
+    {"ignore-formatted,g", NULL, "skip directories that are already formatted"},
+    {"release-version,r", "VERSION", "use the feature levels of a Kafka release, such as 4.3"},
+    {"feature,f", "NAME=LEVEL", "set one feature level; repeatable"},
+    {"dry-run", NULL, "check everything without writing"},
+    {0},
+};
+static const struct args_option info_options[] = {
+    {"config,c", "FILE", "the node's server.properties (required)"},
+    {"override", "KEY=VALUE", "override a key of that file; repeatable"},
+    {0},
+};
 
-struct option {
-    const char *name;  // with its dashes
-    const char *brief; // one letter; NULL none
-    bool takes_value;  // the next argument, or what follows '='
+static const struct args_command format = {
+    .name = "format",
+    .purpose = "format the node's directories",
+    .options = format_options,
+    .example =
+        "kraft-format --config server.properties --cluster-id $(kraft-format random-uuid) --standalone"};
+static const struct args_command info = {.name = "info",
+                                         .purpose = "show the ids stored in the node's directories",
+                                         .options = info_options,
+                                         .unlisted = format_options};
+static const struct args_command random_uuid = {.name = "random-uuid",
+                                                .purpose = "print a new cluster or directory id"};
+static const struct args_command *const commands[] = {&format, &info, &random_uuid, NULL};
+static const struct args_program program = {
+    .name = "kraft-format",
+    .purpose = "prepare a node's directories before its first start",
+    .commands = commands,
+    .implied = &format,
+    .footer = "Exit status: 0 success, 1 refused, 2 bad command line, 3 I/O error.",
 };
-enum {
-    O_CONFIG,
-    O_CLUSTER,
-    O_STANDALONE,
-    O_INITIAL,
-    O_NO_INITIAL,
-    O_SCRAM,
-    O_IGNORE,
-    O_RELEASE,
-    O_FEATURE,
-    O_OVERRIDE,
-    O_DRY
-};
-static const struct option options[] = {
-    [O_CONFIG] = {"--config", "-c", true},
-    [O_CLUSTER] = {"--cluster-id", "-t", true},
-    [O_STANDALONE] = {"--standalone", "-s", false},
-    [O_INITIAL] = {"--initial-controllers", "-I", true},
-    [O_NO_INITIAL] = {"--no-initial-controllers", "-N", false},
-    [O_SCRAM] = {"--add-scram", "-S", true},
-    [O_IGNORE] = {"--ignore-formatted", "-g", false},
-    [O_RELEASE] = {"--release-version", "-r", true},
-    [O_FEATURE] = {"--feature", "-f", true},
-    [O_OVERRIDE] = {"--override", NULL, true},
-    [O_DRY] = {"--dry-run", NULL, false},
-};
-#define OPTIONS (int)(sizeof options / sizeof *options)
 
-static int usage(const char *what, const char *argument)
+// Copies the values of a repeatable option. Returns false if there are too many.
+static bool collect(const struct args *args, const char *name, const char **list, unsigned *count)
 {
-    fprintf(stderr, "kraft-format: %s%s\nkraft-format --help shows how it is used.\n", what, argument);
-    return FORMAT_USAGE;
-}
-
-// Which option is `argument`? Its value, where it stands behind '=', in *value. -1: none.
-static int find_option(const char *argument, const char **value)
-{
-    *value = NULL;
-    for (int i = 0; i < OPTIONS; i++) {
-        size_t n = strlen(options[i].name);
-        if (strcmp(argument, options[i].name) == 0 ||
-            (options[i].brief && strcmp(argument, options[i].brief) == 0)) {
-            return i;
-        }
-        if (options[i].takes_value && strncmp(argument, options[i].name, n) == 0 && argument[n] == '=') {
-            *value = argument + n + 1;
-            return i;
-        }
+    int next = 0;
+    for (const char *value; (value = args_each(args, name, &next));) {
+        if (*count == FORMAT_LIST_MAX)
+            return false;
+        list[(*count)++] = value;
     }
-    return -1;
-}
-
-static bool push(const char **list, unsigned *count, const char *value)
-{
-    if (*count == FORMAT_LIST_MAX) {
-        return false;
-    }
-    list[(*count)++] = value;
     return true;
-}
-
-static bool apply(struct format_options *o, int option, const char *value)
-{
-    switch (option) {
-    case O_CONFIG:
-        o->config_path = value;
-        return true;
-    case O_CLUSTER:
-        o->cluster_id = value;
-        return true;
-    case O_STANDALONE:
-        return o->standalone = true;
-    case O_INITIAL:
-        o->initial_controllers = value;
-        return true;
-    case O_NO_INITIAL:
-        return o->no_initial_controllers = true;
-    case O_SCRAM:
-        return push(o->scram, &o->scram_count, value);
-    case O_IGNORE:
-        return o->ignore_formatted = true;
-    case O_RELEASE:
-        o->release_version = value;
-        return true;
-    case O_FEATURE:
-        return push(o->features, &o->features_count, value);
-    case O_OVERRIDE:
-        return push(o->overrides, &o->overrides_count, value);
-    default:
-        return o->dry_run = true;
-    }
-}
-
-static int parse(int argc, char **argv, struct format_options *o)
-{
-    for (int i = 0; i < argc; i++) {
-        const char *value;
-        int option = find_option(argv[i], &value);
-        if (option < 0) {
-            return usage("there is no option ", argv[i]);
-        }
-        if (options[option].takes_value && !value) {
-            if (i + 1 == argc) {
-                return usage("a value is missing behind ", argv[i]);
-            }
-            value = argv[++i];
-        }
-        if (!apply(o, option, value)) {
-            return usage("too many of ", options[option].name);
-        }
-    }
-    return o->config_path ? FORMAT_OK
-                          : usage("--config FILE is missing: name the node's server.properties", "");
 }
 
 int main(int argc, char **argv)
 {
-    if (argc < 2) {
-        fputs(help, stderr);
-        return FORMAT_USAGE;
-    }
-    const char *verb = argv[1];
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0 || strcmp(verb, "help") == 0) {
-            fputs(help, stdout);
-            return FORMAT_OK;
-        }
-    }
-    if (strcmp(verb, "random-uuid") == 0) {
-        if (argc > 2) {
-            return usage("random-uuid takes no options", "");
-        }
+    struct args args;
+    int status = args_parse(&args, &program, argc, argv);
+    if (status != ARGS_RUN)
+        return status;
+    if (args.command == &random_uuid) {
         char text[UUID_TEXT_BYTES];
         uuid_format(format_random_uuid(NULL), text);
         puts(text);
         return FORMAT_OK;
     }
-    bool implied = verb[0] == '-'; // options alone mean format
-    bool is_format = implied || strcmp(verb, "format") == 0;
-    if (!is_format && strcmp(verb, "info") != 0) {
-        return usage("there is no command ", verb);
-    }
-    struct format_options o = {.config_path = NULL};
-    int rc = implied ? parse(argc - 1, argv + 1, &o) : parse(argc - 2, argv + 2, &o);
-    if (rc) {
-        return rc;
-    }
-    return (int)(is_format ? format_run(&o) : format_info(&o));
+    struct format_options o = {
+        .config_path = args_value(&args, "config"),
+        .cluster_id = args_value(&args, "cluster-id"),
+        .initial_controllers = args_value(&args, "initial-controllers"),
+        .release_version = args_value(&args, "release-version"),
+        .standalone = args_flag(&args, "standalone"),
+        .no_initial_controllers = args_flag(&args, "no-initial-controllers"),
+        .ignore_formatted = args_flag(&args, "ignore-formatted"),
+        .dry_run = args_flag(&args, "dry-run"),
+    };
+    if (!collect(&args, "add-scram", o.scram, &o.scram_count) ||
+        !collect(&args, "feature", o.features, &o.features_count) ||
+        !collect(&args, "override", o.overrides, &o.overrides_count))
+        return args_usage(&args, "an option can be repeated at most %d times", FORMAT_LIST_MAX);
+    if (!o.config_path)
+        return args_usage(&args, "--config FILE is missing: name the node's server.properties");
+    return (int)(args.command == &format ? format_run(&o) : format_info(&o));
 }

@@ -3,9 +3,7 @@
 #ifndef KRAFT_TOOLS_SERVER_OPTIONS_H
 #define KRAFT_TOOLS_SERVER_OPTIONS_H
 
-#include <stdbool.h>
-
-#define OVERRIDES_MAX 256 // --override on one command line
+#include "tools/cli/args.h"
 
 enum options_verdict {
     OPTIONS_RUN,  // go on
@@ -14,13 +12,13 @@ enum options_verdict {
 };
 
 struct options {
-    const char *properties;               // path of server.properties
-    const char *log_file;                 // --log-file; NULL: stderr
-    const char *overrides[OVERRIDES_MAX]; // key=value
-    unsigned overrides_count;             // of them
-    bool check_config;                    // --check-config
-    bool disk_replaced;                   // --disk-replaced
-    bool debug;                           // --debug
+    const char *properties;                  // path of server.properties
+    const char *log_file;                    // --log-file; NULL: stderr
+    const char *overrides[ARGS_OPTIONS_MAX]; // key=value
+    unsigned overrides_count;                // of them
+    bool check_config;                       // --check-config
+    bool disk_replaced;                      // --disk-replaced
+    bool debug;                              // --debug
 };
 
 enum options_verdict options_parse(int argc, char **argv, struct options *out);

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// Prints --help from the tables of args.h.
+#ifndef KRAFT_TOOLS_CLI_HELP_H
+#define KRAFT_TOOLS_CLI_HELP_H
+
+#include <stdio.h>
+
+#include "tools/cli/args.h"
+
+extern const struct args_option help_options[]; // --help and --version
+
+// Lists the commands that start with `prefix`. Prints nothing and returns false if there are none.
+bool help_print_commands(FILE *out, const struct args_program *p, const char *prefix);
+void help_print_command(FILE *out, const struct args_program *p, const struct args_command *c);
+
+#endif
