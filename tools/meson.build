@@ -49,11 +49,11 @@ executable('kraft-admin',
   install: true)
 
 kraft_server = executable('kraft-server',
-  files('kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
+  files('kraft-server/health.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, net_dep, server_dep, base_dep],
+  dependencies: [cli_dep, kclient_dep, net_dep, server_dep, base_dep],
   install: true)
 
 kraft_format = executable('kraft-format',

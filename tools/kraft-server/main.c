@@ -19,6 +19,7 @@
 #include "net/net.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
+#include "tools/kraft-server/health.h"
 #include "tools/kraft-server/log_lines.h"
 #include "tools/kraft-server/options.h"
 
@@ -56,7 +57,7 @@ static void warn(void *data, const char *text)
     struct program *p = data;
     if (p->options.check_config)
         printf("warning: %s\n", text);
-    else
+    else if (!p->options.health)
         log_warn(&p->log.sink, "config", text, "%s", "");
 }
 
@@ -236,6 +237,8 @@ int main(int argc, char **argv)
         printf("%s: the configuration is good\n", p->options.properties);
         return EXIT_OK;
     }
+    if (p->options.health)
+        return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
     if (check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
     int status = run(p);

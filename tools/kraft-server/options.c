@@ -2,11 +2,14 @@
 // The command line of kraft-server: parsing, help, version.
 #include "tools/kraft-server/options.h"
 
-#include <stddef.h>
+#include <stdlib.h>
 
 static const struct args_option options[] = {
     {"override", "KEY=VALUE", "override a key of the file; repeatable"},
     {"check-config", NULL, "validate the configuration, print any warnings and exit"},
+    {"health", NULL,
+     "ask the running node of this configuration whether it is ready: exit 0 if it is, 1 if not; the file "
+     "defaults to $KRAFT_HEALTH_PROPERTIES"},
     {"log-file", "FILE", "log to FILE instead of standard error; SIGHUP reopens it"},
     {"debug", NULL, "log at DEBUG level"},
     {"disk-replaced", NULL, "confirm that this voter of a static quorum starts on a new, empty disk"},
@@ -36,14 +39,17 @@ enum options_verdict options_parse(int argc, char **argv, struct options *out)
 {
     struct args args;
     int status = args_parse(&args, &program, argc, argv), next = 0;
-    if (status == ARGS_RUN && args.words_count == 0)
+    const char *implied =
+        status == ARGS_RUN && args_flag(&args, "health") ? getenv("KRAFT_HEALTH_PROPERTIES") : NULL;
+    if (status == ARGS_RUN && args.words_count == 0 && !implied)
         status = args_usage(&args, "the path of server.properties is missing; deploy/config/ has examples");
     if (status == ARGS_RUN && args.words_count > 1)
         status = args_usage(&args, "unexpected argument %s: give only one properties file", args.words[1]);
     if (status != ARGS_RUN)
         return status == 0 ? OPTIONS_DONE : OPTIONS_BAD;
     *out = (struct options){
-        .properties = args.words[0],
+        .properties = args.words_count ? args.words[0] : implied,
+        .health = args_flag(&args, "health"),
         .log_file = args_value(&args, "log-file"),
         .check_config = args_flag(&args, "check-config"),
         .disk_replaced = args_flag(&args, "disk-replaced"),

@@ -17,6 +17,7 @@ struct options {
     const char *overrides[ARGS_OPTIONS_MAX]; // key=value
     unsigned overrides_count;                // of them
     bool check_config;                       // --check-config
+    bool health;                             // --health
     bool disk_replaced;                      // --disk-replaced
     bool debug;                              // --debug
 };
