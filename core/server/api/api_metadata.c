@@ -9,6 +9,7 @@
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
+#include "core/server/api/loopback_warning.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 
@@ -230,6 +231,7 @@ static void handle(struct request *rq)
         refuse(rq, in, KE_INVALID_REQUEST);
         return;
     }
+    loopback_warning_check(rq);
     prefer_ids(rq, in);
     const struct image *image = request_image(rq);
     struct metadata_op *op = arena_zalloc(&rq->arena, sizeof *op);

@@ -41,5 +41,6 @@ server_sources += files(
   'fetch_metadata.c',
   'fetch_reply.c',
   'leader_hints.c',
+  'loopback_warning.c',
   'request_table.c',
 )

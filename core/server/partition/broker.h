@@ -103,6 +103,7 @@ struct broker {
     unsigned loops_count;               // number of them
     struct replica_manager *replicas;   // this broker's partitions
     struct fetch_sessions *sessions;    // incremental fetch sessions
+    atomic_bool loopback_checked;       // a remote client has asked for metadata; see loopback_warning.h
     struct mutex image_lock;            // guards `image`
     const struct image *image;          // newest published image; one reference
     _Atomic broker_epoch epoch;   // of our registration; -1 before. Written by the lifecycle, read anywhere
