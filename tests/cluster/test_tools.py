@@ -201,7 +201,7 @@ def test_input_that_cannot_be_read_is_a_failure(shared_node):
 def test_a_line_without_a_key_is_shown_alone(shared_node):
     admin(shared_node, 'topics', 'create', '--topic', 'keyless')
     done = admin(shared_node, 'produce', '--topic', 'keyless', '--key-separator', ':', '--quiet', input='abc\nnext\n', status=1)
-    assert done.stderr == 'kraft-admin produce: a line has no : between key and value: abc\n'
+    assert done.stderr == 'kraft-admin produce: line 1 has no : between key and value: abc\n'
 
 
 def test_committed_leaves_out_an_aborted_transaction_from_its_middle_on(cluster):

@@ -19,7 +19,9 @@
 #include "core/protocol/header.h"
 #include "tools/client/kclient.h"
 
-static int64_t now_ms(void)
+#define CONNECT_MS_MAX 2000 // for one address while others are untried
+
+int64_t kclient_now_ms(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
@@ -37,7 +39,7 @@ static void drop(struct kclient_conn *c)
 static bool wait_ready(int fd, short events, int64_t deadline)
 {
     for (;;) {
-        int64_t left = deadline - now_ms();
+        int64_t left = deadline - kclient_now_ms();
         struct pollfd p = {.fd = fd, .events = events};
         int n = poll(&p, 1, left > 0 ? (int)left : 0);
         if (n > 0)
@@ -76,15 +78,22 @@ static int connect_any(struct kclient_conn *c, struct errmsg *err)
 {
     char port[8];
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list;
-    int64_t deadline = now_ms() + c->opts.timeout_ms;
+    int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
     int status = 0;
     snprintf(port, sizeof(port), "%u", c->port);
     int rc = getaddrinfo(c->host, port, &hints, &list);
     if (rc)
         return err_set(err, ERR_RESOLVE, "%s: %s", c->host, gai_strerror(rc));
+    int untried = 0;
     for (const struct addrinfo *a = list; a; a = a->ai_next)
-        if ((status = connect_one(a, deadline, &c->fd)) == 0)
+        untried++;
+    for (const struct addrinfo *a = list; a; a = a->ai_next) {
+        int64_t now = kclient_now_ms(), share = (deadline - now) / untried--;
+        if (a->ai_next && share > CONNECT_MS_MAX)
+            share = CONNECT_MS_MAX;
+        if ((status = connect_one(a, now + share, &c->fd)) == 0)
             break;
+    }
     freeaddrinfo(list);
     if (status == 0)
         return 0;
@@ -104,7 +113,7 @@ static int lost(struct kclient_conn *c, int code, struct errmsg *err)
 
 static int send_all(struct kclient_conn *c, const uint8_t *data, size_t len, struct errmsg *err)
 {
-    int64_t deadline = now_ms() + c->opts.timeout_ms;
+    int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
     while (len > 0) {
         ssize_t n = send(c->fd, data, len, MSG_NOSIGNAL);
         if (n > 0) {
@@ -177,7 +186,7 @@ int kclient_send(struct kclient_conn *c, int api_key, int version, const void *r
 static int receive_frame(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err)
 {
     uint8_t prefix[4];
-    int64_t deadline = now_ms() + c->opts.timeout_ms;
+    int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
     if (c->fd < 0)
         return err_set(err, ERR_RESET, "%s:%u: the connection is closed", c->host, c->port);
     int rc = receive_all(c, prefix, sizeof(prefix), deadline, err);

@@ -20,6 +20,8 @@ struct kclient_options {
     int timeout_ms;        // for connecting, and for each call
 };
 
+int64_t kclient_now_ms(void); // monotonic
+
 // ---- one connection
 
 struct kclient_conn {

@@ -4,9 +4,12 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <time.h>
 
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/metadata_request.h"
+
+#define RETRY_PAUSE_MS 100
 
 static void say(const struct admin *a, const char *fmt, va_list args)
 {
@@ -82,7 +85,7 @@ int admin_call_node(struct admin *a, node_id node, int api_key, int version, con
     return rc ? rc : kclient_call(conn, api_key, version, request, response, &a->arena, &a->err);
 }
 
-int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
+static int request_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
 {
     struct kp_metadata_request q;
     struct kp_metadata_request_metadata_request_topic t;
@@ -95,7 +98,33 @@ int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_respon
         q.topics = &t;
         q.topics_count = 1;
     }
-    int rc = admin_call(a, KP_API_METADATA, &q, out);
+    return admin_call(a, KP_API_METADATA, &q, out);
+}
+
+int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out)
+{
+    int rc = request_metadata(a, topic, out);
+    if (rc)
+        return rc;
+    int error = out->topics_count == 1 ? out->topics[0].error_code : KE_UNKNOWN_SERVER_ERROR;
+    if (error)
+        return err_set(&a->err, error == KE_UNKNOWN_TOPIC_OR_PARTITION ? ERR_NOTFOUND : ERR_AGAIN,
+                       "%s: %s: %s", topic, kafka_error_name(error), kafka_error_text(error));
+    return kclient_refresh(a->client, &a->err);
+}
+
+bool admin_retry(struct admin *a, int64_t *since_ms)
+{
+    int64_t now = kclient_now_ms();
+    if (*since_ms == 0)
+        *since_ms = now;
+    nanosleep(&(struct timespec){.tv_nsec = RETRY_PAUSE_MS * 1000000L}, NULL);
+    return now - *since_ms <= a->client->opts.timeout_ms;
+}
+
+int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
+{
+    int rc = request_metadata(a, topic, out);
     if (rc)
         return admin_failed(a, rc);
     if (topic && out->topics_count == 1 && out->topics[0].error_code != KE_NONE)

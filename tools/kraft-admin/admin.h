@@ -53,6 +53,12 @@ int admin_call_node(struct admin *a, node_id node, int api_key, int version, con
 // Metadata of one topic (NULL: of all), with its errors printed. ADMIN_OK or an exit code.
 int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out);
 
+// Refreshes a topic's metadata and the broker addresses without printing. Returns 0, or an error code with
+// a->err set: ERR_NOTFOUND if the topic does not exist.
+int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out);
+// Pauses before a retry. Returns false once failures have lasted for --timeout. Zero *since_ms on progress.
+bool admin_retry(struct admin *a, int64_t *since_ms);
+
 // Writes out what was printed. ADMIN_OK, or ADMIN_REFUSED where some of it could not be written; says so.
 int admin_flush(struct admin *a);
 // Prints an answer as JSON or through the view, as --output says, and frees it. Returns ADMIN_OK.

@@ -3,7 +3,6 @@
 //
 // Every leader has one fetch in flight; answers are taken in turn. No group is joined and nothing is
 // committed.
-#include <time.h>
 #include <unistd.h>
 
 #include "core/base/base64.h"
@@ -18,7 +17,6 @@
 #define FETCH_WAIT_MS 500         // longest that a leader keeps a fetch without records
 #define FETCH_BYTES (32 << 20)    // of one fetch
 #define PARTITION_BYTES (4 << 20) // of one partition in a fetch
-#define RETRY_PAUSE_MS 200        // before asking again for leaders
 #define LEADERS_MAX 256           // brokers that are asked in one round
 
 enum format { FORMAT_VALUE, FORMAT_KEY_VALUE, FORMAT_JSON };
@@ -46,13 +44,6 @@ struct consume {
     bool exit_eof, committed;         // options
     struct codec_cache *cache;        // for unpacking
 };
-
-static int64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 // ---- printing
 
@@ -183,7 +174,7 @@ static int print_records(struct consume *c, struct source_partition *s,
             return status;
     }
     if (c->printed > before)
-        c->last_ms = now_ms();
+        c->last_ms = kclient_now_ms();
     s->at_end = s->next >= (c->committed ? p->last_stable_offset : p->high_watermark);
     return ADMIN_OK;
 }
@@ -200,7 +191,7 @@ static struct source_partition *find_source(struct consume *c, int32_t index)
 static int partition_error(struct consume *c, struct source_partition *s, int error)
 {
     char subject[300];
-    if (kafka_error_is_retriable(error) && error != KE_UNKNOWN_TOPIC_OR_PARTITION) {
+    if (kafka_error_is_retriable(error) && error != KE_CORRUPT_MESSAGE) {
         s->leader = -1;
         return ADMIN_OK;
     }
@@ -305,19 +296,32 @@ static int fetch_round(struct consume *c)
     return ADMIN_OK;
 }
 
-static int find_leaders(struct consume *c)
+static bool is_idle(const struct consume *c)
+{
+    return c->timeout_ms >= 0 && kclient_now_ms() - c->last_ms >= c->timeout_ms;
+}
+
+// Waits and looks up the leaders again. A consumer that only follows the topic never gives up.
+static int find_leaders(struct consume *c, int64_t *lost_since)
 {
     struct kp_metadata_response m;
-    int status = admin_metadata(c->a, (const char *)c->topic.data, &m);
-    if (status)
-        return status;
-    for (int32_t i = 0; i < m.topics[0].partitions_count; i++) {
+    bool in_time = admin_retry(c->a, lost_since);
+    int rc = admin_find_leaders(c->a, (const char *)c->topic.data, &m);
+    for (int32_t i = 0; rc == 0 && i < m.topics[0].partitions_count; i++) {
         struct source_partition *s = find_source(c, m.topics[0].partitions[i].partition_index);
         if (s)
             s->leader = m.topics[0].partitions[i].leader_id;
     }
-    int rc = kclient_refresh(c->a->client, &c->a->err);
-    return rc ? admin_failed(c->a, rc) : ADMIN_OK;
+    if (in_time && rc != ERR_NOTFOUND)
+        return ADMIN_OK;
+    if (rc == 0)
+        rc =
+            err_set(&c->a->err, ERR_AGAIN, SLICE_FMT ": some partitions have no leader", SLICE_ARG(c->topic));
+    if (rc == ERR_NOTFOUND || c->exit_eof || c->timeout_ms >= 0 || args_flag(&c->a->args, "timeout"))
+        return admin_failed(c->a, rc);
+    fprintf(stderr, "kraft-admin consume: still retrying: %s\n", c->a->err.text);
+    *lost_since = 0;
+    return ADMIN_OK;
 }
 
 static bool at_end(const struct consume *c)
@@ -330,31 +334,21 @@ static bool at_end(const struct consume *c)
 
 static int consume_loop(struct consume *c)
 {
-    int64_t lost_ms = -1; // since when a partition has no leader
-    c->last_ms = now_ms();
+    int64_t lost_since = 0; // since when a partition has no leader
+    c->last_ms = kclient_now_ms();
     while (c->left > 0) {
         int status = fetch_round(c);
         arena_reset(&c->a->arena);
         if (status || (status = admin_flush(c->a)))
             return status;
-        if ((c->exit_eof && at_end(c)) || (c->timeout_ms >= 0 && now_ms() - c->last_ms >= c->timeout_ms))
-            break;
         bool lost = false;
         for (int32_t i = 0; i < c->sources_count; i++)
             lost |= c->sources[i].leader < 0;
-        if (!lost) {
-            lost_ms = -1;
-            continue;
-        }
-        if (lost_ms < 0)
-            lost_ms = now_ms();
-        else if (now_ms() - lost_ms > c->a->client->opts.timeout_ms)
-            return admin_refused(c->a, SLICE_FMT ": some partitions have no leader", SLICE_ARG(c->topic));
-        struct timespec pause = {.tv_nsec = RETRY_PAUSE_MS * 1000000L};
-        nanosleep(&pause, NULL);
-        status = find_leaders(c);
-        arena_reset(&c->a->arena);
-        if (status)
+        if ((c->exit_eof && at_end(c)) || (!lost && is_idle(c)))
+            break;
+        if (!lost)
+            lost_since = 0;
+        else if ((status = find_leaders(c, &lost_since)))
             return status;
     }
     return ADMIN_OK;
@@ -362,14 +356,36 @@ static int consume_loop(struct consume *c)
 
 // ---- the verb
 
+// Lists the start offsets, retrying while a wanted partition is between leaders.
+static int list_start(struct consume *c, int32_t only, int64_t place, struct kp_metadata_response *m,
+                      struct partition_offset **start)
+{
+    for (int64_t since = 0;; arena_reset(&c->a->arena)) {
+        int rc = admin_find_leaders(c->a, (const char *)c->topic.data, m);
+        if (rc == ERR_NOTFOUND || rc == ERR_UNSUPPORTED)
+            return rc;
+        if (rc == 0) {
+            bool again = false;
+            rc = offsets_try(c->a, &m->topics[0], place, c->committed, start);
+            for (int32_t i = 0; i < m->topics[0].partitions_count; i++)
+                again |= (only < 0 || (*start)[i].partition == only) &&
+                         kafka_error_is_retriable((*start)[i].error);
+            if (!again)
+                return 0;
+        }
+        if (!admin_retry(c->a, &since))
+            return rc;
+    }
+}
+
 // Where to start: --offset, --from-beginning, or the end. Fills `sources`.
 static int find_start(struct consume *c, int32_t only, int64_t offset, int64_t place)
 {
     struct kp_metadata_response m;
-    struct partition_offset *start;
-    int status = admin_metadata(c->a, (const char *)c->topic.data, &m);
-    if (status || (status = offsets_of(c->a, &m.topics[0], place, c->committed, &start)))
-        return status;
+    struct partition_offset *start = NULL;
+    int rc = list_start(c, only, place, &m, &start);
+    if (rc)
+        return admin_failed(c->a, rc);
     c->sources = mem_calloc((size_t)m.topics[0].partitions_count + 1, sizeof(*c->sources));
     for (int32_t i = 0; i < m.topics[0].partitions_count; i++) {
         struct source_partition *s = &c->sources[c->sources_count];

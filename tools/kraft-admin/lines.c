@@ -8,11 +8,12 @@
 
 #include "core/base/mem.h"
 
+#define SNIFF_BYTES 16          // examined to recognize UTF-16
 #define PIECE_BYTES (256 << 10) // bytes asked for at once
 
 void lines_init(struct lines *l, int fd)
 {
-    *l = (struct lines){.fd = fd};
+    *l = (struct lines){.fd = fd, .terminator = '\n'};
 }
 
 void lines_fini(struct lines *l)
@@ -46,7 +47,30 @@ static void read_more(struct lines *l)
 
 static uint8_t *find_end(const struct lines *l, size_t from)
 {
-    return from < l->to ? memchr(l->data + from, '\n', l->to - from) : NULL;
+    return from < l->to ? memchr(l->data + from, l->terminator, l->to - from) : NULL;
+}
+
+// Recognizes UTF-16 and UTF-32 by a byte order mark, or UTF-16 by a NUL in every other byte.
+static bool is_wide(const uint8_t *text, size_t len)
+{
+    if (len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
+        return true;
+    if (len >= 4 && memcmp(text, "\0\0\xfe\xff", 4) == 0)
+        return true;
+    for (size_t i = 1; i < len && i < SNIFF_BYTES; i++)
+        if ((text[i] == 0) == (text[i - 1] == 0))
+            return false;
+    return len >= 4;
+}
+
+// Runs once the first line is in the buffer.
+static void inspect_start(struct lines *l)
+{
+    l->wide = is_wide(l->data, l->to);
+    if (l->to >= 3 && memcmp(l->data, "\xef\xbb\xbf", 3) == 0)
+        l->from = 3;
+    if (!l->keep_cr && !find_end(l, l->from))
+        l->terminator = '\r';
 }
 
 bool lines_next(struct lines *l, struct slice *line)
@@ -57,11 +81,18 @@ bool lines_next(struct lines *l, struct slice *line)
         seen = l->to - l->from; // read_more moves the bytes to the front
         read_more(l);
     }
-    if (!end && (l->from == l->to || l->failed))
+    if (l->number == 0 && !l->binary) {
+        inspect_start(l);
+        end = find_end(l, l->from);
+    }
+    if (l->wide || (!end && (l->from == l->to || l->failed)))
         return false;
     size_t len = (end ? (size_t)(end - l->data) : l->to) - l->from;
     *line = slice_of(l->data + l->from, len);
     l->from += len + (end != NULL);
+    if (!l->keep_cr && len > 0 && line->data[len - 1] == '\r')
+        line->len--;
+    l->number++;
     return true;
 }
 

@@ -6,12 +6,17 @@
 #include "core/base/slice.h"
 
 struct lines {
-    int fd;          // where they come from
-    uint8_t *data;   // bytes read and not yet given; owned
-    size_t from, to; // part of `data` that holds them
-    size_t room;     // size of `data`
-    bool ended;      // there is nothing more to read
-    int failed;      // errno of the read that ended it; 0: the input was at its end
+    int fd;             // where they come from
+    uint8_t *data;      // bytes read and not yet given; owned
+    size_t from, to;    // part of `data` that holds them
+    size_t room;        // size of `data`
+    uint8_t terminator; // LF; CR for text that has no LF at all
+    bool keep_cr;       // a CR before the LF belongs to the line
+    bool binary;        // do not look for a byte order mark or UTF-16
+    bool wide;          // the input ended because it is UTF-16 or UTF-32
+    int64_t number;     // of the last line returned, from 1
+    bool ended;         // there is nothing more to read
+    int failed;         // errno of the read that ended it; 0: the input was at its end
 };
 
 void lines_init(struct lines *l, int fd);

@@ -32,18 +32,18 @@ static int ask_leader(struct admin *a, const topic_metadata *topic, int32_t lead
     q.topics_count = 1;
     int rc = admin_call_node(a, leader, KP_API_LIST_OFFSETS, -1, &q, &r);
     if (rc)
-        return admin_failed(a, rc);
+        return rc;
     for (int32_t i = 0; r.topics_count == 1 && i < r.topics[0].partitions_count; i++)
         for (int32_t k = 0; k < topic->partitions_count; k++)
             if (rows[k].partition == r.topics[0].partitions[i].partition_index) {
                 rows[k].error = r.topics[0].partitions[i].error_code;
                 rows[k].offset = r.topics[0].partitions[i].offset;
             }
-    return ADMIN_OK;
+    return 0;
 }
 
-int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
-               struct partition_offset **out)
+int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
+                struct partition_offset **out)
 {
     struct partition_offset *rows =
         arena_alloc(&a->arena, (size_t)(topic->partitions_count + 1) * sizeof(*rows));
@@ -53,15 +53,22 @@ int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, 
                                             .error = KE_LEADER_NOT_AVAILABLE,
                                             .offset = -1};
     *out = rows;
+    int failure = 0;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         bool asked = rows[i].leader < 0;
         for (int32_t k = 0; k < i; k++)
             asked |= rows[k].leader == rows[i].leader;
-        int status = asked ? ADMIN_OK : ask_leader(a, topic, rows[i].leader, timestamp, read_committed, rows);
-        if (status)
-            return status;
+        int rc = asked ? 0 : ask_leader(a, topic, rows[i].leader, timestamp, read_committed, rows);
+        failure = rc ? rc : failure;
     }
-    return ADMIN_OK;
+    return failure;
+}
+
+int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
+               struct partition_offset **out)
+{
+    int rc = offsets_try(a, topic, timestamp, read_committed, out);
+    return rc ? admin_failed(a, rc) : ADMIN_OK;
 }
 
 int topics_offsets(struct admin *a)

@@ -1,0 +1,344 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects one batch per partition and sends them to all leaders at once.
+//
+// At most one request per leader is in flight, which keeps each partition in order. After a retriable error
+// the same batch goes to the current leader. A batch that is refused for its size or for one of its records
+// is sent again in smaller parts. A permanent failure ends that partition, but the others finish, so every
+// line before the reported one is stored.
+#include "tools/kraft-admin/producer.h"
+
+#include <time.h>
+
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/protocol/gen/init_producer_id_request.h"
+#include "core/protocol/gen/init_producer_id_response.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+
+#define PRODUCE_VERSION_MAX 12 // the last version that names topics
+#define LEADERS_MAX 64         // contacted in one round
+
+struct lane {
+    struct builder gathered; // all records of this flush
+    struct builder part;     // some of them, after a split
+    struct slice whole;      // `gathered` as a finished batch
+    struct slice batch;      // what to send next: `whole`, the finished `part`, or null
+    int64_t *lines;          // the input line of each gathered record
+    size_t lines_room;       // capacity of `lines`
+    int32_t done;            // gathered records that are acknowledged
+    int32_t leader;          // -1 if unknown
+    int32_t sequence;        // of the first unacknowledged record
+    int16_t error;           // of the last attempt
+};
+
+static void set_leaders(struct producer *p, const struct kp_metadata_response *m)
+{
+    for (int32_t i = 0; i < p->lanes_count; i++)
+        p->lanes[i].leader = -1;
+    for (int32_t i = 0; i < m->topics[0].partitions_count; i++) {
+        int32_t index = m->topics[0].partitions[i].partition_index;
+        if (index >= 0 && index < p->lanes_count)
+            p->lanes[index].leader = m->topics[0].partitions[i].leader_id;
+    }
+}
+
+// ---- batches
+
+static void lane_clear(struct producer *p, struct lane *l)
+{
+    builder_reset(&l->gathered, &p->opts);
+    l->batch = l->whole = SLICE_NULL;
+    l->done = 0;
+}
+
+static void lane_fail(struct producer *p, struct lane *l, const char *what, struct slice why)
+{
+    p->status = admin_refused(p->a, "line %lld: %s-%d: %s: " SLICE_FMT, (long long)l->lines[l->done],
+                              p->topic, (int)(l - p->lanes), what, SLICE_ARG(why));
+    lane_clear(p, l);
+}
+
+static void seal(struct producer *p, struct lane *l, struct builder *b)
+{
+    b->opts.base_sequence = p->idempotent ? l->sequence : -1;
+    if (builder_finish(b, &l->batch, &p->a->err))
+        lane_fail(p, l, "cannot build a batch", slice_str(p->a->err.text));
+}
+
+static bool has_room(const struct producer *p, const struct builder *b, struct slice key, struct slice value)
+{
+    return b->count == 0 || builder_size(b) + builder_record_bound(key, value, NULL, 0) <= p->batch_bytes;
+}
+
+static void build_next_part(struct producer *p, struct lane *l)
+{
+    struct record_iter it;
+    struct record r;
+    struct codec_cache *cache = codec_cache_create();
+    builder_reset(&l->part, &p->opts);
+    record_iter_init(&it, l->whole.data, cache, NULL);
+    while (record_iter_next(&it, &r, &p->a->err) == 0 && has_room(p, &l->part, r.key, r.value))
+        if (r.offset >= l->done)
+            builder_append(&l->part, r.timestamp, r.key, r.value, NULL, 0);
+    record_iter_fini(&it);
+    codec_cache_destroy(cache);
+    if (l->part.count == 0)
+        lane_fail(p, l, "cannot split a batch", slice_str(p->a->err.text));
+    else
+        seal(p, l, &l->part);
+}
+
+static const struct builder *in_flight(const struct lane *l)
+{
+    return l->batch.data == l->whole.data ? &l->gathered : &l->part;
+}
+
+static void acknowledge(struct producer *p, struct lane *l)
+{
+    int32_t count = in_flight(l)->count;
+    p->records += count;
+    p->bytes += (int64_t)l->batch.len;
+    l->sequence = (int32_t)(((int64_t)l->sequence + count) & INT32_MAX);
+    l->done += count;
+    if (l->done < l->gathered.count)
+        build_next_part(p, l);
+    else
+        lane_clear(p, l);
+}
+
+static void take_result(struct producer *p, struct lane *l, int16_t error, struct slice message)
+{
+    bool splittable =
+        error == KE_MESSAGE_TOO_LARGE || error == KE_RECORD_LIST_TOO_LARGE || error == KE_INVALID_RECORD;
+    l->error = KE_NONE;
+    if (error == KE_NONE || error == KE_DUPLICATE_SEQUENCE_NUMBER) {
+        acknowledge(p, l);
+    } else if (splittable && in_flight(l)->count > 1) {
+        p->batch_bytes = builder_size(in_flight(l)) / 2;
+        build_next_part(p, l);
+    } else if (kafka_error_is_retriable(error)) {
+        l->error = error;
+    } else {
+        lane_fail(p, l, kafka_error_name(error), message.len ? message : slice_str(kafka_error_text(error)));
+    }
+}
+
+// ---- sending
+
+// Sends the batches that `leader` is to get. 0: sent (or nothing to send); else the connection's error.
+static int send_to(struct producer *p, int32_t leader, int *version)
+{
+    struct kp_produce_request q;
+    struct kp_produce_request_topic_produce_data topic;
+    struct kclient_conn *conn;
+    struct kp_produce_request_partition_produce_data *rows =
+        arena_alloc(&p->a->arena, (size_t)p->lanes_count * sizeof(*rows));
+    kp_produce_request_init(&q);
+    kp_produce_request_topic_produce_data_init(&topic);
+    q.acks = p->acks;
+    q.timeout_ms = p->a->client->opts.timeout_ms;
+    topic.name = slice_str(p->topic);
+    topic.partition_data = rows;
+    for (int32_t i = 0; i < p->lanes_count; i++)
+        if (p->lanes[i].leader == leader && p->lanes[i].batch.data) {
+            struct kp_produce_request_partition_produce_data *row = &rows[topic.partition_data_count++];
+            kp_produce_request_partition_produce_data_init(row);
+            row->index = i;
+            row->records.bytes = p->lanes[i].batch;
+        }
+    q.topic_data = &topic;
+    q.topic_data_count = 1;
+    int rc = kclient_node(p->a->client, leader, &conn, &p->a->err);
+    if (rc)
+        return rc;
+    *version = kclient_version(conn, KP_API_PRODUCE, PRODUCE_VERSION_MAX);
+    if (*version < 0)
+        return err_set(&p->a->err, ERR_UNSUPPORTED, "broker %d has no version of Produce that we have",
+                       leader);
+    return kclient_send(conn, KP_API_PRODUCE, *version, &q, &p->a->err);
+}
+
+static void receive_from(struct producer *p, int32_t leader, int version)
+{
+    struct kp_produce_response r;
+    struct kclient_conn *conn;
+    if (p->acks == 0) {
+        for (int32_t i = 0; i < p->lanes_count; i++)
+            if (p->lanes[i].leader == leader && p->lanes[i].batch.data)
+                take_result(p, &p->lanes[i], KE_NONE, SLICE_NULL);
+        return;
+    }
+    if (kclient_node(p->a->client, leader, &conn, &p->a->err) ||
+        kclient_receive(conn, KP_API_PRODUCE, version, &r, &p->a->arena, &p->a->err))
+        return;
+    for (int32_t i = 0; r.responses_count == 1 && i < r.responses[0].partition_responses_count; i++) {
+        const struct kp_produce_response_partition_produce_response *row =
+            &r.responses[0].partition_responses[i];
+        if (row->index >= 0 && row->index < p->lanes_count && p->lanes[row->index].batch.data)
+            take_result(p, &p->lanes[row->index], row->error_code, row->error_message);
+    }
+}
+
+static void send_round(struct producer *p)
+{
+    struct {
+        int32_t leader;
+        int version;
+        bool sent;
+    } calls[LEADERS_MAX];
+    int count = 0;
+    for (int32_t i = 0; i < p->lanes_count; i++) {
+        struct lane *l = &p->lanes[i];
+        bool skip = l->leader < 0 || !l->batch.data || count == LEADERS_MAX;
+        l->error = l->leader < 0 ? KE_LEADER_NOT_AVAILABLE : KE_NETWORK_EXCEPTION; // until a response arrives
+        for (int k = 0; k < count; k++)
+            skip |= calls[k].leader == l->leader;
+        if (!skip)
+            calls[count++].leader = l->leader;
+    }
+    for (int k = 0; k < count; k++)
+        calls[k].sent = send_to(p, calls[k].leader, &calls[k].version) == 0;
+    for (int k = 0; k < count; k++)
+        if (calls[k].sent)
+            receive_from(p, calls[k].leader, calls[k].version);
+    arena_reset(&p->a->arena);
+}
+
+// The lane with the earliest unacknowledged line, or NULL.
+static struct lane *oldest_pending(const struct producer *p)
+{
+    struct lane *oldest = NULL;
+    for (struct lane *l = p->lanes; l < p->lanes + p->lanes_count; l++)
+        if (l->batch.data && (!oldest || l->lines[l->done] < oldest->lines[oldest->done]))
+            oldest = l;
+    return oldest;
+}
+
+// Waits and looks up the leaders again. Returns false after reporting that the lane has failed for good.
+static bool prepare_retry(struct producer *p, struct lane *l, int64_t *failing_since)
+{
+    struct kp_metadata_response m;
+    bool in_time = admin_retry(p->a, failing_since);
+    int rc = admin_find_leaders(p->a, p->topic, &m);
+    if (rc == 0)
+        set_leaders(p, &m);
+    if (in_time && rc != ERR_NOTFOUND)
+        return true;
+    if (rc) {
+        err_prefix(&p->a->err, "line %lld", (long long)l->lines[l->done]);
+        p->status = admin_failed(p->a, rc);
+    } else {
+        lane_fail(p, l, "not accepted in time",
+                  slice_str(l->error == KE_NETWORK_EXCEPTION ? p->a->err.text : kafka_error_name(l->error)));
+    }
+    return false;
+}
+
+int producer_flush(struct producer *p)
+{
+    int64_t failing_since = 0;
+    if (p->status)
+        return p->status;
+    for (struct lane *l = p->lanes; l < p->lanes + p->lanes_count; l++) {
+        if (l->gathered.count > 0)
+            seal(p, l, &l->gathered);
+        l->whole = l->batch;
+        l->error = KE_NONE;
+    }
+    for (struct lane *l; (l = oldest_pending(p)); send_round(p)) {
+        if (l->error == KE_NONE)
+            failing_since = 0;
+        else if (!prepare_retry(p, l, &failing_since))
+            break;
+    }
+    return p->status;
+}
+
+// ---- collecting
+
+static int32_t choose_lane(struct producer *p, struct slice key)
+{
+    if (p->only >= 0)
+        return p->only;
+    if (!slice_is_null(key))
+        return hash_murmur2_partition(key, p->lanes_count);
+    for (int32_t i = 0; i < p->lanes_count && p->lanes[p->turn].leader < 0; i++) // prefer one with a leader
+        p->turn = (p->turn + 1) % p->lanes_count;
+    return p->turn;
+}
+
+int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line)
+{
+    struct lane *l = &p->lanes[choose_lane(p, key)];
+    if (!has_room(p, &l->gathered, key, value)) {
+        if (producer_flush(p))
+            return p->status;
+        p->turn = (p->turn + 1) % p->lanes_count;
+        l = &p->lanes[choose_lane(p, key)];
+    }
+    if ((size_t)l->gathered.count == l->lines_room) {
+        l->lines_room = 2 * l->lines_room + 16;
+        l->lines = mem_realloc(l->lines, l->lines_room * sizeof *l->lines);
+    }
+    l->lines[l->gathered.count] = line;
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    builder_append(&l->gathered, (time_ms)now.tv_sec * 1000 + now.tv_nsec / 1000000, key, value, NULL, 0);
+    return ADMIN_OK;
+}
+
+static int take_producer_id(struct producer *p)
+{
+    struct kp_init_producer_id_request q;
+    struct kp_init_producer_id_response r;
+    kp_init_producer_id_request_init(&q);
+    q.transactional_id = SLICE_NULL;
+    int64_t failing_since = 0;
+    int rc;
+    do
+        rc = admin_call(p->a, KP_API_INIT_PRODUCER_ID, &q, &r);
+    while ((rc ? rc != ERR_UNSUPPORTED : kafka_error_is_retriable(r.error_code)) &&
+           admin_retry(p->a, &failing_since));
+    if (rc)
+        return admin_failed(p->a, rc);
+    if (r.error_code)
+        return admin_refusal(p->a, SLICE_LIT("producer id"), r.error_code, SLICE_NULL);
+    p->opts.producer_id = r.producer_id;
+    p->opts.producer_epoch = r.producer_epoch;
+    return ADMIN_OK;
+}
+
+int producer_open(struct producer *p)
+{
+    struct kp_metadata_response m;
+    int status = admin_metadata(p->a, p->topic, &m);
+    if (status == ADMIN_OK && p->idempotent)
+        status = take_producer_id(p);
+    if (status)
+        return status;
+    int32_t count = m.topics[0].partitions_count;
+    if (p->only >= count || count <= 0)
+        return admin_refused(p->a, "%s has %d partitions", p->topic, count);
+    int rc = kclient_refresh(p->a->client, &p->a->err); // learns other brokers in case this one goes away
+    if (rc)
+        return admin_failed(p->a, rc);
+    p->lanes_count = count;
+    p->lanes = mem_calloc((size_t)count, sizeof *p->lanes);
+    for (int32_t i = 0; i < count; i++) {
+        builder_init(&p->lanes[i].gathered, &p->opts);
+        builder_init(&p->lanes[i].part, &p->opts);
+    }
+    set_leaders(p, &m);
+    return ADMIN_OK;
+}
+
+void producer_close(struct producer *p)
+{
+    for (int32_t i = 0; i < p->lanes_count; i++) {
+        builder_fini(&p->lanes[i].gathered);
+        builder_fini(&p->lanes[i].part);
+        mem_free(p->lanes[i].lines);
+    }
+    mem_free(p->lanes);
+}
