@@ -86,6 +86,19 @@ static void leave_doubt(struct log_dir *d)
         atomic_store(&d->reserve_there, false);
 }
 
+static void go_offline(struct log_dir *d, const char *reason)
+{
+    if (!atomic_exchange(&d->is_offline, true) && d->offline)
+        d->offline(d->data, d, reason);
+}
+
+void log_dir_abandon(struct log_dir *d, const char *reason)
+{
+    if (!atomic_exchange(&d->reason_set, true))
+        (void)err_set(&d->reason, ERR_OFFLINE, "%s", reason);
+    go_offline(d, reason);
+}
+
 void log_dir_offline(struct log_dir *d, const char *fmt, ...)
 {
     if (atomic_exchange(&d->reason_set, true))
@@ -95,9 +108,7 @@ void log_dir_offline(struct log_dir *d, const char *fmt, ...)
     (void)vsnprintf(d->reason.text, sizeof(d->reason.text), fmt, ap);
     va_end(ap);
     leave_doubt(d);
-    atomic_store_explicit(&d->is_offline, true, memory_order_release);
-    if (d->offline)
-        d->offline(d->data, d, d->reason.text);
+    go_offline(d, d->reason.text);
 }
 
 bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed)

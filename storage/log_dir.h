@@ -79,6 +79,8 @@ void log_dir_loaded(struct log_dir *d);
 
 // Writes recovery-point, replication (high watermark) and log-start checkpoints, those that changed. Slow.
 int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg);
+// The same, but on return the offsets are on disk even if another thread was just writing them. Slow.
+int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg);
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg); // only the high watermarks (every 5 s)
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg); // syncfs: for many dirty logs at once. Slow.
 
@@ -96,6 +98,8 @@ bool log_dir_is_offline(const struct log_dir *d);
 const char *log_dir_offline_reason(const struct log_dir *d); // "" while online
 void log_dir_offline(struct log_dir *d, const char *fmt, ...)
     __attribute__((format(printf, 2, 3))); // first reason counts
+// Takes a directory offline without touching it, for a disk that does not respond.
+void log_dir_abandon(struct log_dir *d, const char *reason);
 // Whether `d` is on a file system that could not be synced, as `failed` has found. What was not on the disk
 // is lost then for both, and the next sync says nothing of it.
 bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed);

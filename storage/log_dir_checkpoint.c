@@ -253,6 +253,12 @@ int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg)
     return log_dir__write_all(d, false, &sums, msg);
 }
 
+int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg)
+{
+    struct manifest_sums sums;
+    return write_checkpoints(d, false, true, &sums, msg);
+}
+
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
 {
     struct manifest_sums sums;

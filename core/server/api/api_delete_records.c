@@ -3,15 +3,16 @@
 //
 // The leader moves at once. Followers learn it with their fetches, so the operation looks again every few
 // milliseconds until all have it or the time is over (REQUEST_TIMED_OUT; the records are gone all the same).
-// As in Kafka, the answer does not wait for the disk: the new log start is written to its checkpoint from
-// time to time (log.flush.start.offset.checkpoint.interval.ms) and by a clean stop. If every replica goes
-// down otherwise before that, the records are there again.
+// Unlike in Kafka, an acknowledged deletion is durable: the leader writes its log start checkpoint before it
+// answers, followers write theirs before they report the new start, and the ISR must have its minimum size,
+// because below that a replica outside the ISR may become the next leader.
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/preload.h"
 
 #define LOOK_AGAIN_MS 20 // a follower's fetch returns within its wait or at once when data comes
 
@@ -19,6 +20,7 @@ typedef struct kp_delete_records_response_delete_records_partition_result partit
 
 struct delete_part {
     struct partition *partition; // one reference; NULL when it is done
+    int16_t disk_error;          // of writing the checkpoint
     log_offset target;           // log start to wait for
     partition_answer *answer;    // its place
 };
@@ -28,6 +30,7 @@ struct delete_op {
     struct delete_part *parts;             // that wait
     int32_t parts_count;                   // number of them
     mono_us deadline;                      // when to give up
+    struct node_job job;                   // writes the checkpoints
     struct node_timer timer;               // looks again
     struct kp_delete_records_response out; // the answer
 };
@@ -41,10 +44,12 @@ static bool all_followed(struct delete_op *op)
             continue;
         }
         mutex_lock(&part->partition->lock);
-        int16_t error = partition_check_locked(part->partition, -1, true);
+        int16_t error = part->disk_error != KE_NONE ? part->disk_error
+                                                    : partition_check_locked(part->partition, -1, true);
+        bool too_few = partition_state_under_min_isr(&part->partition->state);
         log_offset low = error == KE_NONE ? partition_state_low_watermark(&part->partition->state) : -1;
         mutex_unlock(&part->partition->lock);
-        if (error == KE_NONE && low < part->target) {
+        if (error == KE_NONE && (low < part->target || too_few)) {
             all = false;
             part->answer->error_code = KE_REQUEST_TIMED_OUT; // unless it comes to pass
             continue;
@@ -76,6 +81,25 @@ static void look_again(struct node_timer *t)
     look((struct delete_op *)(void *)((char *)t - offsetof(struct delete_op, timer)));
 }
 
+// One checkpoint for each directory covers all of its partitions.
+static void persist(struct node_job *j)
+{
+    struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        struct delete_part *part = &op->parts[i];
+        const struct delete_part *first = op->parts;
+        while (first < part && first->partition->dir != part->partition->dir) {
+            first++;
+        }
+        part->disk_error = first < part ? first->disk_error : partition_persist_log_start(part->partition);
+    }
+}
+
+static void persist_cb(struct node_job *j)
+{
+    look(LIST_ENTRY(j, struct delete_op, job));
+}
+
 static void take(struct delete_op *op, struct slice topic, log_offset offset, partition_answer *a)
 {
     struct wake_list wl = {.count = 0};
@@ -93,16 +117,27 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
     a->error_code = partition_delete_records(p, offset, &target, &low, &wl);
     wake_list_send(&wl);
     if (a->error_code == KE_NONE) {
-        op->parts[op->parts_count++] = (struct delete_part){p, target, a};
+        op->parts[op->parts_count++] = (struct delete_part){.partition = p, .target = target, .answer = a};
         return;
     }
     partition_unref(p);
 }
 
+static bool deferred(struct request *rq, const struct kp_delete_records_request *in)
+{
+    struct preload logs = {.rq = rq};
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        for (int32_t k = 0; k < in->topics[i].partitions_count; k++) {
+            preload_add_named(&logs, in->topics[i].name, in->topics[i].partitions[k].partition_index);
+        }
+    }
+    return preload_defer(&logs);
+}
+
 static void handle(struct request *rq)
 {
     struct kp_delete_records_request *in = REQUEST_DECODE(rq, delete_records_request);
-    if (in == NULL) {
+    if (in == NULL || deferred(rq, in)) {
         return;
     }
     size_t all = 0;
@@ -130,7 +165,8 @@ static void handle(struct request *rq)
             take(op, t->name, in->topics[i].partitions[k].offset, &t->partitions[k]);
         }
     }
-    look(op);
+    op->job = (struct node_job){.work = persist, .done = persist_cb, .loop = rq->loop->loop};
+    node_pool_run(request_broker(rq)->pool_short, &op->job);
 }
 
 const struct request_api api_delete_records = {.key = KP_API_DELETE_RECORDS,

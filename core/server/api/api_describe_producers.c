@@ -5,6 +5,7 @@
 #include "core/server/api/api.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/preload.h"
 
 typedef struct kp_describe_producers_response_partition_response partition_answer;
 
@@ -17,7 +18,7 @@ static void answer(struct request *rq, struct slice topic, partition_id index, p
         return;
     }
     mutex_lock(&p->lock);
-    a->error_code = partition_check_locked(p, -1, true);
+    a->error_code = partition_check_locked(p, -1, false);
     if (a->error_code == KE_NONE) {
         a->error_code = partition_load_locked(p);
     }
@@ -42,10 +43,21 @@ static void answer(struct request *rq, struct slice topic, partition_id index, p
     partition_unref(p);
 }
 
+static bool deferred(struct request *rq, const struct kp_describe_producers_request *in)
+{
+    struct preload logs = {.rq = rq};
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        for (int32_t k = 0; k < in->topics[i].partition_indexes_count; k++) {
+            preload_add_named(&logs, in->topics[i].name, in->topics[i].partition_indexes[k]);
+        }
+    }
+    return preload_defer(&logs);
+}
+
 static void handle(struct request *rq)
 {
     struct kp_describe_producers_request *in = REQUEST_DECODE(rq, describe_producers_request);
-    if (in == NULL) {
+    if (in == NULL || deferred(rq, in)) {
         return;
     }
     struct kp_describe_producers_response out;

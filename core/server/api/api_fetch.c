@@ -1,36 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fetch: reads what is there, waits on the partitions for what is not, answers with file ranges.
 //
-// Happy path: session, partitions, one try. Enough bytes, an error, a divergence or no wish to wait: the
-// answer. Else the fetch parks: it watches each partition (an append counts its bytes down and wakes it when
-// enough came) until its timer fires.
+// A fetch reads only the partitions of its session that may have something to report (fetch_slots.c). With
+// enough bytes, an error, a divergence or no time to wait it answers. Otherwise it parks on the session's
+// watches until enough bytes have come or its timer fires.
 //
 //   TRYING --enough--> answered          TRYING --too little--> PARKED --woken, timer--> TRYING
 //   TRYING --cold bytes--> READING --job done--> TRYING          any --connection gone--> ENDED or freed
 //
 // Enough is min_bytes, or what the limits allow, or all that one segment has (an answer goes no further).
 //
-// Where bytes are not in memory, a job of the short pool brings them in first: a cold reader never stalls the
-// loop. Invariant: watches are in their partitions' lists exactly while PARKED; the job runs exactly while
-// READING (or ENDED after it).
+// Logs that are not loaded and bytes that are not in the page cache are read by a job of the short pool, so
+// a cold reader never stalls the loop. The job runs exactly while READING (or ENDED after it).
 #include "core/base/assert.h"
-#include "core/base/mem.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/api/fetch_metadata.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/data_plane.h"
-#include "core/server/request/error_map.h"
 #include "core/server/api/fetch_op.h"
-#include "core/server/api/leader_hints.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/api/nearest_replica.h"
 
 #define REPLICA_STATE_FROM 15 // version with ReplicaState
 #define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
-#define TOPIC_IDS_FROM 13     // version with topic ids
 #define SLOT_BYTES                                                                                           \
-    (sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                           \
+    (3 * sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                       \
      sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
 
 static void try_fetch(struct fetch_op *op, bool final);
@@ -40,29 +34,10 @@ static mono_us now_of(const struct fetch_op *op)
     return node_now(op->rq->loop->loop);
 }
 
-static void release_reads(struct fetch_op *op)
-{
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        struct fetch_slot *s = &op->slots[i];
-        if (s->tried) {
-            plog_range_release(&s->read.range);
-            s->read.range = (struct plog_range){0};
-            mem_free(s->read.aborted);
-            s->read.aborted = NULL;
-            s->tried = false;
-        }
-    }
-}
-
 static void unpark(struct fetch_op *op)
 {
     MUST(op->state == FETCH_PARKED);
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        struct fetch_slot *s = &op->slots[i];
-        if (s->partition != NULL) {
-            partition_watch_remove(s->partition, &s->watch);
-        }
-    }
+    watch_set_unpark(&op->session->watches);
     node_timer_stop(op->rq->loop->loop, &op->timer);
     op->state = FETCH_TRYING;
 }
@@ -70,11 +45,7 @@ static void unpark(struct fetch_op *op)
 // Gives everything back; the request is answered or abandoned by the caller afterwards.
 static void dispose(struct fetch_op *op)
 {
-    release_reads(op);
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        partition_unref(op->slots[i].partition);
-        op->slots[i].partition = NULL;
-    }
+    fetch_slots_end(op, !request_gone(op->rq));
     fetch_session_end(op->broker->sessions, op->session, now_of(op));
     op->session = NULL;
 }
@@ -127,165 +98,106 @@ static void timer_fired(struct node_timer *t)
     try_fetch(op, true);
 }
 
-// True: it waits. False: something came in between, try again.
-static bool park(struct fetch_op *op, int64_t counted)
+// A follower sends another request when it has more partitions to fetch and needs the session back.
+static void interrupt(struct request *rq)
 {
-    atomic_store(&op->missing, op->min_bytes - counted);
-    op->state = FETCH_PARKED;
-    bool calm = true;
-    for (int32_t i = 0; i < op->slots_count && calm; i++) {
-        struct fetch_slot *s = &op->slots[i];
-        s->watch = (struct partition_watch){.waiter = &op->waiter,
-                                            .partition = s->partition,
-                                            .missing = &op->missing,
-                                            .seen = op->replica >= 0 ? s->read.bound : s->read.high_watermark,
-                                            .epoch = s->read.epoch,
-                                            .follower = op->replica >= 0};
-        calm = s->partition == NULL || partition_watch_add(s->partition, &s->watch);
+    struct fetch_op *op = rq->state;
+    op->deadline = 0;
+    if (op->state == FETCH_PARKED) {
+        timer_fired(&op->timer);
     }
-    if (!calm) {
-        unpark(op);
+}
+
+// True: it waits. False: something came in between, try again.
+static bool park(struct fetch_op *op, const struct fetch_tally *t)
+{
+    fetch_slots_release(op);
+    if (!watch_set_park(&op->session->watches, &op->waiter, op->min_bytes - t->counted)) {
         return false;
     }
-    release_reads(op);
-    mono_us now = now_of(op);
-    uint64_t left_ms = op->deadline > now ? (op->deadline - now + 999) / 1000 : 0;
+    op->state = FETCH_PARKED;
+    uint64_t left_ms = (op->deadline - now_of(op) + 999) / 1000;
+    if (t->throttled_ms > 0 && (uint64_t)t->throttled_ms < left_ms) {
+        left_ms = (uint64_t)t->throttled_ms;
+    }
     node_timer_start(op->rq->loop->loop, &op->timer, left_ms);
     return true;
 }
 
-// ---- cold bytes -----------------------------------------------------------------------------------------
+// ---- reading from disk ----------------------------------------------------------------------------------
+
+static void load_logs(struct node_job *j)
+{
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        struct partition *p = op->slots[i].item->partition;
+        if (p != NULL && partition_needs_load(p)) {
+            (void)partition_load(p); // the read reports the error
+        }
+    }
+}
 
 static void read_ahead(struct node_job *j)
 {
-    struct fetch_op *op = (struct fetch_op *)(void *)((char *)j - offsetof(struct fetch_op, job));
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
     for (int32_t i = 0; i < op->slots_count; i++) {
-        if (op->slots[i].tried && op->slots[i].read.cold && op->slots[i].read.range.file != NULL) {
+        if (op->slots[i].read.cold) {
             (void)plog_range_readahead(&op->slots[i].read.range);
         }
     }
 }
 
-static void read_ahead_done(struct node_job *j)
+static void reading_done(struct node_job *j)
 {
-    struct fetch_op *op = (struct fetch_op *)(void *)((char *)j - offsetof(struct fetch_op, job));
-    release_reads(op);
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    fetch_slots_release(op);
     op->reading = false;
-    op->waited = true;
     if (op->state == FETCH_ENDED) {
         end(op);
         return;
     }
     op->state = FETCH_TRYING;
-    try_fetch(op, true);
+    try_fetch(op, op->waited);
 }
 
-static void start_reading(struct fetch_op *op)
+static void start_reading(struct fetch_op *op, void (*work)(struct node_job *j))
 {
     op->state = FETCH_READING;
     op->reading = true;
-    op->job = (struct node_job){.work = read_ahead, .done = read_ahead_done, .loop = op->rq->loop->loop};
+    op->job = (struct node_job){.work = work, .done = reading_done, .loop = op->rq->loop->loop};
     node_pool_run(op->broker->pool_short, &op->job);
 }
 
 // ---- a try ----------------------------------------------------------------------------------------------
 
-// Answers what the partition counts towards min_bytes: what it has up to its limit, although whole batches
-// may be less.
-static int64_t read_slot(struct fetch_op *op, struct fetch_slot *s, int64_t room, bool first, time_ms wall,
-                         struct wake_list *wl)
-{
-    struct fetch_item *item = s->item;
-    int64_t max = item->max_bytes < room ? item->max_bytes : room;
-    struct partition_read_args args = {.offset = item->offset,
-                                       .current_epoch = item->current_epoch,
-                                       .last_epoch = item->last_epoch,
-                                       .max_bytes = max > 0 ? (size_t)max : 0,
-                                       .min_one = first,
-                                       .committed = op->committed,
-                                       .any_replica = op->any_replica,
-                                       .wait = op->waited,
-                                       .replica = op->replica,
-                                       .replica_epoch = op->replica_epoch,
-                                       .replica_log_start = item->log_start};
-    partition_read(s->partition, &args, wall, &s->read, wl);
-    s->tried = true;
-    int64_t given = (int64_t)s->read.range.len;
-    return s->read.cold ? 0 : s->read.range.limited && given < max ? max : given;
-}
-
 // `final`: answer with whatever is there.
 static void try_fetch(struct fetch_op *op, bool final)
 {
-    for (;;) {
-        struct wake_list wl = {.count = 0};
-        time_ms wall = node_wall(op->broker->node);
-        int64_t have = 0;    // bytes of the answer
-        int64_t counted = 0; // of min_bytes
-        bool at_once = final || op->in->max_wait_ms <= 0 || op->slots_count == 0;
-        bool cold = false;       // some bytes are not in memory
-        bool cold_first = false; // and nothing comes before them
-        for (int32_t i = 0; i < op->slots_count; i++) {
-            struct fetch_slot *s = &op->slots[i];
-            if (s->partition == NULL) {
-                at_once = true;
-                continue;
-            }
-            counted += read_slot(op, s, op->max_bytes - have, have == 0, wall, &wl);
-            cold |= s->read.cold;
-            cold_first |= s->read.cold && have == 0;
-            have += s->read.cold ? 0 : (int64_t)s->read.range.len;
-            at_once |= s->read.error != KE_NONE || s->read.diverging_epoch >= 0 || s->read.older_segment;
+    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0;
+    struct fetch_tally t;
+    do {
+        t = fetch_slots_read(op);
+        if (t.unloaded) {
+            op->loaded = true;
+            start_reading(op, load_logs);
+            return;
         }
-        wake_list_send(&wl);
         // What is cold is left to the next fetch where there is enough to tell now, but not if it comes
         // first: what was served goes to the end, and a busy partition would keep it waiting for ever.
-        bool enough = at_once || counted >= op->min_bytes;
-        if (cold_first || (cold && !enough)) {
-            start_reading(op);
+        bool enough = final || t.urgent || t.counted >= op->min_bytes;
+        if (t.cold_first || (t.cold && !enough)) {
+            op->waited = true;
+            start_reading(op, read_ahead);
             return;
         }
         if (enough) {
             end(op);
             return;
         }
-        if (park(op, counted)) {
-            return;
-        }
-        release_reads(op);
-    }
+    } while (!park(op, &t));
 }
 
 // ---- taking in ------------------------------------------------------------------------------------------
-
-static void find_partition(struct fetch_op *op, struct fetch_slot *s)
-{
-    struct request *rq = op->rq;
-    const struct fetch_item *item = s->item;
-    bool by_id = rq->version >= TOPIC_IDS_FROM;
-    const struct image *image = request_image(rq);
-    const struct image_topic *t =
-        by_id ? image_topic(image, item->topic_id) : image_topic_named(image, item->topic);
-    s->hint_leader = s->hint_epoch = -1;
-    // An id that is not known reveals nothing; followers were asked for ClusterAction before.
-    bool open = op->replica >= 0 || (by_id && t == NULL);
-    if (!open && !authorize(rq->ctx, ACL_READ, ACL_TOPIC, by_id ? topic_name(t) : item->topic)) {
-        s->missing_error = KE_TOPIC_AUTHORIZATION_FAILED;
-        return;
-    }
-    if (t != NULL) {
-        struct uuid id = topic_id(t);
-        s->partition = replica_manager_find(op->broker->replicas, &id, item->index);
-    }
-    if (s->partition != NULL) {
-        return;
-    }
-    const struct image_partition *ip = t != NULL && item->index >= 0 ? topic_partition(t, item->index) : NULL;
-    s->missing_error = ip != NULL           ? KE_NOT_LEADER_OR_FOLLOWER
-                       : t == NULL && by_id ? KE_UNKNOWN_TOPIC_ID
-                                            : KE_UNKNOWN_TOPIC_OR_PARTITION;
-    leader_hints_of(ip, &s->hint_leader, &s->hint_epoch);
-}
 
 static void refuse(struct request *rq, int16_t error)
 {
@@ -320,6 +232,7 @@ static void handle(struct request *rq)
     op->replica_epoch = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_epoch : -1;
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
+    op->may_redirect = op->any_replica && nearest_replica_applies(b, in->rack_id);
     op->max_bytes = in->max_bytes;
     if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
         op->max_bytes = b->settings.fetch_max_bytes;
@@ -350,16 +263,11 @@ static void handle(struct request *rq)
     op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
     op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
     op->timer.fire = timer_fired;
-    op->slots_count = (int32_t)hmap_count(&op->session->by_key);
-    op->slots = arena_zalloc(&rq->arena, (size_t)op->slots_count * sizeof *op->slots);
-    int32_t i = 0;
-    LIST_FOR_EACH(node, &op->session->items)
-    {
-        op->slots[i].item = LIST_ENTRY(node, struct fetch_item, link);
-        find_partition(op, &op->slots[i++]);
-    }
+    fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
+    fetch_slots_begin(op);
     rq->state = op;
     rq->cancel = cancel;
+    rq->interrupt = op->replica >= 0 ? interrupt : NULL;
     try_fetch(op, false);
 }
 

@@ -3,6 +3,7 @@
 //
 // Ends are answered at once; a search by time may read and unpack batches, so it runs on the short pool and
 // the answer follows.
+#include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
@@ -10,6 +11,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/preload.h"
 
 // Times that stand for something else, with the first version that knows them.
 enum special_time {
@@ -32,12 +34,20 @@ struct search {
     partition_answer *answer;    // its place
 };
 
+// A partition that the request names.
+struct named {
+    struct slice topic;                                                 // its topic
+    const struct kp_list_offsets_request_list_offsets_partition *asked; // what is asked
+    partition_answer *answer;                                           // its place
+};
+
 struct list_op {
     struct request *rq;                  // the request
     struct node_job job;                 // searches
     struct search *searches;             // to be done
     int32_t searches_count;              // number of them
     int8_t isolation;                    // as asked
+    bool consumer;                       // not a replica or a debug client, which see the log up to its end
     bool leader_only;                    // debug clients may ask followers
     struct kp_list_offsets_response out; // the answer
 };
@@ -69,6 +79,10 @@ static int16_t check(const struct list_op *op, const struct partition *p, leader
 // Where this reader's view of the log ends.
 static int16_t view_end(const struct list_op *op, struct partition *p, log_offset *end)
 {
+    if (!op->consumer) {
+        *end = p->state.log_end;
+        return KE_NONE;
+    }
     *end = op->isolation == 1 ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
     if (!partition_state_knows_end(&p->state)) {
         return op->rq->version >= NOT_AVAILABLE_FROM ? KE_OFFSET_NOT_AVAILABLE : KE_LEADER_NOT_AVAILABLE;
@@ -143,8 +157,6 @@ static void take(struct list_op *op, struct slice topic,
                  const struct kp_list_offsets_request_list_offsets_partition *in, partition_answer *a)
 {
     struct request *rq = op->rq;
-    kp_list_offsets_response_list_offsets_partition_response_init(a);
-    a->partition_index = in->partition_index;
     if (!version_knows(rq->version, in->timestamp)) {
         a->error_code = KE_UNSUPPORTED_VERSION;
         return;
@@ -161,24 +173,66 @@ static void take(struct list_op *op, struct slice topic,
     partition_unref(p);
 }
 
+static int by_partition(const void *a, const void *b)
+{
+    const struct named *x = a;
+    const struct named *y = b;
+    if (x->asked->partition_index != y->asked->partition_index) {
+        return x->asked->partition_index < y->asked->partition_index ? -1 : 1;
+    }
+    return slice_compare(x->topic, y->topic);
+}
+
+// A partition that is named twice gets INVALID_REQUEST each time.
+static void take_all(struct list_op *op, struct named *all, size_t count)
+{
+    if (count > 1) {
+        qsort(all, count, sizeof *all, by_partition);
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct named *n = &all[i];
+        kp_list_offsets_response_list_offsets_partition_response_init(n->answer);
+        n->answer->partition_index = n->asked->partition_index;
+        if ((i > 0 && by_partition(n, n - 1) == 0) || (i + 1 < count && by_partition(n, n + 1) == 0)) {
+            n->answer->error_code = KE_INVALID_REQUEST;
+        } else {
+            take(op, n->topic, n->asked, n->answer);
+        }
+    }
+}
+
+static bool deferred(struct request *rq, const struct kp_list_offsets_request *in)
+{
+    struct preload logs = {.rq = rq};
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        for (int32_t k = 0; k < in->topics[i].partitions_count; k++) {
+            preload_add_named(&logs, in->topics[i].name, in->topics[i].partitions[k].partition_index);
+        }
+    }
+    return preload_defer(&logs);
+}
+
 static void handle(struct request *rq)
 {
     struct kp_list_offsets_request *in = REQUEST_DECODE(rq, list_offsets_request);
-    if (in == NULL) {
+    if (in == NULL || deferred(rq, in)) {
         return;
     }
     size_t all = 0;
     for (int32_t i = 0; i < in->topics_count; i++) {
         all += (size_t)in->topics[i].partitions_count;
     }
-    if (!request_has_room(rq, all, sizeof(struct search) + sizeof(partition_answer))) {
+    if (!request_has_room(rq, all, sizeof(struct search) + sizeof(struct named) + sizeof(partition_answer))) {
         return;
     }
     struct list_op *op = arena_zalloc(&rq->arena, sizeof *op);
     op->rq = rq;
     op->isolation = in->isolation_level;
+    op->consumer = in->replica_id == -1;
     op->leader_only = in->replica_id != -2;
     op->searches = arena_alloc(&rq->arena, all * sizeof *op->searches);
+    struct named *named = arena_alloc(&rq->arena, all * sizeof *named);
+    size_t count = 0;
     kp_list_offsets_response_init(&op->out);
     op->out.throttle_time_ms = rq->throttle_ms;
     op->out.topics_count = in->topics_count;
@@ -190,9 +244,10 @@ static void handle(struct request *rq)
         t->partitions_count = in->topics[i].partitions_count;
         t->partitions = arena_alloc(&rq->arena, (size_t)t->partitions_count * sizeof *t->partitions);
         for (int32_t k = 0; k < t->partitions_count; k++) {
-            take(op, t->name, &in->topics[i].partitions[k], &t->partitions[k]);
+            named[count++] = (struct named){t->name, &in->topics[i].partitions[k], &t->partitions[k]};
         }
     }
+    take_all(op, named, count);
     if (op->searches_count == 0) {
         REQUEST_REPLY(rq, list_offsets_response, &op->out);
         return;

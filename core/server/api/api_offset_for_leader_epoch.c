@@ -4,6 +4,7 @@
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/preload.h"
 
 typedef struct kp_offset_for_leader_epoch_response_epoch_end_offset partition_answer;
 
@@ -31,10 +32,21 @@ static void answer(struct request *rq, struct slice topic,
     partition_unref(p);
 }
 
+static bool deferred(struct request *rq, const struct kp_offset_for_leader_epoch_request *in)
+{
+    struct preload logs = {.rq = rq};
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        for (int32_t k = 0; k < in->topics[i].partitions_count; k++) {
+            preload_add_named(&logs, in->topics[i].topic, in->topics[i].partitions[k].partition);
+        }
+    }
+    return preload_defer(&logs);
+}
+
 static void handle(struct request *rq)
 {
     struct kp_offset_for_leader_epoch_request *in = REQUEST_DECODE(rq, offset_for_leader_epoch_request);
-    if (in == NULL) {
+    if (in == NULL || deferred(rq, in)) {
         return;
     }
     struct kp_offset_for_leader_epoch_response out;

@@ -17,7 +17,7 @@
 #include "core/server/partition/commit.h"
 #include "core/server/request/error_map.h"
 #include "core/server/api/leader_hints.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/partition/preload.h"
 #include "core/server/request/request_conn.h"
 
 #define TOPIC_IDS_FROM 13 // version with topic ids instead of names
@@ -30,9 +30,11 @@ typedef struct kp_produce_response_partition_produce_response partition_answer;
 
 // One partition of the request.
 struct produce_part {
-    struct commit_part commit; // the batch and its result
-    partition_answer *answer;  // its place in the answer
-    time_ms append_time;       // with LogAppendTime, else -1
+    struct commit_part commit;   // the batch and its result
+    struct partition *partition; // borrowed while the handler runs
+    struct slice records;        // as sent
+    partition_answer *answer;    // its place in the answer
+    time_ms append_time;         // with LogAppendTime, else -1
 };
 
 struct produce_op {
@@ -40,6 +42,7 @@ struct produce_op {
     struct request *rq;             // the request
     struct produce_part *parts;     // those that went to the plane
     int32_t parts_count;            // number of them
+    struct preload preload;         // logs to load first
     int16_t acks;                   // as asked
     struct kp_produce_response out; // the answer; zeros are its defaults
     struct leader_hints hints;      // leaders to name in it
@@ -119,8 +122,7 @@ static void answer(struct produce_op *op)
         } else {
             a->base_offset = part->commit.entry.base_offset;
             a->log_start_offset = part->commit.entry.log_start;
-            bool stored =
-                part->commit.entry.duplicate && part->append_time >= 0; // the first one's time counts
+            bool stored = part->commit.entry.duplicate; // as in Kafka, also under CreateTime
             a->log_append_time_ms = stored ? part->commit.entry.stored_time : part->append_time;
         }
     }
@@ -206,10 +208,20 @@ static void refuse_batch(partition_answer *a, int16_t error, log_offset log_star
     a->log_start_offset = error_map_tells_log_start(error) ? log_start : -1;
 }
 
-// Checks one partition's batch; true: it is on its way.
-static bool take_part(struct produce_op *op, struct produce_part *part, struct partition *p,
-                      struct slice records)
+// Kafka ignores bytes after the batch that are too few to begin another one.
+static struct slice without_stray_bytes(struct slice records)
 {
+    size_t size = records.len >= BATCH_HEADER_BYTES ? batch_size(records.data) : records.len;
+    bool stray =
+        size >= BATCH_HEADER_BYTES && size < records.len && records.len - size < BATCH_OVERHEAD_BYTES;
+    return stray ? slice_of(records.data, size) : records;
+}
+
+// Checks one partition's batch; true: it is on its way.
+static bool take_part(struct produce_op *op, struct produce_part *part)
+{
+    struct partition *p = part->partition;
+    struct slice records = without_stray_bytes(part->records);
     struct request *rq = op->rq;
     struct data_plane *plane = rq->loop->data->data;
     mutex_lock(&p->lock);
@@ -298,21 +310,34 @@ static void take_topic(struct produce_op *op, const struct kp_produce_request_to
             refuse(a, refused);
             continue;
         }
-        struct partition *p =
-            t != NULL ? replica_manager_find(request_broker(rq)->replicas, &id, a->index) : NULL;
+        struct partition *p = t != NULL ? request_partition(rq, id, a->index) : NULL;
         if (p == NULL) {
             refuse_missing(op, a, t, by_id);
             continue;
         }
-        struct produce_part *part = &op->parts[op->parts_count];
-        part->answer = a;
         if (slice_is_null(records)) {
             refuse(a, KE_INVALID_RECORD);
-        } else if (take_part(op, part, p, records)) {
-            op->parts_count++;
+            continue;
         }
-        partition_unref(p);
+        struct produce_part *part = &op->parts[op->parts_count++];
+        part->answer = a;
+        part->partition = p;
+        part->records = records;
+        preload_add(&op->preload, p);
     }
+}
+
+// Keeps the parts whose batches are valid.
+static void take_parts(struct produce_op *op)
+{
+    int32_t kept = 0;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        if (kept < i) {
+            op->parts[kept] = op->parts[i];
+        }
+        kept += take_part(op, &op->parts[kept]);
+    }
+    op->parts_count = kept;
 }
 
 static void refuse_all(struct produce_op *op, const struct kp_produce_request *in, int16_t error)
@@ -361,7 +386,7 @@ static void handle(struct request *rq)
         return;
     }
     struct produce_op *op = arena_zalloc(&rq->arena, sizeof *op);
-    op->rq = rq;
+    op->rq = op->preload.rq = rq;
     op->acks = in->acks;
     commit_init(&op->commit, rq->loop->data->data, in->acks, in->timeout_ms, committed);
     op->commit.appended = appended;
@@ -379,6 +404,10 @@ static void handle(struct request *rq)
             take_topic(op, &in->topic_data[i], &op->out.responses[i]);
         }
     }
+    if (preload_defer(&op->preload)) {
+        return;
+    }
+    take_parts(op);
     if (op->parts_count == 0) {
         answer(op);
         return;

@@ -11,14 +11,21 @@
 
 // A partition of this fetch.
 struct fetch_slot {
-    struct fetch_item *item;      // what is asked
-    struct partition *partition;  // one reference; NULL where this broker has none
-    int16_t missing_error;        // error where there is none
-    broker_id hint_leader;        // leader by the image where there is none here
-    leader_epoch hint_epoch;      // its epoch
-    bool tried;                   // `read` is filled
-    struct partition_read read;   // outcome of the last try
-    struct partition_watch watch; // while parked
+    struct fetch_item *item;    // what is asked
+    bool current;               // `read` is filled and the partition has not changed since
+    broker_id preferred;        // replica that the consumer should read from instead; -1 none
+    struct partition_read read; // result of the last read
+};
+
+// What one pass over the slots found.
+struct fetch_tally {
+    int64_t bytes;        // records ready to send
+    int64_t counted;      // progress towards min_bytes
+    int32_t throttled_ms; // shortest delay that a replication throttle asks for; 0 none
+    bool urgent;          // something must be reported without waiting
+    bool unloaded;        // some logs have to be loaded first
+    bool cold;            // some records are not in the page cache
+    bool cold_first;      // and no records come before them
 };
 
 enum fetch_state {
@@ -29,29 +36,41 @@ enum fetch_state {
 };
 
 struct fetch_op {
-    struct request *rq;            // the request
-    struct broker *broker;         // whose
-    struct kp_fetch_request *in;   // as asked; in the arena
-    struct fetch_session *session; // in use by us
-    bool incremental;              // tell only what changed
-    bool committed;                // isolation read_committed
-    bool any_replica;              // a consumer that may read from followers (version 11 on)
-    broker_id replica;             // follower that asks; -1 a consumer
-    broker_epoch replica_epoch;    // its epoch
-    int64_t max_bytes;             // for the whole answer
-    int64_t min_bytes;             // that it waits for; no more than max_bytes
-    enum fetch_state state;        // see above
-    mono_us deadline;              // when it answers with what is there
-    struct fetch_slot *slots;      // in the session's order
-    int32_t slots_count;           // number of them
-    atomic_llong missing;          // bytes that are still waited for
-    struct waiter waiter;          // woken by the partitions
-    struct node_timer timer;       // the deadline
-    struct node_job job;           // reads ahead
-    bool reading;                  // the job is under way
-    int encode_error;              // of fetch_reply
-    bool waited;                   // cold bytes were read once: do not ask again whether they are there
+    struct request *rq;             // the request
+    struct broker *broker;          // whose
+    struct kp_fetch_request *in;    // as asked; in the arena
+    struct fetch_session *session;  // in use by us
+    bool incremental;               // tell only what changed
+    bool committed;                 // isolation read_committed
+    bool any_replica;               // a consumer that may read from followers (version 11 on)
+    bool may_redirect;              // a consumer that may be sent to a replica in its rack
+    broker_id replica;              // follower that asks; -1 a consumer
+    broker_epoch replica_epoch;     // its epoch
+    int64_t max_bytes;              // for the whole answer
+    int64_t min_bytes;              // that it waits for; no more than max_bytes
+    enum fetch_state state;         // see above
+    mono_us deadline;               // when it answers with what is there
+    struct fetch_slot *slots;       // partitions that may have something to report, in order of serving
+    int32_t slots_count, slots_cap; // used, room
+    struct waiter waiter;           // woken by the partitions
+    struct node_timer timer;        // the deadline
+    struct node_job job;            // reads ahead
+    bool reading;                   // the job is under way
+    int encode_error;               // of fetch_reply
+    bool loaded;                    // loading the logs was tried
+    bool waited;                    // cold bytes were read once: do not ask again whether they are there
 };
+
+static inline bool fetch_slot_has_records(const struct fetch_slot *s)
+{
+    return !s->read.cold && s->read.range.len > 0;
+}
+
+// fetch_slots.c
+void fetch_slots_begin(struct fetch_op *op);              // takes the session's pending items
+struct fetch_tally fetch_slots_read(struct fetch_op *op); // adds what changed, reads what is not current
+void fetch_slots_release(struct fetch_op *op);            // gives up file ranges; required between two reads
+void fetch_slots_end(struct fetch_op *op, bool answered); // returns unfinished items to the session
 
 // fetch_reply.c: writes the answer (op->encode_error tells how that went); the caller ends the request.
 void fetch_reply(struct fetch_op *op);

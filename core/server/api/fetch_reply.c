@@ -32,51 +32,43 @@ static void take_bytes(struct request *rq, struct plog_range *range, partition_a
     a->records.rope = rope;
 }
 
+static void list_aborted(struct request *rq, const struct partition_read *r, partition_answer *a)
+{
+    a->aborted_transactions_count = (int32_t)r->aborted_count;
+    a->aborted_transactions =
+        arena_alloc(&rq->arena, (r->aborted_count + 1) * sizeof *a->aborted_transactions);
+    for (unsigned i = 0; i < r->aborted_count; i++) {
+        kp_fetch_response_aborted_transaction_init(&a->aborted_transactions[i]);
+        a->aborted_transactions[i].producer_id = r->aborted[i].producer_id;
+        a->aborted_transactions[i].first_offset = r->aborted[i].first_offset;
+    }
+}
+
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
 {
     struct request *rq = op->rq;
-    kp_fetch_response_partition_data_init(a);
-    a->partition_index = s->item->index;
-    a->records.bytes = slice_of("", 0); // empty, not null
-    if (s->partition == NULL) {
-        a->error_code = s->missing_error;
-        a->high_watermark = -1;
-        bool hint = rq->version >= HINTS_FROM && leader_hints_wanted(a->error_code);
-        a->current_leader.leader_id = hint ? s->hint_leader : -1;
-        a->current_leader.leader_epoch = hint ? s->hint_epoch : -1;
-    } else {
-        const struct partition_read *r = &s->read;
-        a->error_code = r->error;
-        a->high_watermark = r->high_watermark;
-        a->last_stable_offset = r->last_stable;
-        a->log_start_offset = r->log_start;
-        if (r->diverging_epoch >= 0) {
-            a->diverging_epoch.epoch = r->diverging_epoch;
-            a->diverging_epoch.end_offset = r->diverging_end;
-        }
-        if (rq->version >= HINTS_FROM && leader_hints_wanted(r->error)) {
-            a->current_leader.leader_id = r->leader;
-            a->current_leader.leader_epoch = r->epoch;
-        }
-        if (op->committed && r->error == KE_NONE) {
-            a->aborted_transactions_count = (int32_t)r->aborted_count;
-            a->aborted_transactions =
-                arena_alloc(&rq->arena, (r->aborted_count + 1) * sizeof *a->aborted_transactions);
-            for (unsigned i = 0; i < r->aborted_count; i++) {
-                kp_fetch_response_aborted_transaction_init(&a->aborted_transactions[i]);
-                a->aborted_transactions[i].producer_id = r->aborted[i].producer_id;
-                a->aborted_transactions[i].first_offset = r->aborted[i].first_offset;
-            }
-        } else {
-            a->aborted_transactions = NULL;
-            a->aborted_transactions_count = -1;
-        }
-        if (!r->cold && r->error == KE_NONE && s->read.range.len > 0) {
-            take_bytes(rq, &s->read.range, a);
-        }
+    const struct partition_read *r = &s->read;
+    *a = (partition_answer){.partition_index = s->item->index,
+                            .error_code = r->error,
+                            .high_watermark = r->high_watermark,
+                            .last_stable_offset = r->last_stable,
+                            .log_start_offset = r->log_start,
+                            .diverging_epoch = {.epoch = r->diverging_epoch, .end_offset = r->diverging_end},
+                            .current_leader = {.leader_id = -1, .leader_epoch = -1},
+                            .snapshot_id = {.end_offset = -1, .epoch = -1},
+                            .aborted_transactions_count = s->item->partition != NULL ? -1 : 0,
+                            .preferred_read_replica = r->error == KE_NONE ? s->preferred : -1,
+                            .records.bytes = slice_of("", 0)}; // empty, not null
+    if (rq->version >= HINTS_FROM && leader_hints_wanted(r->error)) {
+        a->current_leader.leader_id = r->leader;
+        a->current_leader.leader_epoch = r->epoch;
+        leader_hints_add(rq, hints, r->leader);
     }
-    if (leader_hints_wanted(a->error_code)) {
-        leader_hints_add(rq, hints, a->current_leader.leader_id);
+    if (op->committed && r->error == KE_NONE) {
+        list_aborted(rq, r, a);
+    }
+    if (r->error == KE_NONE && fetch_slot_has_records(s)) {
+        take_bytes(rq, &s->read.range, a);
     }
 }
 
@@ -84,19 +76,15 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
 static bool to_tell(struct fetch_op *op, struct fetch_slot *s)
 {
     struct fetch_item *item = s->item;
-    int16_t error = s->partition == NULL ? s->missing_error : s->read.error;
-    bool changed = error != KE_NONE;
-    if (s->partition != NULL) {
-        changed |= (!s->read.cold && s->read.range.len > 0) || s->read.diverging_epoch >= 0 ||
-                   s->read.high_watermark != item->sent_high_watermark ||
-                   s->read.log_start != item->sent_log_start;
-    }
-    if (op->incremental && !changed) {
+    const struct partition_read *r = &s->read;
+    bool turned_away = r->error != KE_NONE || r->diverging_epoch >= 0 || s->preferred >= 0;
+    if (op->incremental && !turned_away && !fetch_slot_has_records(s) &&
+        r->high_watermark == item->sent_high_watermark && r->log_start == item->sent_log_start) {
         return false;
     }
-    // After an error it is told again when that is over.
-    item->sent_high_watermark = error != KE_NONE ? -1 : s->read.high_watermark;
-    item->sent_log_start = error != KE_NONE ? -1 : s->read.log_start;
+    // A fetcher that is turned away ignores the offsets, so they are sent again.
+    item->sent_high_watermark = turned_away ? -1 : r->high_watermark;
+    item->sent_log_start = turned_away ? -1 : r->log_start;
     return true;
 }
 
@@ -152,14 +140,6 @@ void fetch_reply(struct fetch_op *op)
     }
     if (hints.count > 0 && rq->version >= HINTS_FROM) {
         add_endpoints(rq, &hints, &out);
-    }
-    // What was served goes to the end, so that a busy partition does not starve the rest.
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        struct fetch_slot *s = &op->slots[i];
-        if (s->partition != NULL && s->read.range.len > 0) {
-            list_remove(&s->item->link);
-            list_add_tail(&op->session->items, &s->item->link);
-        }
     }
     op->encode_error = kp_fetch_response_encode(&out, request_reply_begin(rq), rq->version);
 }

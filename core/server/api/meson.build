@@ -40,7 +40,9 @@ server_sources += files(
   'config_view.c',
   'fetch_metadata.c',
   'fetch_reply.c',
+  'fetch_slots.c',
   'leader_hints.c',
   'loopback_warning.c',
+  'nearest_replica.c',
   'request_table.c',
 )

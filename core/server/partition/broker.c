@@ -17,6 +17,7 @@ static void take_image(struct node_task *t)
     const struct image *newest = broker_image(l->broker);
     image_unref(l->image);
     l->image = newest;
+    partition_cache_refresh(&l->partitions, l->broker->replicas);
 }
 
 const struct image *broker_image(struct broker *b)
@@ -62,6 +63,7 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
         l->broker = b;
         l->index = i;
         l->image = image_ref(b->image);
+        partition_cache_init(&l->partitions);
         l->image_task.run = take_image;
         l->requests.loop = loops[i];
         l->data = data_plane_create(l); // its hook makes replies: before the one that sends them
@@ -106,6 +108,7 @@ void broker_fini(struct broker *b)
     }
     fetch_sessions_destroy(b->sessions);
     for (unsigned i = 0; i < b->loops_count; i++) {
+        partition_cache_fini(&b->loops[i].partitions);
         data_plane_destroy(b->loops[i].data);
         request_loop_fini(&b->loops[i].requests);
         image_unref(b->loops[i].image);

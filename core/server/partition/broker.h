@@ -13,6 +13,7 @@
 #include "core/base/node.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "core/server/partition/partition_cache.h"
 #include "core/server/request/request.h"
 
 struct image;           // core/metadata/image.h: the cluster image
@@ -49,6 +50,7 @@ struct broker_settings {
     int64_t log_start_checkpoint_ms;      // log.flush.start.offset.checkpoint.interval.ms
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms; INT64_MAX never
     int64_t file_delete_delay_ms; // log.segment.delete.delay.ms (broker default of file.delete.delay.ms)
+    bool rack_aware_reads;        // replica.selector.class is the rack-aware selector
     bool unstable_api_versions;   // unstable.api.versions.enable
 };
 
@@ -82,9 +84,10 @@ struct broker_loop {
     unsigned index;               // position in broker->loops
     const struct image
         *image; // image of this turn; one reference. Changes between turns only; never NULL once serving
-    struct data_plane *data;       // appends to flush and requests that wait, of this loop
-    struct node_task image_task;   // brings a newer image
-    atomic_bool image_task_posted; // it is under way
+    struct data_plane *data;           // appends to flush and requests that wait, of this loop
+    struct partition_cache partitions; // refreshed together with the image
+    struct node_task image_task;       // brings a newer image
+    atomic_bool image_task_posted;     // it is under way
 };
 
 struct broker {
@@ -132,6 +135,13 @@ const struct image *broker_image(struct broker *b);
 static inline struct broker *request_broker(const struct request *rq)
 {
     return rq->loop->data->broker;
+}
+
+// This broker's replica, borrowed until the current callback returns; NULL if it has none. Takes no lock.
+static inline struct partition *request_partition(const struct request *rq, struct uuid topic_id,
+                                                  partition_id index)
+{
+    return partition_cache_find(&rq->loop->data->partitions, request_broker(rq)->replicas, topic_id, index);
 }
 
 #endif

@@ -9,6 +9,16 @@ static struct node_loop *loop_of(const struct commit *c)
     return c->waiter.home->loop->requests.loop;
 }
 
+// A producer that has to retry gets the new leader as a hint.
+static void note_new_leader(struct commit_part *part)
+{
+    struct partition *p = part->partition;
+    mutex_lock(&p->lock);
+    part->entry.leader = p->state.leader;
+    part->entry.epoch = p->state.epoch;
+    mutex_unlock(&p->lock);
+}
+
 static void start_wait(struct commit *c, struct commit_part *part,
                        bool (*await)(struct partition *p, struct partition_ack *ack))
 {
@@ -58,6 +68,9 @@ static void advance(struct commit *c)
         return; // the plane still holds the waiter; wake_cb finishes
     }
     for (struct commit_part *part = c->first; part != NULL; part = part->next) {
+        if (part->error == KE_NOT_LEADER_OR_FOLLOWER) {
+            note_new_leader(part);
+        }
         partition_unref(part->partition);
         part->partition = NULL;
     }

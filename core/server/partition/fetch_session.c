@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/protocol/gen/errors.h"
+#include "core/server/partition/partition.h"
 
 #define TOPIC_IDS_FROM 13 // fetch version that asks by topic id
 
@@ -25,11 +26,38 @@ struct fetch_sessions *fetch_sessions_create(int32_t slots)
     return c;
 }
 
+void fetch_item_bind(struct fetch_item *item, struct partition *p)
+{
+    if (item->partition == p) {
+        return;
+    }
+    if (item->partition != NULL) {
+        partition_watch_remove(item->partition, &item->watch);
+        partition_unref(item->partition);
+    }
+    item->partition = p != NULL ? partition_ref(p) : NULL;
+}
+
+static void free_item(struct fetch_item *item)
+{
+    if (item != NULL) {
+        fetch_item_bind(item, NULL);
+        list_remove(&item->link);
+        mem_free(item);
+    }
+}
+
+// Takes partition locks, so the cache's must not be held. NULL allowed.
 static void free_session(struct fetch_session *s)
 {
-    for (struct list_node *n; (n = list_pop(&s->items)) != NULL;) {
-        mem_free(LIST_ENTRY(n, struct fetch_item, link));
+    if (s == NULL) {
+        return;
     }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_key, &at)) != NULL;) {
+        free_item(slot->value);
+    }
+    watch_set_fini(&s->watches);
     hmap_fini(&s->by_key);
     mem_free(s);
 }
@@ -76,7 +104,7 @@ int64_t fetch_sessions_partitions(struct fetch_sessions *c)
     const struct hmap_slot *slot;
     mutex_lock(&c->lock);
     while ((slot = hmap_next(&c->by_id, &at)) != NULL)
-        n += (int64_t)hmap_count(&((const struct fetch_session *)slot->value)->by_key);
+        n += (int64_t)((const struct fetch_session *)slot->value)->size;
     mutex_unlock(&c->lock);
     return n;
 }
@@ -96,6 +124,27 @@ static size_t make_key(uint8_t *key, bool by_id, const struct uuid *id, struct s
 
 #define KEY_BYTES_MAX (INT16_MAX + 4) // the longest topic name that a request can carry, and the index
 
+static void make_pending(struct fetch_session *s, struct fetch_item *item)
+{
+    if (!list_is_linked(&item->link)) {
+        list_add_tail(&s->pending, &item->link);
+    }
+}
+
+void fetch_session_set_reader(struct fetch_session *s, broker_id replica, broker_epoch epoch, bool committed)
+{
+    if (s->replica == replica && s->replica_epoch == epoch && s->committed == committed) {
+        return;
+    }
+    s->replica = replica;
+    s->replica_epoch = epoch;
+    s->committed = committed;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_key, &at)) != NULL;) {
+        make_pending(s, slot->value);
+    }
+}
+
 static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetch_topic *t,
                      const struct kp_fetch_request_fetch_partition *p)
 {
@@ -114,13 +163,14 @@ static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetc
         item->topic = s->by_id ? SLICE_NULL : slice_of(item->key, t->topic.len);
         item->index = p->partition;
         item->sent_high_watermark = item->sent_log_start = -1;
-        struct fetch_item *old = hmap_put(&s->by_key, slice_of(item->key, key_len), item);
-        if (old != NULL) {
-            list_remove(&old->link);
-            mem_free(old);
-        }
-        list_add_tail(&s->items, &item->link);
+        item->slot = -1;
+        item->watch.set = &s->watches;
+        free_item(hmap_put(&s->by_key, slice_of(item->key, key_len), item));
+    } else if (item->current_epoch != p->current_leader_epoch) {
+        item->sent_high_watermark = item->sent_log_start = -1; // it may have dropped the last response
     }
+    make_pending(s, item);
+    item->known_high_watermark = p->high_watermark;
     item->offset = p->fetch_offset;
     item->max_bytes = p->partition_max_bytes;
     item->current_epoch = p->current_leader_epoch;
@@ -136,11 +186,7 @@ static void forget(struct fetch_session *s, const struct kp_fetch_request_forgot
             continue;
         }
         size_t n = make_key(key, s->by_id, &t->topic_id, t->topic, t->partitions[i]);
-        struct fetch_item *item = hmap_remove(&s->by_key, slice_of(key, n));
-        if (item != NULL) {
-            list_remove(&item->link);
-            mem_free(item);
-        }
+        free_item(hmap_remove(&s->by_key, slice_of(key, n)));
     }
 }
 
@@ -158,13 +204,12 @@ static void update(struct fetch_session *s, const struct kp_fetch_request *in)
 
 // ---- slots ----------------------------------------------------------------------------------------------
 
-static void evict(struct fetch_sessions *c, struct fetch_session *s)
+// Returns the session if the caller has to free it.
+static struct fetch_session *evict(struct fetch_sessions *c, struct fetch_session *s)
 {
     (void)hmap_remove_u64(&c->by_id, (uint64_t)(uint32_t)s->id);
     s->closed = true;
-    if (!s->in_use) {
-        free_session(s);
-    }
+    return s->in_use ? NULL : s;
 }
 
 static bool ranks_below(const struct fetch_session *a, const struct fetch_session *b)
@@ -172,22 +217,19 @@ static bool ranks_below(const struct fetch_session *a, const struct fetch_sessio
     if (a->privileged != b->privileged) {
         return !a->privileged;
     }
-    return hmap_count(&a->by_key) < hmap_count(&b->by_key);
+    return a->size < b->size;
 }
 
-// Makes room for `s`; false when no session ranks below it.
-static bool make_room(struct fetch_sessions *c, const struct fetch_session *s, mono_us now)
+// The session that gives way to `s`; NULL if none ranks below it.
+static struct fetch_session *find_victim(struct fetch_sessions *c, const struct fetch_session *s, mono_us now)
 {
-    if ((int32_t)hmap_count(&c->by_id) < c->slots) {
-        return true;
-    }
     struct fetch_session *idle = NULL;
     struct fetch_session *least = NULL;
     size_t at = 0;
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&c->by_id, &at)) != NULL) {
         struct fetch_session *o = slot->value;
-        if (!o->in_use && now - o->last_used >= FETCH_SESSION_IDLE_US &&
+        if (!o->in_use && now >= o->last_used + FETCH_SESSION_IDLE_US &&
             (idle == NULL || o->last_used < idle->last_used)) {
             idle = o;
         }
@@ -195,54 +237,50 @@ static bool make_room(struct fetch_sessions *c, const struct fetch_session *s, m
             least = o;
         }
     }
-    struct fetch_session *victim = idle != NULL                             ? idle
-                                   : least != NULL && ranks_below(least, s) ? least
-                                                                            : NULL;
-    if (victim != NULL) {
-        evict(c, victim);
-    }
-    return victim != NULL;
+    return idle != NULL ? idle : least != NULL && ranks_below(least, s) ? least : NULL;
+}
+
+static bool is_full(const struct fetch_sessions *c)
+{
+    return (int32_t)hmap_count(&c->by_id) >= c->slots;
 }
 
 static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us now, uint64_t random)
 {
-    if (!make_room(c, s, now)) {
-        return;
+    s->size = hmap_count(&s->by_key);
+    mutex_lock(&c->lock);
+    struct fetch_session *victim = is_full(c) ? find_victim(c, s, now) : NULL;
+    struct fetch_session *unused = victim != NULL ? evict(c, victim) : NULL;
+    if (!is_full(c)) {
+        int32_t id = (int32_t)(random & INT32_MAX);
+        while (id == 0 || hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id) != NULL) {
+            id = id == INT32_MAX ? 1 : id + 1;
+        }
+        s->id = id;
+        s->epoch = FETCH_SESSION_FIRST_EPOCH + 1;
+        s->closed = false;
+        (void)hmap_put_u64(&c->by_id, (uint64_t)(uint32_t)id, s);
     }
-    int32_t id = (int32_t)(random & INT32_MAX);
-    while (id == 0 || hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id) != NULL) {
-        id = id == INT32_MAX ? 1 : id + 1;
-    }
-    s->id = id;
-    s->epoch = FETCH_SESSION_FIRST_EPOCH + 1;
-    (void)hmap_put_u64(&c->by_id, (uint64_t)(uint32_t)id, s);
+    mutex_unlock(&c->lock);
+    free_session(unused);
 }
 
-int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_request *in, int16_t version,
-                            bool privileged, mono_us now, uint64_t random, struct fetch_session **out,
-                            bool *incremental)
+static void close_session(struct fetch_sessions *c, int32_t id)
+{
+    mutex_lock(&c->lock);
+    struct fetch_session *s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id);
+    struct fetch_session *unused = s != NULL ? evict(c, s) : NULL;
+    mutex_unlock(&c->lock);
+    free_session(unused);
+}
+
+static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *in, bool by_id,
+                      struct fetch_session **out)
 {
     int16_t error = KE_NONE;
-    bool by_id = version >= TOPIC_IDS_FROM;
-    struct fetch_session *s = NULL;
-    bool full =
-        in->session_epoch == FETCH_SESSION_FINAL_EPOCH || in->session_epoch == FETCH_SESSION_FIRST_EPOCH;
-    *incremental = !full;
     mutex_lock(&c->lock);
-    if (in->session_id != 0) {
-        s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)in->session_id);
-    }
-    if (full) {
-        if (s != NULL) {
-            evict(c, s);
-        }
-        s = mem_zalloc(sizeof *s);
-        s->by_id = by_id;
-        s->privileged = privileged;
-        s->closed = true; // until it has a slot
-        list_init(&s->items);
-        hmap_init_for_peers(&s->by_key, HMAP_SLICE);
-    } else if (s == NULL) {
+    struct fetch_session *s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)in->session_id);
+    if (s == NULL) {
         error = KE_FETCH_SESSION_ID_NOT_FOUND;
     } else if (s->in_use || s->epoch != in->session_epoch) {
         error = KE_INVALID_FETCH_SESSION_EPOCH;
@@ -250,25 +288,52 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
         error = KE_FETCH_SESSION_TOPIC_ID_ERROR;
     } else {
         s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
-    }
-    if (error == KE_NONE) {
         s->in_use = true;
-        s->last_used = now;
-        update(s, in);
-        if (full && in->session_epoch == FETCH_SESSION_FIRST_EPOCH && c->slots > 0) {
-            take_slot(c, s, now, random);
-            s->closed = s->id == 0;
-        }
     }
     mutex_unlock(&c->lock);
     *out = error == KE_NONE ? s : NULL;
+    if (error == KE_NONE) {
+        update(s, in);
+    }
     return error;
+}
+
+int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_request *in, int16_t version,
+                            bool privileged, mono_us now, uint64_t random, struct fetch_session **out,
+                            bool *incremental)
+{
+    bool by_id = version >= TOPIC_IDS_FROM;
+    *incremental =
+        in->session_epoch != FETCH_SESSION_FINAL_EPOCH && in->session_epoch != FETCH_SESSION_FIRST_EPOCH;
+    if (*incremental) {
+        return resume(c, in, by_id, out);
+    }
+    if (in->session_id != 0) {
+        close_session(c, in->session_id);
+    }
+    struct fetch_session *s = mem_alloc(sizeof *s);
+    *s = (struct fetch_session){.by_id = by_id,
+                                .privileged = privileged,
+                                .in_use = true,
+                                .closed = true,
+                                .replica = -1,
+                                .replica_epoch = -1};
+    hmap_init_for_peers(&s->by_key, HMAP_SLICE);
+    list_init(&s->pending);
+    watch_set_init(&s->watches);
+    update(s, in);
+    if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH) {
+        take_slot(c, s, now, random);
+    }
+    *out = s;
+    return KE_NONE;
 }
 
 void fetch_session_end(struct fetch_sessions *c, struct fetch_session *s, mono_us now)
 {
     mutex_lock(&c->lock);
     s->in_use = false;
+    s->size = hmap_count(&s->by_key);
     s->last_used = now;
     bool drop = s->closed;
     mutex_unlock(&c->lock);

@@ -15,6 +15,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/protocol/gen/fetch_request.h"
+#include "core/server/partition/watch.h"
 
 #define FETCH_SESSION_FINAL_EPOCH (-1)           // closes a session, or asks for none
 #define FETCH_SESSION_FIRST_EPOCH 0              // asks for a new one
@@ -22,32 +23,46 @@
 
 // A partition that is fetched.
 struct fetch_item {
-    struct list_node link;          // in the session, in order of serving: what was served goes to the end
-    struct uuid topic_id;           // from version 13 on; else zero
-    struct slice topic;             // before version 13; else null; lies in `key`
-    partition_id index;             // which partition
-    log_offset offset;              // fetch offset
-    int32_t max_bytes;              // partition_max_bytes
-    leader_epoch current_epoch;     // -1 no check
-    leader_epoch last_epoch;        // last fetched epoch; -1 no check
-    log_offset log_start;           // follower's log start
-    log_offset sent_high_watermark; // what it was told last; -1 to be told in any case
-    log_offset sent_log_start;      // the same
-    size_t key_len;                 // bytes of `key`
-    uint8_t key[];                  // topic id or name, then the index: key in the session's map
+    struct list_node link;           // in the session's pending list
+    struct partition_watch watch;    // on `partition`
+    struct partition *partition;     // local replica at the last read, with a reference; NULL none
+    int32_t slot;                    // index in the running fetch's slots; -1 none
+    struct uuid topic_id;            // from version 13 on; else zero
+    struct slice topic;              // before version 13; else null; lies in `key`
+    partition_id index;              // which partition
+    log_offset offset;               // fetch offset
+    int32_t max_bytes;               // partition_max_bytes
+    leader_epoch current_epoch;      // -1 no check
+    leader_epoch last_epoch;         // last fetched epoch; -1 no check
+    log_offset log_start;            // follower's log start
+    log_offset known_high_watermark; // as the follower reports it; INT64_MAX if it does not
+    log_offset sent_high_watermark;  // what it was told last; -1 to be told in any case
+    log_offset sent_log_start;       // the same
+    size_t key_len;                  // bytes of `key`
+    uint8_t key[];                   // topic id or name, then the index: key in the session's map
 };
 
 struct fetch_session {
-    int32_t id;         // 0: lives for one fetch
-    int32_t epoch;      // of the next fetch
-    bool by_id;         // asked by topic ids
-    bool privileged;    // a follower's
-    bool in_use;        // a fetch works with it
-    bool closed;        // out of the cache: freed when no longer in use
-    mono_us last_used;  // end of the last fetch
-    struct list items;  // fetch_item
-    struct hmap by_key; // the same by topic and index
+    int32_t id;                 // 0: lives for one fetch
+    int32_t epoch;              // of the next fetch
+    bool by_id;                 // asked by topic ids
+    bool privileged;            // a follower's
+    bool in_use;                // a fetch works with it
+    bool closed;                // out of the cache: freed when no longer in use
+    mono_us last_used;          // end of the last fetch
+    size_t size;                // partitions when the last fetch ended; under the cache's lock
+    broker_id replica;          // who read last; -1 a consumer
+    broker_epoch replica_epoch; // its broker epoch
+    bool committed;             // its isolation was read_committed
+    struct hmap by_key;         // every fetch_item, by topic and index
+    struct list pending;        // items that the next fetch reads even if their partition did not change
+    struct watch_set watches;   // reports changes of the others
 };
+
+// Points the item at another replica (NULL: none), of which it takes a reference.
+void fetch_item_bind(struct fetch_item *item, struct partition *p);
+// Makes every item pending if the reader differs from that of the last fetch.
+void fetch_session_set_reader(struct fetch_session *s, broker_id replica, broker_epoch epoch, bool committed);
 
 struct fetch_sessions *fetch_sessions_create(int32_t slots);
 void fetch_sessions_destroy(struct fetch_sessions *c); // NULL allowed

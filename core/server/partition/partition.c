@@ -21,6 +21,8 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     p->topic_id = topic_id;
     p->index = index;
     p->log = log;
+    atomic_init(&p->dir, log != NULL ? plog_dir(log) : NULL);
+    atomic_init(&p->unloaded, log != NULL && !plog_is_loaded(log) && plog_end_offset(log) > 0);
     p->rules = topic_rules_ref(rules);
     list_init(&p->watches);
     list_init(&p->acks);
@@ -58,7 +60,7 @@ void partition_unref(struct partition *p)
 int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only)
 {
     if (p->deleted) {
-        return KE_UNKNOWN_TOPIC_OR_PARTITION;
+        return p->moved ? KE_NOT_LEADER_OR_FOLLOWER : KE_UNKNOWN_TOPIC_OR_PARTITION;
     }
     if (p->log == NULL || log_dir_is_offline(plog_dir(p->log))) {
         return KE_KAFKA_STORAGE_ERROR;
@@ -79,14 +81,8 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
 
 void partition_wake_watches_locked(struct partition *p, size_t bytes, bool all, struct wake_list *wl)
 {
-    LIST_FOR_EACH(node, &p->watches)
-    {
-        struct partition_watch *w = LIST_ENTRY(node, struct partition_watch, link);
-        if (all || atomic_fetch_sub_explicit(w->missing, (long long)bytes, memory_order_relaxed) <=
-                       (long long)bytes) {
-            waiter_push(w->waiter, wl);
-        }
-    }
+    watches_signal(&p->watches, all ? WATCH_LOG_END | WATCH_HIGH_WATERMARK : WATCH_LOG_END, all ? 0 : bytes,
+                   wl);
 }
 
 static void end_ack(struct partition_ack *ack, int16_t error, struct wake_list *wl)
@@ -112,7 +108,7 @@ void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, st
 {
     plog_set_high_watermark(p->log, p->state.high_watermark);
     partition_wake_acks_locked(p, wl);
-    partition_wake_watches_locked(p, bytes, bytes == 0, wl);
+    watches_signal(&p->watches, WATCH_HIGH_WATERMARK, bytes, wl);
 }
 
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl)
@@ -191,7 +187,7 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     return 0;
 }
 
-int16_t partition_load_locked(struct partition *p)
+static int16_t load(struct partition *p)
 {
     struct errmsg why = {.text = ""};
     int err = plog_load(p->log, &why);
@@ -201,12 +197,18 @@ int16_t partition_load_locked(struct partition *p)
     if (err == ERR_CORRUPT) {
         err = load_damaged(p, &why);
     }
-    if (err != 0 && !p->load_failed && p->manager != NULL) {
+    if (err != 0 && p->load_error == KE_NONE && p->manager != NULL) {
         log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
                   plog_topic(p->log), p->index, why.text);
     }
-    p->load_failed = err != 0;
-    return (int16_t)error_map(err);
+    p->load_error = (int16_t)error_map(err);
+    atomic_store(&p->unloaded, err != 0);
+    return p->load_error;
+}
+
+int16_t partition_load_locked(struct partition *p)
+{
+    return p->load_error != KE_NONE && !plog_is_loaded(p->log) ? p->load_error : load(p);
 }
 
 int16_t partition_load(struct partition *p)
@@ -215,7 +217,7 @@ int16_t partition_load(struct partition *p)
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, false);
     if (error == KE_NONE) {
-        error = partition_load_locked(p);
+        error = load(p);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
@@ -258,22 +260,10 @@ bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error
     return more;
 }
 
-bool partition_watch_add(struct partition *p, struct partition_watch *w)
-{
-    mutex_lock(&p->lock);
-    log_offset bound = w->follower ? p->state.log_end : p->state.high_watermark;
-    bool same = !p->deleted && p->log != NULL && bound == w->seen && p->state.epoch == w->epoch;
-    if (same) {
-        list_add_tail(&p->watches, &w->link);
-    }
-    mutex_unlock(&p->lock);
-    return same;
-}
-
 void partition_watch_remove(struct partition *p, struct partition_watch *w)
 {
     mutex_lock(&p->lock);
-    list_remove(&w->link);
+    watch_remove(w);
     mutex_unlock(&p->lock);
 }
 
@@ -316,6 +306,12 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
     topic_rules_unref(old);
 }
 
+int16_t partition_persist_log_start(struct partition *p)
+{
+    struct log_dir *dir = atomic_load(&p->dir);
+    return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
+}
+
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,
                                  struct wake_list *wl)
 {
@@ -333,6 +329,7 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
             if (error == KE_NONE && partition_state_log_start(&p->state, to)) {
                 partition_high_watermark_moved_locked(p, 0, wl);
             }
+            partition_wake_watches_locked(p, 0, true, wl);
         }
     }
     *target = p->state.log_start;

@@ -16,7 +16,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/replica/partition_state.h"
 #include "core/server/partition/topic_rules.h"
-#include "core/server/partition/waiter.h"
+#include "core/server/partition/watch.h"
 #include "storage/log.h"
 
 struct replica_manager;
@@ -30,8 +30,11 @@ struct partition {
     struct replica_manager *manager; // whose; constant
     struct uuid topic_id;            // constant
     partition_id index;              // constant
-    bool load_failed;                // the log could not be read, and a line said so
-    bool deleted;                    // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
+    atomic_bool unloaded;        // the log has records on disk and was not loaded yet; read without the lock
+    int16_t load_error;          // why the last attempt to load it failed; KE_NONE
+    struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
+    bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
+    bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
@@ -88,7 +91,12 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack);
 // Loads the log unless it is loaded. Blocks: call it on a pool, with no lock held. Returns an enum
 // kafka_error.
 int16_t partition_load(struct partition *p);
-// Brings the log into memory where it is not; a failure is told once.
+// Whether partition_load has work to do. Data loops ask first: a load holds the lock while it reads.
+static inline bool partition_needs_load(struct partition *p)
+{
+    return atomic_load_explicit(&p->unloaded, memory_order_relaxed);
+}
+// Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.
 int16_t partition_load_locked(struct partition *p);
 // The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
 // that never had anything stays as it is.
@@ -103,32 +111,25 @@ bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error
 
 // ---- fetch ----------------------------------------------------------------------------------------------
 
-// A parked fetch waits for this partition.
-struct partition_watch {
-    struct list_node link;       // in the partition's list
-    struct waiter *waiter;       // the fetch
-    struct partition *partition; // whose; one reference of the owner
-    atomic_llong *missing;       // bytes that the fetch still waits for; shared by its watches
-    log_offset seen;             // bound at the time it was read
-    leader_epoch epoch;          // epoch at that time
-    bool follower;               // waits for the log end, not for the high watermark
-};
 struct partition_read_args {
-    log_offset offset;            // fetch offset
-    leader_epoch current_epoch;   // the asker's idea of the leader epoch; -1 no check
-    leader_epoch last_epoch;      // epoch of its last record; -1 no check
-    size_t max_bytes;             // most bytes
-    bool min_one;                 // a first batch above it is given whole
-    bool committed;               // isolation read_committed
-    bool any_replica;             // a follower may answer too (KIP-392)
-    bool wait;                    // may wait for the disk: instead of answering `cold`
-    broker_id replica;            // asking follower; -1 a consumer
-    broker_epoch replica_epoch;   // its broker epoch; -1 unknown
-    log_offset replica_log_start; // its log start
+    log_offset offset;             // fetch offset
+    leader_epoch current_epoch;    // the asker's idea of the leader epoch; -1 no check
+    leader_epoch last_epoch;       // epoch of its last record; -1 no check
+    size_t max_bytes;              // most bytes
+    bool min_one;                  // a first batch above it is given whole
+    bool committed;                // isolation read_committed
+    bool any_replica;              // a follower may answer too (KIP-392)
+    bool wait;                     // may wait for the disk: instead of answering `cold`
+    broker_id replica;             // asking follower; -1 a consumer
+    broker_epoch replica_epoch;    // its broker epoch; -1 unknown
+    log_offset replica_log_start;  // its log start
+    struct partition_watch *watch; // armed for changes after this read; NULL none
+    uint8_t wakes_on;              // enum watch_event bits for `watch`
 };
 struct partition_read {
     int16_t error;                // enum kafka_error
     bool cold;                    // bytes of `range` are not in memory: read ahead and ask again
+    int32_t throttled_ms;         // a replication throttle holds the records back for this long; 0 not
     bool older_segment;           // `range` ends with its segment, and there is more after it
     log_offset high_watermark;    // -1 on error
     log_offset last_stable;       // -1 on error
@@ -144,8 +145,6 @@ struct partition_read {
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
-// Watches unless something happened since the read (then false: read again).
-bool partition_watch_add(struct partition *p, struct partition_watch *w);
 void partition_watch_remove(struct partition *p, struct partition_watch *w);
 
 // ---- offsets
@@ -161,6 +160,9 @@ bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, lead
 // start of the live replicas.
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,
                                  struct wake_list *wl);
+// Writes the log start offsets of the partition's whole directory to disk. Blocks: call it on a pool, with no
+// lock held. Returns an enum kafka_error.
+int16_t partition_persist_log_start(struct partition *p);
 // A metadata change: leader, ISR. Wakes what waited under the old epoch.
 enum partition_change partition_apply(struct partition *p, const struct partition_assignment *a, time_ms now,
                                       struct wake_list *wl);

@@ -177,9 +177,8 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
             log_offset end = plog_end_offset(p->log);
             if (partition_state_appended(&p->state, end, now)) {
                 partition_high_watermark_moved_locked(p, s.written, wl);
-            } else {
-                partition_wake_watches_locked(p, 0, true, wl); // followers wait for the log end
             }
+            partition_wake_watches_locked(p, s.written, false, wl);
         }
         bool enough = !partition_state_under_min_isr(&p->state);
         for (struct append_entry *e = first; e != NULL && enough; e = e->next) {

@@ -4,7 +4,6 @@
 
 #include "core/metadata/image.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/replica_manager.h"
 
 struct partition *partition_lookup(struct request *rq, struct slice topic, partition_id index,
                                    enum acl_operation operation, int16_t *error)
@@ -18,8 +17,7 @@ struct partition *partition_lookup(struct request *rq, struct slice topic, parti
     if (t == NULL || index < 0 || topic_partition(t, index) == NULL) {
         return NULL;
     }
-    struct uuid id = topic_id(t);
-    struct partition *p = replica_manager_find(request_broker(rq)->replicas, &id, index);
+    struct partition *p = request_partition(rq, topic_id(t), index);
     *error = p != NULL ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER;
-    return p;
+    return p != NULL ? partition_ref(p) : NULL;
 }

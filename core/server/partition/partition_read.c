@@ -83,6 +83,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     *out = (struct partition_read){
         .high_watermark = -1, .last_stable = -1, .log_start = -1, .diverging_epoch = -1, .diverging_end = -1};
     mutex_lock(&p->lock);
+    if (args->watch != NULL) {
+        list_remove(&args->watch->link); // what this read changes is in its result
+    }
     bool follower = args->replica >= 0;
     out->leader = p->state.leader;
     out->epoch = p->state.epoch;
@@ -127,6 +130,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         if (args->offset < out->bound) {
             read_bytes(p, args, out);
         }
+    }
+    if (args->watch != NULL) {
+        args->watch->wakes_on = args->wakes_on;
+        list_add_tail(&p->watches, &args->watch->link);
     }
     mutex_unlock(&p->lock);
 }

@@ -171,22 +171,8 @@ static struct partition *create(struct replica_manager *m, const struct delta_pa
     }
     struct partition *p = partition_new(m, id, d->index, m->broker->settings.id, log, rules);
     mutex_lock(&m->lock);
-    struct topic_replicas *t = hmap_get_uuid(&m->topics, id);
-    if (t == NULL) {
-        t = mem_zalloc(sizeof *t);
-        t->id = id;
-        (void)hmap_put_uuid(&m->topics, id, t);
-    }
-    if (d->index >= t->slots_count) {
-        int32_t want = topic_partition_count(d->topic);
-        want = want > d->index ? want : d->index + 1;
-        t->slots = mem_realloc(t->slots, (size_t)want * sizeof *t->slots);
-        memset(t->slots + t->slots_count, 0, (size_t)(want - t->slots_count) * sizeof *t->slots);
-        t->slots_count = want;
-    }
-    MUST(t->slots[d->index] == NULL);
-    t->slots[d->index] = partition_ref(p);
-    t->used++;
+    struct partition *old = replica_table_put(&m->topics, partition_ref(p));
+    MUST(old == NULL);
     mutex_unlock(&m->lock);
     return p;
 }
@@ -222,6 +208,7 @@ static void remove_partition(struct replica_manager *m, const struct delta_parti
         p = t->slots[d->index];
         t->slots[d->index] = NULL;
         t->used -= p != NULL;
+        (void)atomic_fetch_add(&m->removals, 1);
         if (t->used == 0) {
             (void)hmap_remove_uuid(&m->topics, id);
             mem_free(t->slots);
@@ -237,8 +224,9 @@ static void remove_partition(struct replica_manager *m, const struct delta_parti
     struct partition_log *log = p->log;
     p->log = NULL;
     p->deleted = true;
+    p->moved = d->after != NULL;
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
-    partition_end_waits_locked(p, KE_UNKNOWN_TOPIC_OR_PARTITION, wl);
+    partition_end_waits_locked(p, partition_check_locked(p, -1, false), wl);
     mutex_unlock(&p->lock);
     if (log != NULL) {
         char hex[33], topic[250];

@@ -72,6 +72,7 @@ struct replica_manager {
     struct hmap topics;                     // topic id -> topic_replicas
     struct hmap stored;                     // name -> stored_log; used by the applying thread only
     struct replica_observer *observers;     // constant from the first image on
+    atomic_uint removals;                   // partitions that left `topics` so far
     bool seen_image;                        // the first image was applied
     struct doomed *doomed;                  // to be removed later
     bool stopping;                          // no more upkeep
@@ -84,6 +85,9 @@ struct replica_manager {
     struct node_job flush_job;              // on the short pool
 };
 
+// replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
+struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
+struct partition *replica_table_put(struct hmap *topics, struct partition *p);
 // replica_flush.c
 void replica_flush_work(struct node_job *j);
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps

@@ -28,14 +28,39 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     return 0;
 }
 
+struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index)
+{
+    const struct topic_replicas *t = hmap_get_uuid(topics, topic_id);
+    return t != NULL && index >= 0 && index < t->slots_count ? t->slots[index] : NULL;
+}
+
+struct partition *replica_table_put(struct hmap *topics, struct partition *p)
+{
+    struct topic_replicas *t = hmap_get_uuid(topics, p->topic_id);
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t);
+        t->id = p->topic_id;
+        (void)hmap_put_uuid(topics, t->id, t);
+    }
+    if (p->index >= t->slots_count) {
+        int32_t want = p->index + 1 + t->slots_count / 4;
+        t->slots = mem_realloc(t->slots, (size_t)want * sizeof *t->slots);
+        memset(t->slots + t->slots_count, 0, (size_t)(want - t->slots_count) * sizeof *t->slots);
+        t->slots_count = want;
+    }
+    struct partition *old = t->slots[p->index];
+    t->slots[p->index] = p;
+    t->used += old == NULL;
+    return old;
+}
+
 struct partition *replica_manager_find(struct replica_manager *m, const struct uuid *topic_id,
                                        partition_id index)
 {
-    struct partition *p = NULL;
     mutex_lock(&m->lock);
-    struct topic_replicas *t = hmap_get_uuid(&m->topics, *topic_id);
-    if (t != NULL && index >= 0 && index < t->slots_count && t->slots[index] != NULL) {
-        p = partition_ref(t->slots[index]);
+    struct partition *p = replica_table_get(&m->topics, *topic_id, index);
+    if (p != NULL) {
+        (void)partition_ref(p);
     }
     mutex_unlock(&m->lock);
     return p;

@@ -104,6 +104,7 @@ static void retain(void *data, struct partition *p)
             if (partition_state_log_start(&p->state, plog_start_offset(p->log))) {
                 partition_high_watermark_moved_locked(p, 0, &wl);
             }
+            partition_wake_watches_locked(p, 0, true, &wl);
         }
     }
     mutex_unlock(&p->lock);

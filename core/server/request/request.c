@@ -52,11 +52,11 @@ static void release(struct request *rq)
     }
     rq->conn = NULL;
     rq->embedded_cb = NULL;
-    rq->cancel = NULL;
+    rq->cancel = rq->interrupt = NULL;
     rq->state = NULL;
     rq->out = NULL;
     rq->throttle_ms = 0;
-    rq->answered = rq->paused = rq->close_after = rq->unsupported_version = false;
+    rq->answered = rq->paused = rq->suspended = rq->close_after = rq->unsupported_version = false;
     rq->next = l->free;
     l->free = rq;
     l->free_count++;
@@ -380,12 +380,33 @@ static int start(struct request *rq, struct slice frame)
     return 0;
 }
 
+void request_suspend(struct request *rq)
+{
+    rq->suspended = true;
+    if ((rq->api->flags & REQUEST_IN_PLACE) != 0) {
+        rq->frame = arena_dup_slice(&rq->arena, rq->frame);
+    }
+}
+
+void request_restart(struct request *rq)
+{
+    if (request_gone(rq)) {
+        request_abandon(rq);
+        return;
+    }
+    int err = start(rq, rq->frame);
+    MUST(err == 0); // the same header was accepted before
+}
+
 static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
 {
     struct request_conn *c = node_conn_data(conn);
     MUST(c->magic == REQUEST_CONN_MAGIC);
     if (c->close_after || c->broken) {
         return 0; // on its way out
+    }
+    if (c->last != NULL && c->last->interrupt != NULL && !c->last->answered) {
+        c->last->interrupt(c->last);
     }
     struct request *rq = take(c->loop);
     rq->conn = c;
@@ -420,7 +441,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     }
     if (c->current != NULL) { // not answered yet
         c->current = NULL;
-        if ((rq->api->flags & REQUEST_PIPELINED) == 0) {
+        if (rq->suspended || ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
             rq->paused = true;
             node_conn_pause(conn);
         }

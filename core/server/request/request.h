@@ -125,6 +125,8 @@ struct request {
     int32_t throttle_ms; // for the reply's throttle_time_ms; afterwards the connection is paused that long
     void *state;         // the handler's own, usually in the arena
     void (*cancel)(struct request *rq); // the connection is gone; see above. Set by the handler, may be NULL
+    // If the handler sets it, the connection is not paused, and it is called when the next request arrives.
+    void (*interrupt)(struct request *rq);
 
     struct request_conn *conn; // connection; NULL once it is gone, and for embedded requests
     struct request *next;      // next younger request of the connection, or the pool's list
@@ -134,6 +136,7 @@ struct request {
     size_t reply_start;        // out->len when it began
     bool answered;             // reply is complete
     bool paused;               // the connection is paused for this request
+    bool suspended;            // request_suspend was called
     bool unsupported_version;  // ApiVersions of a version that is not served: answer version 0 with the error
     bool close_after;          // close the connection when this reply has left
     void (*embedded_cb)(struct request *rq,
@@ -186,6 +189,11 @@ static inline bool request_gone(const struct request *rq)
 {
     return rq->conn == NULL && rq->embedded_cb == NULL;
 }
+
+// From a handler that has changed nothing yet: keeps the frame and holds back the connection's later
+// requests. request_restart then runs the handler again, in a later turn, unless the connection is gone.
+void request_suspend(struct request *rq);
+void request_restart(struct request *rq);
 
 // Runs `cb` on the request's loop, in a later turn. Any thread; the request must not be finished before it
 // ran.

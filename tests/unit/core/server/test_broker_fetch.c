@@ -163,7 +163,7 @@ static void find_parked(void *data)
     (void)data;
     struct uuid t = {{[3] = 1}};
     struct partition *p = replica_manager_find(f.broker.replicas, &t, 0);
-    parked = LIST_ENTRY(list_first(&p->watches), struct partition_watch, link)->waiter;
+    parked = LIST_ENTRY(list_first(&p->watches), struct partition_watch, link)->set->parked;
     partition_unref(p);
 }
 

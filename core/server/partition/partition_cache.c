@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// A data loop's index of partitions.
+#include "core/server/partition/partition_cache.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/replica_internal.h"
+
+void partition_cache_init(struct partition_cache *c)
+{
+    hmap_init(&c->topics, HMAP_UUID);
+    c->removals = 0;
+}
+
+void partition_cache_fini(struct partition_cache *c)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->topics, &at)) != NULL;) {
+        struct topic_replicas *t = slot->value;
+        for (int32_t i = 0; i < t->slots_count; i++) {
+            partition_unref(t->slots[i]);
+        }
+        mem_free(t->slots);
+        mem_free(t);
+    }
+    hmap_fini(&c->topics);
+}
+
+void partition_cache_refresh(struct partition_cache *c, struct replica_manager *m)
+{
+    unsigned removals = atomic_load(&m->removals);
+    if (removals != c->removals) {
+        partition_cache_fini(c);
+        partition_cache_init(c);
+        c->removals = removals;
+    }
+}
+
+struct partition *partition_cache_find(struct partition_cache *c, struct replica_manager *m,
+                                       struct uuid topic_id, partition_id index)
+{
+    struct partition *p = replica_table_get(&c->topics, topic_id, index);
+    if (p == NULL) {
+        p = replica_manager_find(m, &topic_id, index);
+        if (p != NULL) {
+            (void)replica_table_put(&c->topics, p);
+        }
+    }
+    return p;
+}
