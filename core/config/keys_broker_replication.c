@@ -148,7 +148,11 @@ static const struct config_key keys[] = {
     {.name = "replica.selector.class",
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_STRING,
-     .importance = CONFIG_MEDIUM},
+     .importance = CONFIG_MEDIUM,
+     .flags = CONFIG_OBEYED,
+     .doc =
+         "With org.apache.kafka.common.replica.RackAwareReplicaSelector, consumers read from an in-sync "
+         "replica whose broker.rack is their client.rack. With any other value they read from the leader."},
     {.name = "replica.socket.receive.buffer.bytes",
      .value = "65536",
      .kind = CONFIG_KIND_BROKER,

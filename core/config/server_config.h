@@ -80,6 +80,8 @@ struct server_config {
     int32_t receive_buffer_bytes;   // socket.receive.buffer.bytes; the same
     int32_t listen_backlog;         // socket.listen.backlog.size
     int64_t connection_idle_ms;     // connections.max.idle.ms
+    bool rack_aware_reads;          // replica.selector.class names the rack-aware selector
+    int64_t dir_stall_ms;           // kraft.log.dir.stall.timeout.ms
     int32_t fetch_max_bytes;        // fetch.max.bytes
     int32_t fetch_sessions_max;     // max.incremental.fetch.session.cache.slots
     int32_t request_partitions_max; // max.request.partition.size.limit

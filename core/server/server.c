@@ -210,6 +210,8 @@ static void fill_broker(struct server *s)
                                            .log_start_checkpoint_ms = c->log_start_checkpoint_ms,
                                            .flush_scheduler_ms = c->flush_scheduler_ms,
                                            .file_delete_delay_ms = c->file_delete_delay_ms,
+                                           .dir_stall_ms = c->dir_stall_ms,
+                                           .rack_aware_reads = c->rack_aware_reads,
                                            .unstable_api_versions = c->unstable_api_versions};
 }
 
@@ -383,6 +385,7 @@ void server_free(struct server *s)
     for (uint32_t i = 0; i < s->listeners_count; i++)
         mem_free(s->listeners[i].loops);
     mem_free(s->lifecycle_dirs);
+    image_applier_free(s->applier);
     image_unref(s->published);
     image_unref(s->mail);
     mutex_fini(&s->mail_lock);

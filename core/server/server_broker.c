@@ -136,29 +136,25 @@ static void learn_controllers(struct server *s, const struct image *image)
     }
 }
 
+static void on_applied(void *data, struct image *image, const struct image_delta *delta)
+{
+    struct server *s = data;
+    if (delta->controllers_count > 0)
+        learn_controllers(s, image);
+    if (!s->published)
+        broker_start(&s->broker);
+    image_unref(s->published);
+    s->published = image_ref(image);
+    broker_lifecycle_replayed(s->lifecycle, image_offset(image));
+    if (somebody_stops(delta, s->config->id))
+        broker_lifecycle_hurry(s->lifecycle);
+}
+
 void server_broker_image(struct server *s, struct image *newest)
 {
     struct image *image = (struct image *)(uintptr_t)image_visible(newest);
-    if (!s->lifecycle || (!s->published && !holds_own_registration(s, image)))
-        return;
-    struct arena arena;
-    arena_init(&arena);
-    struct image *from = s->published ? s->published : image_empty();
-    struct image_delta delta;
-    image_diff(from, image, &arena, &delta);
-    broker_publish(&s->broker, image, &delta);
-    if (delta.controllers_count > 0)
-        learn_controllers(s, image);
-    bool hurry = somebody_stops(&delta, s->config->id);
-    arena_fini(&arena);
-    bool first = s->published == NULL;
-    s->published = image_ref(image);
-    image_unref(from);
-    if (first)
-        broker_start(&s->broker);
-    broker_lifecycle_replayed(s->lifecycle, image_offset(image));
-    if (hurry)
-        broker_lifecycle_hurry(s->lifecycle);
+    if (s->lifecycle && (s->published || holds_own_registration(s, image)))
+        image_applier_submit(s->applier, image);
 }
 
 static void follower_image(void *data, struct image *image, log_offset offset)
@@ -279,6 +275,7 @@ static void on_left(void *data)
     for (uint32_t i = 0; i < s->listeners_count; i++)
         if (!s->listeners[i].request.controller && s->listeners[i].socket)
             node_listener_close(s->listeners[i].socket);
+    image_applier_stop(s->applier);
     broker_stop(&s->broker);
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }
@@ -319,6 +316,7 @@ void server_broker_start(struct server *s)
     s->broker.forwarder = s->forwarder;
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
+    s->applier = image_applier_create(&s->broker, s->broker_loop, s, on_applied);
     if (!c->is_controller)
         start_follower(s);
     uint32_t dirs_count;

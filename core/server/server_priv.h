@@ -12,6 +12,7 @@
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/image_applier.h"
 #include "core/server/link/broker_lifecycle.h"
 #include "core/server/link/controller_channel.h"
 #include "core/server/link/controller_membership.h"
@@ -72,6 +73,7 @@ struct server {
     bool metadata_dir_owned;            // it is no entry of log.dirs
     struct file_cache *metadata_files;  // of an owned one
     struct config_endpoint *advertised; // with the ports that were got
+    struct image_applier *applier;      // applies images to the partitions
     struct image *published;            // by broker_publish; NULL before the first one
     struct uuid *lifecycle_dirs;        // ids of the directories that were online at the start
     bool leaving;                       // the controlled shutdown has begun

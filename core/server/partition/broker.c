@@ -30,8 +30,16 @@ const struct image *broker_image(struct broker *b)
 
 void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta)
 {
+    broker_publish_guarded(b, image, delta, NULL);
+}
+
+void broker_publish_guarded(struct broker *b, const struct image *image, const struct image_delta *delta,
+                            struct stall_guard *guard)
+{
     // Partitions first: a loop that sees a partition in its image finds it.
-    replica_manager_apply(b->replicas, image, delta);
+    if (!replica_manager_apply(b->replicas, image, delta, guard)) {
+        return;
+    }
     mutex_lock(&b->image_lock);
     const struct image *old = b->image;
     b->image = image_ref(image);

@@ -23,6 +23,7 @@ struct fetch_sessions;  // core/server/partition/fetch_session.h: incremental fe
 struct data_plane;      // core/server/partition/data_plane.h: appends and parked requests of one loop
 struct forwarder;
 struct server_config;
+struct stall_guard;
 struct vfs;
 
 // What the handlers need of the node's static configuration, as plain values. Filled by the assembly from
@@ -50,6 +51,7 @@ struct broker_settings {
     int64_t log_start_checkpoint_ms;      // log.flush.start.offset.checkpoint.interval.ms
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms; INT64_MAX never
     int64_t file_delete_delay_ms; // log.segment.delete.delay.ms (broker default of file.delete.delay.ms)
+    int64_t dir_stall_ms;         // kraft.log.dir.stall.timeout.ms
     bool rack_aware_reads;        // replica.selector.class is the rack-aware selector
     bool unstable_api_versions;   // unstable.api.versions.enable
 };
@@ -125,9 +127,12 @@ void broker_stop(struct broker *b);
 void broker_fini(struct broker *b);
 
 // A newer image: starts, changes and deletes partitions (on the caller's thread and the pools), then lets
-// every data loop see it. Called by the metadata follower only, from one thread, in order. `delta` is from
+// every data loop see it. Called by the image applier, from one thread at a time, in order. `delta` is from
 // the image published before. Takes one reference of `image` of its own.
 void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta);
+// The same under a watchdog. Publishes nothing if `guard` abandons the calling thread.
+void broker_publish_guarded(struct broker *b, const struct image *image, const struct image_delta *delta,
+                            struct stall_guard *guard);
 
 // The newest image with a reference for the caller. Any thread. NULL before the first one.
 const struct image *broker_image(struct broker *b);

@@ -4,6 +4,7 @@ server_sources += files(
   'commit.c',
   'data_plane.c',
   'fetch_session.c',
+  'image_applier.c',
   'partition.c',
   'partition_append.c',
   'partition_cache.c',
@@ -14,7 +15,9 @@ server_sources += files(
   'replica_flush.c',
   'replica_manager.c',
   'replica_open.c',
+  'replica_strand.c',
   'replica_upkeep.c',
+  'stall_guard.c',
   'topic_rules.c',
   'watch.c',
 )

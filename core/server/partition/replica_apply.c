@@ -5,6 +5,31 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/stall_guard.h"
+
+// One walk over a delta.
+struct applying {
+    struct replica_manager *m;       // whose
+    const struct image *image;       // the new one
+    const struct image_delta *delta; // what changed
+    struct stall_guard *guard;       // NULL: not watched
+    bool abandoned;                  // another thread has taken over: change nothing more
+    struct wake_list wl;             // loops to wake
+    const struct image_topic *topic; // topic that `rules` belong to
+    struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
+};
+
+// Every use of a disk or of a partition's lock is one step.
+static void step_begin(struct applying *a, struct log_dir *dir)
+{
+    stall_guard_enter(a->guard, dir);
+}
+
+static bool step_end(struct applying *a)
+{
+    a->abandoned = !stall_guard_leave(a->guard);
+    return !a->abandoned;
+}
 
 static void random_hex(struct replica_manager *m, char out[33])
 {
@@ -145,16 +170,23 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
-static struct partition *create(struct replica_manager *m, const struct delta_partition *d,
+// NULL: the walk was abandoned.
+static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
 {
+    struct replica_manager *m = a->m;
     struct uuid id = topic_id(d->topic);
     struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
     char *name = slice_dup_str(topic_name(d->topic));
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     unsigned dir = log == NULL ? choose_dir(m, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
     if (log == NULL) {
+        step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
+        if (!step_end(a) && log != NULL) {
+            plog_drop(log);
+            log = NULL;
+        }
         if (log != NULL && !uuid_is_reserved(wanted) && find_dir(m, wanted) == m->dirs_count) {
             char text[UUID_TEXT_BYTES];
             uuid_format(wanted, text);
@@ -165,6 +197,9 @@ static struct partition *create(struct replica_manager *m, const struct delta_pa
         }
     }
     mem_free(name);
+    if (a->abandoned) {
+        return NULL;
+    }
     if (log != NULL && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
         m->broker->ops->assign_replica_dir != NULL) {
         m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
@@ -183,6 +218,15 @@ void replica_manager_observe(struct replica_manager *m, struct replica_observer 
     m->observers = o;
 }
 
+void replica_notify(struct replica_manager *m, const struct role_change *change)
+{
+    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
+        if (o->role_changed != NULL) {
+            o->role_changed(o, change);
+        }
+    }
+}
+
 static void notify_role(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
                         enum replica_role role)
 {
@@ -191,34 +235,27 @@ static void notify_role(struct replica_manager *m, struct partition *p, const st
                                  .role = role,
                                  .leader = role == REPLICA_NONE ? -1 : d->after->leader,
                                  .epoch = role == REPLICA_NONE ? d->before->epoch : d->after->epoch};
-    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
-        if (o->role_changed != NULL) {
-            o->role_changed(o, &change);
-        }
-    }
+    replica_notify(m, &change);
 }
 
-static void remove_partition(struct replica_manager *m, const struct delta_partition *d, struct wake_list *wl)
+static void remove_from_table(struct replica_manager *m, struct partition *p)
 {
-    struct uuid id = topic_id(d->topic);
-    struct partition *p = NULL;
     mutex_lock(&m->lock);
-    struct topic_replicas *t = hmap_get_uuid(&m->topics, id);
-    if (t != NULL && d->index < t->slots_count) {
-        p = t->slots[d->index];
-        t->slots[d->index] = NULL;
-        t->used -= p != NULL;
-        (void)atomic_fetch_add(&m->removals, 1);
-        if (t->used == 0) {
-            (void)hmap_remove_uuid(&m->topics, id);
-            mem_free(t->slots);
-            mem_free(t);
-        }
+    struct topic_replicas *t = hmap_get_uuid(&m->topics, p->topic_id);
+    t->slots[p->index] = NULL;
+    if (--t->used == 0) {
+        (void)hmap_remove_uuid(&m->topics, p->topic_id);
+        mem_free(t->slots);
+        mem_free(t);
     }
     mutex_unlock(&m->lock);
-    if (p == NULL) {
-        return;
-    }
+    (void)atomic_fetch_add(&m->removals, 1);
+    partition_unref(p);
+}
+
+static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
+                       struct wake_list *wl)
+{
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     struct partition_log *log = p->log;
@@ -242,117 +279,117 @@ static void remove_partition(struct replica_manager *m, const struct delta_parti
         replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
     }
     mutex_unlock(&p->io_lock);
-    notify_role(m, p, d, REPLICA_NONE);
+}
+
+static void remove_partition(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p == NULL) {
+        return;
+    }
+    step_begin(a, p->dir);
+    delete_log(a->m, p, d, &a->wl);
+    if (step_end(a)) {
+        remove_from_table(a->m, p);
+        notify_role(a->m, p, d, REPLICA_NONE);
+    }
     partition_unref(p);
 }
 
-// Rules of the topic that the walk is at; consecutive partitions of one topic share them.
-struct rules_of {
-    const struct image_topic *topic; // which
-    struct topic_rules *rules;       // one reference
-};
-
-static struct topic_rules *rules_for(struct replica_manager *m, const struct image *image,
-                                     const struct image_topic *topic, struct rules_of *last)
+static struct topic_rules *rules_for(struct applying *a, const struct image_topic *topic)
 {
-    if (last->topic != topic) {
-        topic_rules_unref(last->rules);
-        last->topic = topic;
-        last->rules = topic_rules_make(image, &m->broker->settings, topic_name(topic));
-        if (last->rules->log->flush_ms != INT64_MAX) {
-            atomic_store(&m->timed_flush, true);
+    if (a->topic != topic) {
+        topic_rules_unref(a->rules);
+        a->topic = topic;
+        a->rules = topic_rules_make(a->image, &a->m->broker->settings, topic_name(topic));
+        if (a->rules->log->flush_ms != INT64_MAX) {
+            atomic_store(&a->m->timed_flush, true);
         }
     }
-    return last->rules;
+    return a->rules;
 }
 
-static void follow(struct replica_manager *m, const struct image *image, const struct delta_partition *d,
-                   struct rules_of *last, struct wake_list *wl)
+// Tells a leader the eligibility and broker epochs of its followers.
+static void set_brokers(void *data, struct partition *p)
 {
+    struct applying *a = data;
+    if (a->abandoned) {
+        return;
+    }
+    step_begin(a, p->dir);
+    mutex_lock(&p->lock);
+    for (int32_t i = 0; i < p->state.others_count; i++) {
+        const struct image_broker *b = image_broker(a->image, p->state.others[i].id);
+        partition_state_set_broker(&p->state, p->state.others[i].id, image_broker_active(b),
+                                   b != NULL ? b->epoch : -1);
+    }
+    mutex_unlock(&p->lock);
+    (void)step_end(a);
+}
+
+static void follow(struct applying *a, const struct delta_partition *d)
+{
+    struct replica_manager *m = a->m;
     struct uuid id = topic_id(d->topic);
-    time_ms now = node_wall(m->broker->node);
     struct partition *p = replica_manager_find(m, &id, d->index);
+    p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
     if (p == NULL) {
-        p = create(m, d, rules_for(m, image, d->topic, last));
+        return;
     }
-    struct partition_assignment a = {.leader = d->after->leader,
-                                     .epoch = d->after->epoch,
-                                     .partition_epoch = d->after->partition_epoch,
-                                     .recovering = d->after->recovery == RECOVERY_RECOVERING,
-                                     .replicas = partition_replicas(d->after),
-                                     .replicas_count = d->after->replicas_count,
-                                     .isr = partition_isr(d->after),
-                                     .isr_count = d->after->isr_count};
-    enum partition_change change = partition_apply(p, &a, now, wl);
-    if (a.leader == m->broker->settings.id && a.replicas_count > 1) {
-        mutex_lock(&p->lock);
-        for (int32_t i = 0; i < a.replicas_count; i++) {
-            const struct image_broker *b = image_broker(image, a.replicas[i]);
-            partition_state_set_broker(&p->state, a.replicas[i], image_broker_active(b),
-                                       b != NULL ? b->epoch : -1);
-        }
-        mutex_unlock(&p->lock);
+    struct partition_assignment to = {.leader = d->after->leader,
+                                      .epoch = d->after->epoch,
+                                      .partition_epoch = d->after->partition_epoch,
+                                      .recovering = d->after->recovery == RECOVERY_RECOVERING,
+                                      .replicas = partition_replicas(d->after),
+                                      .replicas_count = d->after->replicas_count,
+                                      .isr = partition_isr(d->after),
+                                      .isr_count = d->after->isr_count};
+    step_begin(a, p->dir);
+    enum partition_change change = partition_apply(p, &to, node_wall(m->broker->node), &a->wl);
+    if (step_end(a) && to.leader == m->broker->settings.id && to.replicas_count > 1) {
+        set_brokers(a, p);
     }
-    if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {
+    if (!a->abandoned && (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER)) {
         notify_role(m, p, d, change == PARTITION_CHANGE_LEADER ? REPLICA_LEADER : REPLICA_FOLLOWER);
     }
     partition_unref(p);
 }
 
-static void set_topic_rules(struct replica_manager *m, const struct image *image,
-                            const struct image_topic *topic, struct wake_list *wl)
+static void set_topic_rules(struct applying *a, const struct image_topic *topic)
 {
-    struct topic_rules *rules = topic_rules_make(image, &m->broker->settings, topic_name(topic));
-    if (rules->log->flush_ms != INT64_MAX) {
-        atomic_store(&m->timed_flush, true);
-    }
     struct uuid id = topic_id(topic);
-    for (int32_t i = 0; i < topic_partition_count(topic); i++) {
-        struct partition *p = replica_manager_find(m, &id, i);
+    for (int32_t i = 0; i < topic_partition_count(topic) && !a->abandoned; i++) {
+        struct partition *p = replica_manager_find(a->m, &id, i);
         if (p != NULL) {
-            partition_set_rules(p, rules, node_wall(m->broker->node), wl);
+            step_begin(a, p->dir);
+            partition_set_rules(p, rules_for(a, topic), node_wall(a->m->broker->node), &a->wl);
+            (void)step_end(a);
             partition_unref(p);
         }
     }
-    topic_rules_unref(rules);
 }
 
-static void apply_configs(struct replica_manager *m, const struct image *image,
-                          const struct image_delta *delta, struct wake_list *wl)
+static void apply_configs(struct applying *a)
 {
     bool all = false;
-    for (int64_t i = 0; i < delta->configs_count; i++) {
-        const struct delta_config *c = &delta->configs[i];
+    for (int64_t i = 0; i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
         if (c->type == CONFIG_RESOURCE_BROKER) {
             all = true; // the default of every topic may have changed
         } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
-            const struct image_topic *t = image_topic_named(image, c->name);
+            const struct image_topic *t = image_topic_named(a->image, c->name);
             if (t != NULL) {
-                set_topic_rules(m, image, t, wl);
+                set_topic_rules(a, t);
             }
         }
     }
     if (all) {
-        for (const struct image_topic *t = image_topic_next(image, NULL); t != NULL;
-             t = image_topic_next(image, t)) {
-            set_topic_rules(m, image, t, wl);
+        for (const struct image_topic *t = image_topic_next(a->image, NULL); t != NULL;
+             t = image_topic_next(a->image, t)) {
+            set_topic_rules(a, t);
         }
     }
-}
-
-// Eligibility and broker epochs of the others, for partitions that the delta does not list.
-static void set_brokers(void *data, struct partition *p)
-{
-    const struct image_delta *delta = data;
-    mutex_lock(&p->lock);
-    if (p->state.role == REPLICA_LEADER && p->state.others_count > 0) {
-        for (int64_t i = 0; i < delta->brokers_count; i++) {
-            const struct image_broker *b = delta->brokers[i].after;
-            partition_state_set_broker(&p->state, delta->brokers[i].id, image_broker_active(b),
-                                       b != NULL ? b->epoch : -1);
-        }
-    }
-    mutex_unlock(&p->lock);
 }
 
 void replica_retire_strays(struct replica_manager *m)
@@ -370,40 +407,41 @@ void replica_retire_strays(struct replica_manager *m)
     hmap_clear(&m->stored);
 }
 
-void replica_manager_apply(struct replica_manager *m, const struct image *image,
-                           const struct image_delta *delta)
+static void apply_role(struct applying *a, enum delta_role role,
+                       void (*apply)(struct applying *a, const struct delta_partition *d))
 {
-    struct wake_list wl = {.count = 0};
-    struct rules_of last = {NULL, NULL};
-    broker_id self = m->broker->settings.id;
-    for (int64_t i = 0; i < delta->partitions_count; i++) {
-        if (delta_partition_role(&delta->partitions[i], self) == DELTA_ROLE_REMOVED) {
-            remove_partition(m, &delta->partitions[i], &wl);
+    for (int64_t i = 0; i < a->delta->partitions_count && !a->abandoned; i++) {
+        if (delta_partition_role(&a->delta->partitions[i], a->m->broker->settings.id) == role) {
+            apply(a, &a->delta->partitions[i]);
         }
     }
-    for (int64_t i = 0; i < delta->partitions_count; i++) {
-        if (delta_partition_role(&delta->partitions[i], self) == DELTA_ROLE_LEADER) {
-            follow(m, image, &delta->partitions[i], &last, &wl);
-        }
-    }
-    for (int64_t i = 0; i < delta->partitions_count; i++) {
-        if (delta_partition_role(&delta->partitions[i], self) == DELTA_ROLE_FOLLOWER) {
-            follow(m, image, &delta->partitions[i], &last, &wl);
-        }
-    }
-    topic_rules_unref(last.rules);
-    apply_configs(m, image, delta, &wl);
+}
+
+bool replica_manager_apply(struct replica_manager *m, const struct image *image,
+                           const struct image_delta *delta, struct stall_guard *guard)
+{
+    // The first image claims the stored logs, which cannot be done twice. The broker is still fenced then.
+    struct applying a = {.m = m, .image = image, .delta = delta, .guard = m->seen_image ? guard : NULL};
+    apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
+    apply_role(&a, DELTA_ROLE_LEADER, follow);
+    apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
+    apply_configs(&a);
     if (delta->brokers_count > 0) {
-        replica_manager_each(m, set_brokers, (void *)(uintptr_t)delta);
+        replica_manager_each(m, set_brokers, &a);
+    }
+    topic_rules_unref(a.rules);
+    wake_list_send(&a.wl);
+    if (a.abandoned) {
+        return false;
     }
     if (!m->seen_image) {
         m->seen_image = true;
         replica_retire_strays(m);
     }
-    wake_list_send(&wl);
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {
             o->applied(o, image, delta);
         }
     }
+    return true;
 }

@@ -63,6 +63,12 @@ struct doomed {
     char uuid_text[33];       // as plog_delete was given it
 };
 
+// A partition of a stalled directory that is no longer in the table.
+struct stranded {
+    struct stranded *next;       // list
+    struct partition *partition; // one reference
+};
+
 struct replica_manager {
     struct broker *broker;                  // whose
     struct file_cache *files;               // descriptors of all logs
@@ -73,6 +79,7 @@ struct replica_manager {
     struct hmap stored;                     // name -> stored_log; used by the applying thread only
     struct replica_observer *observers;     // constant from the first image on
     atomic_uint removals;                   // partitions that left `topics` so far
+    struct stranded *stranded;              // closed with the manager
     bool seen_image;                        // the first image was applied
     struct doomed *doomed;                  // to be removed later
     bool stopping;                          // no more upkeep
@@ -92,7 +99,8 @@ struct partition *replica_table_put(struct hmap *topics, struct partition *p);
 void replica_flush_work(struct node_job *j);
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
 // replica_upkeep.c
-void replica_doomed_free(struct doomed *d); // not its segments
+void replica_retain(struct replica_manager *m, struct partition *p); // one retention step; blocks
+void replica_doomed_free(struct doomed *d);                          // not its segments
 void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files);
 // What plog_delete has left of a partition.
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
@@ -100,6 +108,7 @@ void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, cons
 // replica_open.c
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
 // replica_apply.c
+void replica_notify(struct replica_manager *m, const struct role_change *change);
 void replica_retire_strays(struct replica_manager *m);
 
 #endif

@@ -152,6 +152,12 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
             mem_free(s);
         }
     }
+    while (m->stranded != NULL) {
+        struct stranded *s = m->stranded;
+        m->stranded = s->next;
+        close_partition(s->partition, &first_error, msg);
+        mem_free(s);
+    }
     while (m->doomed != NULL) { // what is left is removed at the next start
         struct doomed *d = m->doomed;
         m->doomed = d->next;

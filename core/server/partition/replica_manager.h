@@ -16,7 +16,9 @@
 #include "storage/log_dir.h"
 
 struct broker;
+struct node_pool;
 struct replica_manager;
+struct stall_guard;
 
 // Blocks on the disk. Errors: ERR_LOCKED, ERR_IO, ERR_CORRUPT when no directory could be opened; one that
 // fails among several is offline.
@@ -28,9 +30,13 @@ void replica_manager_stop_upkeep(struct replica_manager *m);
 // Clean stop: closes all logs, writes checkpoints and marks. After the loops and pools have ended.
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg);
 
-// Follows the image. From one thread, in order.
-void replica_manager_apply(struct replica_manager *m, const struct image *image,
-                           const struct image_delta *delta);
+// Follows the image. From one thread at a time, in order. False: `guard` (may be NULL) abandoned this thread;
+// its successor calls replica_manager_strand and applies the same delta again.
+bool replica_manager_apply(struct replica_manager *m, const struct image *image,
+                           const struct image_delta *delta, struct stall_guard *guard);
+// Replaces the partitions of a stalled directory by offline ones. May leave a thread of `pool` blocked.
+void replica_manager_strand(struct replica_manager *m, const struct log_dir *dir,
+                            const struct image_delta *delta, struct node_pool *pool);
 
 // The partition with a reference for the caller, or NULL where this broker has no replica of it. Any thread.
 struct partition *replica_manager_find(struct replica_manager *m, const struct uuid *topic_id,

@@ -88,9 +88,8 @@ static void remove_due(struct replica_manager *m)
 
 // ---- retention ------------------------------------------------------------------------------------------
 
-static void retain(void *data, struct partition *p)
+void replica_retain(struct replica_manager *m, struct partition *p)
 {
-    struct replica_manager *m = data;
     time_ms now = node_wall(m->broker->node);
     struct wake_list wl = {.count = 0};
     struct plog_doomed files = {0};
@@ -113,6 +112,11 @@ static void retain(void *data, struct partition *p)
     if (files.count > 0) {
         replica_doom_segments(m, &files);
     }
+}
+
+static void retain(void *data, struct partition *p)
+{
+    replica_retain(data, p);
 }
 
 static void work_retention(struct replica_manager *m)

@@ -33,6 +33,7 @@ struct reader {
     enum { READER_AWAY, READER_READ, READER_WAITS } state;
     struct partition_read_args asks; // what it has read, and wants
     struct waiter waiter;            // of the watch
+    struct watch_set set;            // of the watch
     struct partition_watch watch;    // wakes it
 };
 struct leader {
@@ -230,24 +231,25 @@ static void await(struct sent *s)
 
 static void consume(struct trial *t, const struct replica *n)
 {
-    static atomic_llong missing = 1;
     struct reader *c = &t->readers[n->id - 1];
     struct partition_read read;
     if (c->state == READER_READ) {
-        c->state = partition_watch_add(n->p, &c->watch) ? READER_WAITS : READER_AWAY;
+        c->state = watch_set_park(&c->set, &c->waiter, 1) ? READER_WAITS : READER_AWAY;
+        if (c->state == READER_AWAY)
+            partition_watch_remove(n->p, &c->watch);
     } else if (c->state == READER_AWAY) {
         c->asks = (struct partition_read_args){.offset = n->p->state.high_watermark,
                                                .current_epoch = pick(2) ? n->p->state.epoch : -1,
                                                .last_epoch = -1,
                                                .max_bytes = 1000,
                                                .replica = -1};
-        partition_read(n->p, &c->asks, t->r.now, &read, &t->r.woken);
+        watch_set_init(&c->set);
         c->waiter = (struct waiter){.home = &plane};
-        c->watch = (struct partition_watch){.waiter = &c->waiter,
-                                            .partition = n->p,
-                                            .missing = &missing,
-                                            .seen = read.high_watermark,
-                                            .epoch = read.epoch};
+        c->watch = (struct partition_watch){.set = &c->set};
+        struct partition_read_args watching = c->asks;
+        watching.watch = &c->watch;
+        watching.wakes_on = WATCH_HIGH_WATERMARK;
+        partition_read(n->p, &watching, t->r.now, &read, &t->r.woken);
         c->state = read.error == KE_NONE ? READER_READ : READER_AWAY;
     }
 }
@@ -260,7 +262,7 @@ static void dies(struct trial *t, struct replica *n)
             partition_forget_ack(n->p, &s->ack);
         s->at = s->at == n ? NULL : s->at;
     }
-    if (t->readers[n->id - 1].state == READER_WAITS)
+    if (t->readers[n->id - 1].state != READER_AWAY)
         partition_watch_remove(n->p, &t->readers[n->id - 1].watch);
     t->readers[n->id - 1].state = READER_AWAY;
     t->leads[n->id - 1].epoch = -1;

@@ -153,8 +153,8 @@ static void incremental_fetches_update_add_and_forget(void **unused)
     a.in.forgotten_topics_data_count = 1;
     assert_int_equal(begin(c, &a, 0, &s, &incremental), KE_NONE);
     assert_int_equal(hmap_count(&s->by_key), 2);
-    struct fetch_item *first = LIST_ENTRY(list_first(&s->items), struct fetch_item, link);
-    struct fetch_item *last = LIST_ENTRY(list_last(&s->items), struct fetch_item, link);
+    struct fetch_item *first = LIST_ENTRY(list_first(&s->pending), struct fetch_item, link);
+    struct fetch_item *last = LIST_ENTRY(list_last(&s->pending), struct fetch_item, link);
     assert_int_equal(first->offset, 555);
     assert_int_equal(last->index, 2);
     fetch_session_end(c, s, 0);

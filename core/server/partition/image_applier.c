@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+// The ordered executor of metadata images and its watchdog.
+#include "core/server/partition/image_applier.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/replica_manager.h"
+#include "core/server/partition/stall_guard.h"
+
+#define TICKS_PER_TIMEOUT 10 // a stall is noticed at most a tenth of the timeout late
+
+// One attempt to get from one image to the next. It owns all it uses, since it may be abandoned.
+struct apply_job {
+    struct node_job job;           // on the applier's pool
+    struct image_applier *applier; // whose
+    struct image *from, *to;       // one reference each
+    struct arena arena;            // holds the delta's lists
+    struct image_delta delta;      // between the two
+    struct log_dir *stalled;       // where the attempt before this one got stuck; NULL none
+    struct stall_guard guard;      // where this one is now
+};
+
+// Checks that a data loop still runs.
+struct loop_probe {
+    struct node_task task;         // posted to the loop
+    struct image_applier *applier; // whose
+};
+
+struct image_applier {
+    struct broker *broker;         // whose
+    struct node_loop *loop;        // where it is driven from
+    struct node_pool *pool;        // has spare threads to replace blocked ones
+    image_applied_cb *applied_cb;  // reports progress
+    void *data;                    // for applied_cb
+    struct image *applied;         // what the partitions follow
+    struct image *next;            // newest image that waits; NULL none
+    struct apply_job *running;     // NULL when idle
+    struct node_timer watchdog;    // ticks while a job runs
+    struct node_timer probe_timer; // runs after a stall
+    atomic_uint probes;            // data loops that have not answered since
+    bool stopped;                  // image_applier_stop was called
+};
+
+static void apply_next(struct image_applier *a);
+
+static uint64_t timeout_ms(const struct image_applier *a)
+{
+    return (uint64_t)a->broker->settings.dir_stall_ms;
+}
+
+static void apply(struct node_job *j)
+{
+    struct apply_job *job = LIST_ENTRY(j, struct apply_job, job);
+    struct broker *b = job->applier->broker;
+    if (job->stalled != NULL) {
+        replica_manager_strand(b->replicas, job->stalled, &job->delta, job->applier->pool);
+    }
+    broker_publish_guarded(b, job->to, &job->delta, &job->guard);
+}
+
+// Reports the job unless it was abandoned, and frees it.
+static void finish(struct apply_job *job)
+{
+    struct image_applier *a = job->applier;
+    if (a->running == job) {
+        node_timer_stop(a->loop, &a->watchdog);
+        image_unref(a->applied);
+        a->applied = image_ref(job->to);
+        if (!a->stopped) {
+            a->applied_cb(a->data, job->to, &job->delta);
+        }
+        a->running = NULL;
+    }
+    mutex_fini(&job->guard.lock);
+    arena_fini(&job->arena);
+    image_unref(job->from);
+    image_unref(job->to);
+    mem_free(job);
+}
+
+static void apply_cb(struct node_job *j)
+{
+    struct apply_job *job = LIST_ENTRY(j, struct apply_job, job);
+    struct image_applier *a = job->applier;
+    finish(job);
+    apply_next(a);
+}
+
+// Takes over the reference of `to`.
+static void start(struct image_applier *a, struct image *to, struct log_dir *stalled)
+{
+    struct apply_job *job = mem_alloc(sizeof *job);
+    *job = (struct apply_job){.job = {.work = apply, .done = apply_cb, .loop = a->loop},
+                              .applier = a,
+                              .from = image_ref(a->applied),
+                              .to = to,
+                              .stalled = stalled};
+    mutex_init(&job->guard.lock);
+    arena_init(&job->arena);
+    image_diff(job->from, job->to, &job->arena, &job->delta);
+    a->running = job;
+    if (job->delta.partitions_count + job->delta.configs_count + job->delta.brokers_count == 0) {
+        apply(&job->job); // touches no partition: an idle cluster's no-op records wake no thread
+        finish(job);
+        return;
+    }
+    node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
+    node_pool_run(a->pool, &job->job);
+}
+
+static void apply_next(struct image_applier *a)
+{
+    while (a->running == NULL && a->next != NULL && !a->stopped) {
+        struct image *to = a->next;
+        a->next = NULL;
+        start(a, to, NULL);
+    }
+}
+
+static void probe_cb(struct node_task *t)
+{
+    struct loop_probe *probe = LIST_ENTRY(t, struct loop_probe, task);
+    (void)atomic_fetch_sub(&probe->applier->probes, 1);
+    mem_free(probe);
+}
+
+static void probe_timer_cb(struct node_timer *t)
+{
+    struct image_applier *a = LIST_ENTRY(t, struct image_applier, probe_timer);
+    if (atomic_load(&a->probes) > 0) {
+        node_stop(
+            a->broker->node,
+            "a data loop is blocked on a stalled log directory; repair the disk or remove it from log.dirs");
+    }
+}
+
+static void probe_data_loops(struct image_applier *a)
+{
+    for (unsigned i = 0; i < a->broker->loops_count; i++) {
+        struct loop_probe *probe = mem_alloc(sizeof *probe);
+        *probe = (struct loop_probe){.task.run = probe_cb, .applier = a};
+        (void)atomic_fetch_add(&a->probes, 1);
+        node_loop_post(a->broker->loops[i].requests.loop, &probe->task);
+    }
+    node_timer_start(a->loop, &a->probe_timer, timeout_ms(a));
+}
+
+static void watchdog_cb(struct node_timer *t)
+{
+    struct image_applier *a = LIST_ENTRY(t, struct image_applier, watchdog);
+    struct log_dir *stalled = stall_guard_tick(&a->running->guard, TICKS_PER_TIMEOUT);
+    if (stalled == NULL) {
+        node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
+        return;
+    }
+    log_dir_abandon(stalled, "the disk did not respond within kraft.log.dir.stall.timeout.ms");
+    probe_data_loops(a);
+    start(a, image_ref(a->running->to), stalled);
+}
+
+struct image_applier *image_applier_create(struct broker *b, struct node_loop *loop, void *data,
+                                           image_applied_cb *applied)
+{
+    struct image_applier *a = mem_alloc(sizeof *a);
+    // Each stalled directory can block two threads, and the node stops with the last directory.
+    unsigned threads = 2 * b->settings.log_dirs_count - 1;
+    *a = (struct image_applier){.broker = b,
+                                .loop = loop,
+                                .pool = node_pool_create(b->node, "apply", threads),
+                                .applied_cb = applied,
+                                .data = data,
+                                .applied = image_empty(),
+                                .watchdog.fire = watchdog_cb,
+                                .probe_timer.fire = probe_timer_cb};
+    return a;
+}
+
+void image_applier_submit(struct image_applier *a, struct image *image)
+{
+    image_unref(a->next);
+    a->next = image_ref(image);
+    apply_next(a);
+}
+
+void image_applier_stop(struct image_applier *a)
+{
+    a->stopped = true;
+    node_timer_stop(a->loop, &a->watchdog);
+    node_timer_stop(a->loop, &a->probe_timer);
+}
+
+void image_applier_free(struct image_applier *a)
+{
+    if (a != NULL) {
+        image_unref(a->applied);
+        image_unref(a->next);
+        mem_free(a);
+    }
+}

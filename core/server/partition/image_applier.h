@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies metadata images to this broker's partitions, in order, on a thread other than the heartbeat loop.
+//
+// One image is applied at a time; of those that arrive meanwhile only the newest is kept. When a step blocks
+// on a log directory for kraft.log.dir.stall.timeout.ms:
+// 1. The directory goes offline. The next heartbeat reports it and the controller moves its leaders.
+// 2. The blocked thread is abandoned. Another one replaces the directory's partitions by offline ones and
+//    applies the same image again, which skips what was done already.
+// 3. If a data loop is still blocked one timeout later, the node stops, so that all its leaders move.
+#ifndef KRAFT_SERVER_IMAGE_APPLIER_H
+#define KRAFT_SERVER_IMAGE_APPLIER_H
+
+#include "core/server/partition/broker.h"
+
+// The partitions follow `image` and the data loops are about to see it. Both arguments are borrowed.
+typedef void image_applied_cb(void *data, struct image *image, const struct image_delta *delta);
+
+// Everything but image_applier_free is called on `loop`, and so is `applied`.
+struct image_applier *image_applier_create(struct broker *b, struct node_loop *loop, void *data,
+                                           image_applied_cb *applied);
+// Takes its own reference. An image that concerns no partition may be applied inside this call.
+void image_applier_submit(struct image_applier *a, struct image *image);
+void image_applier_stop(struct image_applier *a); // starts nothing more and stops calling back
+void image_applier_free(struct image_applier *a); // after the loops and pools have ended; NULL allowed
+
+#endif
