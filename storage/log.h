@@ -214,6 +214,8 @@ leader_epoch plog_epoch_of(struct partition_log *log, log_offset offset); // epo
 // Largest epoch <= `epoch` and its end offset (start of the next one, or the log end). Returns false (-1, -1)
 // if there is none.
 bool plog_end_of_epoch(struct partition_log *log, leader_epoch epoch, leader_epoch *found, log_offset *end);
+// Forgets an epoch that began at the log end and has no record. The log is loaded.
+void plog_drop_empty_epochs(struct partition_log *log);
 // Start offset of the first epoch above `epoch`; -1 none.
 log_offset plog_start_after_epoch(struct partition_log *log, leader_epoch epoch);
 

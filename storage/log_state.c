@@ -271,6 +271,12 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
     return plog__need_online(log, msg);
 }
 
+void plog_drop_empty_epochs(struct partition_log *log)
+{
+    epoch_cache_truncate_end(&log->loaded->epochs, plog__load(&log->end));
+    log->changed = true;
+}
+
 void plog__note_epoch(struct partition_log *log, const uint8_t *batch)
 {
     struct epoch_cache *c = &log->loaded->epochs;

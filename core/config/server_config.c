@@ -366,6 +366,7 @@ static void make_rest(struct server_config *c)
     c->replica_fetch_wait_ms_max = (int32_t)config__long(c, "replica.fetch.wait.max.ms");
     c->replica_fetch_min_bytes = (int32_t)config__long(c, "replica.fetch.min.bytes");
     c->replica_fetch_backoff_ms = (int32_t)config__long(c, "replica.fetch.backoff.ms");
+    c->replica_socket_timeout_ms = (int32_t)config__long(c, "replica.socket.timeout.ms");
     c->unstable_api_versions = config__bool(c, "unstable.api.versions.enable");
 }
 

@@ -104,6 +104,7 @@ struct server_config {
     int32_t replica_fetch_wait_ms_max;        // replica.fetch.wait.max.ms
     int32_t replica_fetch_min_bytes;          // replica.fetch.min.bytes
     int32_t replica_fetch_backoff_ms;         // replica.fetch.backoff.ms
+    int32_t replica_socket_timeout_ms;        // replica.socket.timeout.ms
 
     bool unstable_api_versions; // unstable.api.versions.enable
 };

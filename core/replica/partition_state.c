@@ -4,9 +4,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/protocol/gen/errors.h"
 
-#define HIGH_WATERMARK_LAG_MS                                                                                \
-    30000 // caught up this recently keeps a replica that is not yet in the ISR in the high watermark
+#define DEFAULT_LAG_MS 30000 // replica.lag.time.max.ms
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
 {
@@ -39,6 +39,35 @@ static struct replica_progress *find_other(const struct partition_state *s, brok
     return NULL;
 }
 
+static void check_offsets(const struct partition_state *s)
+{
+    MUST(s->log_start <= s->high_watermark);
+    MUST(s->high_watermark <= s->log_end);
+    MUST(s->epoch_start <= s->log_end);
+}
+
+static void check_members(const struct partition_state *s)
+{
+    for (int32_t i = 0; i < s->isr_count; i++) {
+        MUST(contains(s->replicas, s->replicas_count, s->isr[i]));
+    }
+    for (int32_t i = 0; i < s->pending_isr_count; i++) {
+        MUST(contains(s->isr, s->isr_count, s->pending_isr[i]));
+    }
+    MUST(s->isr_change != ISR_EXPANDING || find_other(s, s->pending_member) != NULL);
+    MUST(s->role == REPLICA_LEADER || (s->others_count == 0 && s->isr_change == ISR_SETTLED));
+}
+
+static void raise_high_watermark(struct partition_state *s, log_offset mark)
+{
+    MUST(mark > s->high_watermark);
+    for (int32_t i = 0; i < s->others_count; i++) {
+        MUST(s->others[i].log_end >= mark || !partition_state_in_maximal_isr(s, s->others[i].id));
+    }
+    s->high_watermark = mark;
+    check_offsets(s);
+}
+
 void partition_state_init(struct partition_state *s, broker_id self, log_offset log_start, log_offset log_end,
                           log_offset high_watermark)
 {
@@ -49,6 +78,7 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                                   .epoch = -1,
                                   .partition_epoch = -1,
                                   .min_isr = 1,
+                                  .lag_ms_max = DEFAULT_LAG_MS,
                                   .epoch_start = -1,
                                   .log_start = log_start,
                                   .log_end = log_end};
@@ -86,14 +116,15 @@ int32_t partition_state_min_isr(const struct partition_state *s)
 // they are not in the ISR yet, so that joining it is not a race against a moving mark.
 static bool advance_high_watermark(struct partition_state *s, time_ms now)
 {
+    check_offsets(s);
     if (s->role != REPLICA_LEADER || partition_state_under_min_isr(s)) {
         return false;
     }
     log_offset mark = s->log_end;
     for (int32_t i = 0; i < s->others_count; i++) {
         const struct replica_progress *o = &s->others[i];
-        bool keeps_up = o->eligible && o->caught_up_ms > 0 &&
-                        now - o->caught_up_ms <= HIGH_WATERMARK_LAG_MS && o->epoch == o->registered_epoch;
+        bool keeps_up = o->eligible && o->caught_up_ms > 0 && now - o->caught_up_ms <= s->lag_ms_max &&
+                        o->epoch == o->registered_epoch;
         if ((keeps_up || partition_state_in_maximal_isr(s, o->id)) && o->log_end < mark) {
             mark = o->log_end;
         }
@@ -101,8 +132,18 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     if (mark <= s->high_watermark) {
         return false;
     }
-    s->high_watermark = mark;
+    raise_high_watermark(s, mark);
     return true;
+}
+
+bool partition_state_refresh(struct partition_state *s, time_ms now)
+{
+    for (int32_t i = 0; i < s->others_count; i++) {
+        if (s->others[i].caught_up_ms > now) { // the clock was set back
+            s->others[i].caught_up_ms = now;
+        }
+    }
+    return advance_high_watermark(s, now);
 }
 
 void partition_state_drop_proposal(struct partition_state *s)
@@ -157,14 +198,26 @@ static void rebuild_others(struct partition_state *s, bool new_epoch)
 static void start_lag_clocks(struct partition_state *s, time_ms now)
 {
     for (int32_t i = 0; i < s->others_count; i++) {
-        if (partition_state_in_isr(s, s->others[i].id)) {
+        if (partition_state_in_isr(s, s->others[i].id) && s->others[i].caught_up_ms == 0) {
             s->others[i].caught_up_ms = now;
         }
     }
 }
 
-enum partition_change partition_state_apply(struct partition_state *s, const struct partition_assignment *a,
-                                            time_ms now)
+// The metadata comes from another node: an ISR member that is no replica is left out.
+static void set_isr(struct partition_state *s, const struct partition_assignment *a)
+{
+    replace_ids(&s->isr, &s->isr_count, a->isr, a->isr_count);
+    s->isr_count = 0;
+    for (int32_t i = 0; i < a->isr_count; i++) {
+        if (contains(a->replicas, a->replicas_count, a->isr[i])) {
+            s->isr[s->isr_count++] = a->isr[i];
+        }
+    }
+}
+
+static enum partition_change assign(struct partition_state *s, const struct partition_assignment *a,
+                                    time_ms now)
 {
     MUST(a->replicas_count >= 0 && a->isr_count >= 0);
     if (a->epoch < s->epoch || a->partition_epoch <= s->partition_epoch) {
@@ -173,7 +226,7 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
     bool new_epoch = a->epoch > s->epoch || s->role == REPLICA_NONE;
     bool lead = a->leader == s->self;
     replace_ids(&s->replicas, &s->replicas_count, a->replicas, a->replicas_count);
-    replace_ids(&s->isr, &s->isr_count, a->isr, a->isr_count);
+    set_isr(s, a);
     partition_state_drop_proposal(s);
     s->leader = a->leader;
     s->epoch = a->epoch;
@@ -182,6 +235,7 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
     if (!new_epoch) {
         if (s->role == REPLICA_LEADER) {
             rebuild_others(s, false);
+            start_lag_clocks(s, now);
             (void)advance_high_watermark(s, now);
         }
         return PARTITION_CHANGE_ISR;
@@ -202,6 +256,21 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
     return PARTITION_CHANGE_LEADER;
 }
 
+enum partition_change partition_state_apply(struct partition_state *s, const struct partition_assignment *a,
+                                            time_ms now)
+{
+    enum partition_change change = assign(s, a, now);
+    check_members(s);
+    check_offsets(s);
+    return change;
+}
+
+bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch)
+{
+    const struct replica_progress *o = find_other(s, id);
+    return o != NULL && epoch >= 0 && epoch < o->registered_epoch;
+}
+
 void partition_state_set_broker(struct partition_state *s, broker_id id, bool eligible,
                                 broker_epoch registered_epoch)
 {
@@ -215,6 +284,12 @@ void partition_state_set_broker(struct partition_state *s, broker_id id, bool el
 bool partition_state_appended(struct partition_state *s, log_offset log_end, time_ms now)
 {
     MUST(log_end >= s->log_end);
+    // A fetch session does not read idle partitions, so a follower at the log end was caught up until now.
+    for (int32_t i = 0; i < s->others_count; i++) {
+        if (s->others[i].log_end == s->log_end && partition_state_in_maximal_isr(s, s->others[i].id)) {
+            s->others[i].caught_up_ms = now;
+        }
+    }
     s->log_end = log_end;
     return advance_high_watermark(s, now);
 }
@@ -250,12 +325,11 @@ bool partition_state_learned(struct partition_state *s, log_offset log_end, log_
 {
     MUST(log_end >= s->log_end);
     s->log_end = log_end;
+    log_offset before = s->high_watermark;
     log_offset mark = high_watermark < log_end ? high_watermark : log_end;
-    if (mark <= s->high_watermark) {
-        return false;
-    }
-    s->high_watermark = mark;
-    return true;
+    s->high_watermark = mark > s->log_start ? mark : s->log_start;
+    check_offsets(s);
+    return s->high_watermark != before;
 }
 
 void partition_state_truncated(struct partition_state *s, log_offset log_end)
@@ -270,6 +344,7 @@ void partition_state_truncated(struct partition_state *s, log_offset log_end)
     if (s->high_watermark > log_end) {
         s->high_watermark = log_end;
     }
+    check_offsets(s);
 }
 
 bool partition_state_log_start(struct partition_state *s, log_offset log_start)
@@ -281,20 +356,21 @@ bool partition_state_log_start(struct partition_state *s, log_offset log_start)
     if (s->log_end < log_start) {
         s->log_end = log_start;
     }
-    if (s->high_watermark >= log_start) {
-        return false;
+    bool moves = s->high_watermark < log_start;
+    if (moves) {
+        s->high_watermark = log_start;
     }
-    s->high_watermark = log_start;
-    return true;
+    check_offsets(s);
+    return moves;
 }
 
 bool partition_state_may_expand(const struct partition_state *s, broker_id id)
 {
     const struct replica_progress *o = find_other(s, id);
-    return s->role == REPLICA_LEADER && o != NULL && s->isr_change == ISR_SETTLED && !s->recovering &&
+    return s->role == REPLICA_LEADER && o != NULL && s->isr_change == ISR_SETTLED &&
            !partition_state_in_isr(s, id) && o->eligible &&
            (o->epoch == -1 || o->epoch == o->registered_epoch) && o->log_end >= s->high_watermark &&
-           o->log_end >= s->epoch_start;
+           o->log_end >= s->epoch_start && (o->log_start < 0 || o->log_start >= s->log_start);
 }
 
 int32_t partition_state_shrunk_isr(const struct partition_state *s, time_ms now, int64_t lag_ms,
@@ -316,6 +392,7 @@ void partition_state_propose_expand(struct partition_state *s, broker_id id)
     MUST(s->isr_change == ISR_SETTLED);
     s->isr_change = ISR_EXPANDING;
     s->pending_member = id;
+    check_members(s);
 }
 
 void partition_state_propose_shrink(struct partition_state *s, const broker_id *isr, int32_t isr_count)
@@ -323,6 +400,41 @@ void partition_state_propose_shrink(struct partition_state *s, const broker_id *
     MUST(s->isr_change == ISR_SETTLED);
     s->isr_change = ISR_SHRINKING;
     replace_ids(&s->pending_isr, &s->pending_isr_count, isr, isr_count);
+    check_members(s);
+}
+
+int32_t partition_state_proposed_isr(const struct partition_state *s, broker_epoch own_epoch,
+                                     struct isr_member *out)
+{
+    MUST(s->isr_change != ISR_SETTLED);
+    bool expands = s->isr_change == ISR_EXPANDING;
+    const broker_id *kept = expands ? s->isr : s->pending_isr;
+    int32_t count = expands ? s->isr_count + 1 : s->pending_isr_count;
+    for (int32_t i = 0; i < count; i++) {
+        broker_id id = i < s->isr_count ? kept[i] : s->pending_member;
+        const struct replica_progress *o = find_other(s, id);
+        out[i] = (struct isr_member){id, o != NULL ? o->epoch : own_epoch};
+    }
+    return count;
+}
+
+enum isr_outcome partition_state_outcome(int16_t error)
+{
+    switch (error) {
+    case KE_NONE:
+    case KE_FENCED_LEADER_EPOCH:
+    case KE_INVALID_UPDATE_VERSION:
+    case KE_NEW_LEADER_ELECTED:
+    case KE_UNKNOWN_TOPIC_ID:
+    case KE_UNKNOWN_TOPIC_OR_PARTITION:
+        return ISR_OUTCOME_IN_METADATA;
+    case KE_INELIGIBLE_REPLICA:
+    case KE_OPERATION_NOT_ATTEMPTED:
+    case KE_INVALID_REQUEST:
+        return ISR_OUTCOME_REFUSED;
+    default:
+        return ISR_OUTCOME_UNKNOWN;
+    }
 }
 
 bool partition_state_knows_end(const struct partition_state *s)
@@ -334,7 +446,8 @@ log_offset partition_state_low_watermark(const struct partition_state *s)
 {
     log_offset low = s->log_start;
     for (int32_t i = 0; i < s->others_count; i++) {
-        if (s->others[i].eligible && s->others[i].log_start < low) {
+        bool counts = s->others[i].eligible || partition_state_in_maximal_isr(s, s->others[i].id);
+        if (counts && s->others[i].log_start < low) {
             low = s->others[i].log_start;
         }
     }

@@ -4,9 +4,9 @@
 // Pure: the owner (the partition's monitor) tells it what happened and when, it answers what follows. Rules:
 // KIP-101, 497, 841, 903, 966 and the 4.x high watermark rule.
 //
-// Invariants: log_start <= high_watermark <= log_end; as leader, the high watermark is at most the log end of
-// every member of the maximal ISR when it moves; it never goes back except by truncation; isr and pending_isr
-// are subsets of replicas.
+// Invariants, asserted after every change: log_start <= high_watermark <= log_end; isr and pending_isr are
+// subsets of replicas; only a leader has followers and proposals; a leader's high watermark falls only by
+// truncation, and rises no higher than the log end of every member of the maximal ISR.
 #ifndef KRAFT_REPLICA_PARTITION_STATE_H
 #define KRAFT_REPLICA_PARTITION_STATE_H
 
@@ -54,6 +54,7 @@ struct partition_state {
     int32_t isr_count;               // number of them
     enum isr_change isr_change;      // whether a proposal is under way
     broker_id pending_member;        // ISR_EXPANDING: who joins
+    int32_t lag_ms_max;              // replica.lag.time.max.ms
     broker_id *pending_isr;          // ISR_SHRINKING: what would be left; ISR_EXPANDING: NULL
     int32_t pending_isr_count;       // number of them
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
@@ -63,6 +64,19 @@ struct partition_state {
     log_offset log_start;            // first offset that may be read
     log_offset log_end;              // next offset to be written
     log_offset high_watermark;       // what consumers may see ends here
+};
+
+// A member of a proposed ISR.
+struct isr_member {
+    broker_id id;       // which broker
+    broker_epoch epoch; // in its last fetch (KIP-903); -1 unknown
+};
+
+// What the controller's response means for a proposal.
+enum isr_outcome {
+    ISR_OUTCOME_IN_METADATA, // applied or outdated: a newer assignment will end it
+    ISR_OUTCOME_REFUSED,     // not applied: drop it
+    ISR_OUTCOME_UNKNOWN,     // send it again
 };
 
 // The assignment as the image has it.
@@ -96,7 +110,11 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
 void partition_state_set_broker(struct partition_state *s, broker_id id, bool eligible,
                                 broker_epoch registered_epoch);
 
-// The three below answer whether the high watermark moved.
+// Whether a fetch with this broker epoch comes from a process that has since been replaced.
+bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch);
+
+// The four below answer whether the high watermark moved.
+bool partition_state_refresh(struct partition_state *s, time_ms now); // after time passed or brokers changed
 bool partition_state_appended(struct partition_state *s, log_offset log_end,
                               time_ms now); // we wrote up to log_end
 bool partition_state_set_min_isr(struct partition_state *s, int32_t min_isr,
@@ -105,7 +123,7 @@ bool partition_state_set_min_isr(struct partition_state *s, int32_t min_isr,
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,
                              log_offset follower_log_start, time_ms now);
 
-// As follower: what the leader's answer says. The high watermark is cut to our log end.
+// As follower: what the leader's answer says. The high watermark is kept within our log and may fall.
 bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark);
 void partition_state_truncated(struct partition_state *s, log_offset log_end); // the log was cut
 // The log start moved (retention, DeleteRecords): pulls the high watermark up where it is below. Whether that
@@ -113,7 +131,8 @@ void partition_state_truncated(struct partition_state *s, log_offset log_end); /
 bool partition_state_log_start(struct partition_state *s, log_offset log_start);
 
 // May this replica be proposed for the ISR now? (not in it, no proposal under way, eligible, epoch as
-// registered, log end at or past both the high watermark and the start of this leader epoch, not recovering)
+// registered, log end at or past both the high watermark and the start of this leader epoch, log start not
+// below ours)
 bool partition_state_may_expand(const struct partition_state *s, broker_id id);
 // Writes to `out` (room for isr_count) the ISR without those that have not caught up within lag_ms; answers
 // how many are left, isr_count when nobody is to go or a proposal is under way.
@@ -121,6 +140,10 @@ int32_t partition_state_shrunk_isr(const struct partition_state *s, time_ms now,
                                    broker_id *out);
 void partition_state_propose_expand(struct partition_state *s, broker_id id);
 void partition_state_propose_shrink(struct partition_state *s, const broker_id *isr, int32_t isr_count);
+// Writes the ISR of the proposal just made to `out` (room for isr_count + 1) and returns its size.
+int32_t partition_state_proposed_isr(const struct partition_state *s, broker_epoch own_epoch,
+                                     struct isr_member *out);
+enum isr_outcome partition_state_outcome(int16_t error); // of one partition in an AlterPartition response
 // The controller has refused the proposal and changed nothing (INELIGIBLE_REPLICA): back to the committed
 // ISR. Never because the answer is missing or says that this replica is behind: the ISR may have grown, and
 // then the high watermark must wait for the new member until an assignment comes. That is also how a success
@@ -138,7 +161,7 @@ static inline bool partition_state_under_min_isr(const struct partition_state *s
 // Whether a reader may be told where the log ends. A new leader does not know it until its high watermark has
 // reached its epoch's start (KIP-207).
 bool partition_state_knows_end(const struct partition_state *s);
-// Smallest log start of the live replicas: what DeleteRecords waits for.
+// Smallest log start of the live and the in-sync replicas: what DeleteRecords waits for.
 log_offset partition_state_low_watermark(const struct partition_state *s);
 
 #endif

@@ -372,6 +372,9 @@ void server_free(struct server *s)
         file_cache_free(s->metadata_files);
     controller_channel_free(s->heartbeats);
     controller_channel_free(s->forwards);
+    controller_channel_free(s->isr_changes);
+    isr_proposals_free(s->proposals);
+    replica_fetchers_free(s->fetchers);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
     if (s->producer_ids)

@@ -69,6 +69,12 @@ static void op_assign_dir(struct broker *b, const struct uuid *topic_id, partiti
     dir_assignments_add(s->dirs, *topic_id, partition, *dir);
 }
 
+static void op_propose_isr(struct broker *b, struct partition *p)
+{
+    struct server *s = b->ops_data;
+    isr_proposals_add(s->proposals, p);
+}
+
 static node_id op_controller(struct broker *b)
 {
     struct server *s = b->ops_data;
@@ -79,6 +85,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .next_producer_id = op_producer_id,
                                       .log_dir_offline = op_dir_offline,
                                       .assign_replica_dir = op_assign_dir,
+                                      .propose_isr = op_propose_isr,
                                       .controller_id = op_controller};
 
 const struct broker_ops *server_broker_ops(void)
@@ -94,6 +101,7 @@ void server_broker_follow(struct server *s, node_id active)
     atomic_store(&s->active_controller, active);
     controller_channel_follow(s->heartbeats, active);
     controller_channel_follow(s->forwards, active);
+    controller_channel_follow(s->isr_changes, active);
     if (s->metadata)
         controller_channel_follow(s->metadata, active);
 }
@@ -131,6 +139,7 @@ static void learn_controllers(struct server *s, const struct image *image)
         e.port = c->endpoints[0].port;
         controller_channel_learn(s->heartbeats, &e);
         controller_channel_learn(s->forwards, &e);
+        controller_channel_learn(s->isr_changes, &e);
         if (s->metadata)
             controller_channel_learn(s->metadata, &e);
     }
@@ -263,6 +272,9 @@ static void close_lines(struct server *s)
     s->lifecycle = NULL;
     if (s->metadata)
         controller_channel_close(s->metadata);
+    replica_fetchers_stop(s->fetchers);
+    isr_proposals_stop(s->proposals);
+    controller_channel_close(s->isr_changes);
     controller_channel_close(s->forwards);
     controller_channel_close(s->heartbeats);
 }
@@ -317,6 +329,9 @@ void server_broker_start(struct server *s)
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
     s->applier = image_applier_create(&s->broker, s->broker_loop, s, on_applied);
+    s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
+    s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
+    s->fetchers = replica_fetchers_start(&s->broker);
     if (!c->is_controller)
         start_follower(s);
     uint32_t dirs_count;

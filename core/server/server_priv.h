@@ -20,8 +20,10 @@
 #include "core/server/link/controller_registration.h"
 #include "core/server/link/dir_assignments.h"
 #include "core/server/link/forward.h"
+#include "core/server/link/isr_proposals.h"
 #include "core/server/link/metadata_follower.h"
 #include "core/server/link/producer_ids.h"
+#include "core/server/link/replica_fetchers.h"
 #include "core/server/server.h"
 #include "storage/file_cache.h"
 #include "storage/vfs.h"
@@ -67,6 +69,9 @@ struct server {
     struct forwarder *forwarder;                                 // admin requests
     struct producer_ids *producer_ids;                           // blocks
     struct dir_assignments *dirs;                                // which replica is where
+    struct controller_channel *isr_changes;                      // never waits behind admin requests
+    struct isr_proposals *proposals;                             // of the partitions it leads
+    struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
     struct metadata_follower *follower;                          // without the controller role
     struct log_dir *metadata_dir;       // of the follower; the server's own when `metadata_dir_owned`

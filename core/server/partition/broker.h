@@ -22,6 +22,7 @@ struct replica_manager; // core/server/partition/replica_manager.h: this broker'
 struct fetch_sessions;  // core/server/partition/fetch_session.h: incremental fetch sessions (KIP-227)
 struct data_plane;      // core/server/partition/data_plane.h: appends and parked requests of one loop
 struct forwarder;
+struct partition;
 struct server_config;
 struct stall_guard;
 struct vfs;
@@ -75,6 +76,8 @@ struct broker_ops {
     // thread.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                                const struct uuid *dir);
+    // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
+    void (*propose_isr)(struct broker *b, struct partition *p);
     // Controller that we know of, -1 none. Any thread.
     node_id (*controller_id)(struct broker *b);
 };

@@ -8,6 +8,8 @@ server_sources += files(
   'partition.c',
   'partition_append.c',
   'partition_cache.c',
+  'partition_follow.c',
+  'partition_isr.c',
   'partition_lookup.c',
   'partition_read.c',
   'preload.c',

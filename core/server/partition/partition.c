@@ -30,6 +30,9 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     partition_state_init(&p->state, self, log != NULL ? plog_start_offset(log) : 0,
                          log != NULL ? plog_end_offset(log) : 0, log != NULL ? plog_high_watermark(log) : 0);
     p->state.min_isr = rules->min_isr;
+    if (m != NULL) {
+        p->state.lag_ms_max = m->broker->settings.replica_lag_time_ms_max;
+    }
     return p;
 }
 

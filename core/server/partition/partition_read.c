@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_wake.h"
 
 static void refuse(struct partition_read *out, int16_t error)
@@ -121,12 +122,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         // told, or refused
     } else if (args->offset > p->state.log_end) {
         refuse(out, KE_OFFSET_OUT_OF_RANGE);
+    } else if (follower && (error = partition_fetched_by_locked(p, args, now, wl)) != KE_NONE) {
+        refuse(out, error);
     } else {
-        if (follower && partition_state_fetched(&p->state, args->replica, args->replica_epoch, args->offset,
-                                                args->replica_log_start, now)) {
-            partition_high_watermark_moved_locked(p, 0, wl);
-            out->high_watermark = p->state.high_watermark;
-        }
+        out->high_watermark = p->state.high_watermark;
         if (args->offset < out->bound) {
             read_bytes(p, args, out);
         }

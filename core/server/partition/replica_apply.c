@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
 
@@ -318,13 +319,7 @@ static void set_brokers(void *data, struct partition *p)
         return;
     }
     step_begin(a, p->dir);
-    mutex_lock(&p->lock);
-    for (int32_t i = 0; i < p->state.others_count; i++) {
-        const struct image_broker *b = image_broker(a->image, p->state.others[i].id);
-        partition_state_set_broker(&p->state, p->state.others[i].id, image_broker_active(b),
-                                   b != NULL ? b->epoch : -1);
-    }
-    mutex_unlock(&p->lock);
+    partition_set_brokers(p, a->image, node_wall(a->m->broker->node), &a->wl);
     (void)step_end(a);
 }
 

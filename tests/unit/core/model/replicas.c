@@ -97,10 +97,7 @@ void replica_hear(struct replicas *r, struct replica *n, unsigned image)
     n->heard = image;
     lm_note(r->run, "broker %d hears of image %u:", n->id, image);
     apply(r, n, &a);
-    for (broker_id id = 1; id <= (broker_id)r->count; id++) {
-        const struct image_broker *b = image_broker(r->images[image], id);
-        partition_state_set_broker(&n->p->state, id, image_broker_active(b), b->epoch);
-    }
+    partition_set_brokers(n->p, r->images[image], r->now, &r->woken);
 }
 
 void replica_beat(struct replicas *r, struct replica *n)
@@ -128,20 +125,19 @@ static void post(struct replicas *r, struct replica_message *m)
         r->flying[r->flying_count++] = *m;
 }
 
-static void propose(struct replicas *r, struct replica *n, const broker_id *isr, int32_t count)
+static void propose(struct replicas *r, struct replica *n)
 {
     const struct partition_state *s = &n->p->state;
+    struct isr_member isr[REPLICAS_MAX + 1];
+    int32_t count = partition_state_proposed_isr(s, n->epoch, isr);
     struct replica_message m = {
         .kind = REPLICA_PROPOSAL, .replica = n, .epoch = n->epoch, .number = ++n->proposals};
     struct kp_alter_partition_request_broker_state *members =
         arena_zalloc(&r->k.arena, (size_t)count * sizeof *members);
     lm_note(r->run, "broker %d proposes the ISR", n->id);
     for (int32_t i = 0; i < count; i++) {
-        members[i] = (struct kp_alter_partition_request_broker_state){isr[i], n->epoch, {0}};
-        for (int32_t k = 0; k < s->others_count; k++)
-            if (s->others[k].id == isr[i])
-                members[i].broker_epoch = s->others[k].epoch;
-        lm_outcome(r->run, " %d", isr[i]);
+        members[i] = (struct kp_alter_partition_request_broker_state){isr[i].id, isr[i].epoch, {0}};
+        lm_outcome(r->run, " %d", isr[i].id);
     }
     kp_alter_partition_request_partition_data_init(&m.proposal);
     m.proposal.leader_epoch = s->epoch;
@@ -155,12 +151,7 @@ static void expand(struct replicas *r, struct replica *n, const struct replica *
 {
     static uint32_t ours[REPLICAS_RECORDS_MAX], theirs[REPLICAS_RECORDS_MAX];
     struct partition_state *s = &n->p->state;
-    broker_id isr[REPLICAS_MAX];
-    if (!partition_state_may_expand(s, by->id))
-        return;
-    memcpy(isr, s->isr, (size_t)s->isr_count * sizeof *isr);
-    isr[s->isr_count] = by->id;
-    propose(r, n, isr, s->isr_count + 1);
+    propose(r, n);
     // Where it has started again since the leader's image, the controller refuses.
     bool known = image_broker(r->images[n->heard], by->id)->epoch == by->epoch;
     log_offset end = replica_sums(by, theirs);
@@ -170,22 +161,14 @@ static void expand(struct replicas *r, struct replica *n, const struct replica *
                         memcmp(ours, theirs, (size_t)s->high_watermark * sizeof *ours) == 0),
              "broker %d has %lld records, but not all below %lld", by->id, (long long)end,
              (long long)s->high_watermark);
-    partition_state_propose_expand(s, by->id);
 }
 
 void replica_review_isr(struct replicas *r, struct replica *n)
 {
-    struct partition_state *s = &n->p->state;
-    broker_id isr[REPLICAS_MAX];
-    if (replica_leads(n) && s->recovering)
-        propose(r, n, s->isr, s->isr_count); // with the word that it has recovered
-    for (int32_t i = 0; i < s->others_count; i++)
-        expand(r, n, &r->all[s->others[i].id - 1]);
-    int32_t left = partition_state_shrunk_isr(s, r->now, REPLICAS_LAG_MS, isr);
-    if (!replica_leads(n) || left == s->isr_count)
-        return;
-    propose(r, n, isr, left);
-    partition_state_propose_shrink(s, isr, left);
+    enum isr_change before = n->p->state.isr_change;
+    partition_review_isr(n->p, r->now, &r->woken);
+    if (n->p->state.isr_change != before)
+        propose(r, n);
 }
 
 // A controller that was deposed some images ago gets it as well: it decides nothing on what it has not seen.
@@ -237,19 +220,8 @@ static void decide(struct replicas *r, struct replica_message *m)
 
 static void take_decision(struct replicas *r, struct replica *n, const struct replica_message *m)
 {
-    const struct kp_alter_partition_response_partition_data *d = &m->decision;
-    struct partition_assignment a = {.leader = d->leader_id,
-                                     .epoch = d->leader_epoch,
-                                     .partition_epoch = d->partition_epoch,
-                                     .recovering = d->leader_recovery_state == RECOVERY_RECOVERING,
-                                     .replicas = partition_replicas(replicas_newest(r)),
-                                     .replicas_count = (int32_t)r->count,
-                                     .isr = d->isr,
-                                     .isr_count = d->isr_count};
-    if (d->error_code == KE_NONE)
-        apply(r, n, &a);
-    else if (d->error_code == KE_INELIGIBLE_REPLICA && m->number == n->proposals)
-        partition_state_drop_proposal(&n->p->state); // after any other refusal there is a newer image
+    if (partition_state_outcome(m->decision.error_code) == ISR_OUTCOME_REFUSED && m->number == n->proposals)
+        partition_isr_refused(n->p, m->proposal.partition_epoch, r->now, &r->woken);
 }
 
 // ---- fetching -------------------------------------------------------------------------------------------
@@ -264,9 +236,11 @@ void replica_fetch(struct replicas *r, struct replica *n)
     struct replica *leader = &r->all[s->leader - 1];
     struct replica_message m = {
         .kind = REPLICA_FETCH, .replica = leader, .epoch = leader->epoch, .number = ++n->fetches};
-    m.fetch.offset = s->log_end;
-    m.fetch.current_epoch = s->epoch;
-    m.fetch.last_epoch = s->log_end > 0 ? plog_epoch_of(n->log, s->log_end - 1) : -1;
+    n->at.epoch = s->epoch;
+    assert_int_equal(partition_follow_position(n->p, &n->at, NULL), FOLLOW_READY);
+    m.fetch.offset = n->at.log_end;
+    m.fetch.current_epoch = n->at.epoch;
+    m.fetch.last_epoch = n->at.last_epoch;
     m.fetch.max_bytes = pick(r, r->bytes);
     m.fetch.min_one = m.fetch.wait = true;
     m.fetch.replica = n->id;
@@ -279,6 +253,7 @@ void replica_fetch(struct replicas *r, struct replica *n)
 static void serve(struct replicas *r, struct replica *n, struct replica_message *m)
 {
     struct replica *by = &r->all[m->fetch.replica - 1];
+    enum isr_change before = n->p->state.isr_change;
     partition_read(n->p, &m->fetch, r->now, &m->read, &r->woken);
     lm_outcome(r->run, " error %d, high watermark %lld", m->read.error, (long long)m->read.high_watermark);
     if (m->read.range.len > 0) {
@@ -291,51 +266,38 @@ static void serve(struct replicas *r, struct replica *n, struct replica_message 
     m->replica = by;
     m->epoch = m->fetch.replica_epoch;
     post(r, m);
-    expand(r, n, by);
-}
-
-static void cut(struct replicas *r, struct replica *n, const struct partition_read *read)
-{
-    leader_epoch found;
-    log_offset end = n->p->state.log_end, to;
-    if (!plog_end_of_epoch(n->log, read->diverging_epoch, &found, &to))
-        to = 0;
-    to = to < read->diverging_end ? to : read->diverging_end;
-    lm_outcome(r->run, " cut from %lld to %lld", (long long)end, (long long)to);
-    LM_CHECK(r->run, "only-the-uncommitted-is-cut", to < end && to >= n->p->state.high_watermark,
-             "broker %d cuts at %lld of %lld, its high watermark is %lld", n->id, (long long)to,
-             (long long)end, (long long)n->p->state.high_watermark);
-    assert_int_equal(plog_truncate_to(n->log, to, NULL), 0);
-    partition_state_truncated(&n->p->state, to);
+    if (n->p->state.isr_change != before)
+        expand(r, n, by);
 }
 
 static void take_fetched(struct replicas *r, struct replica *n, const struct replica_message *m)
 {
-    struct partition_state *s = &n->p->state;
+    const struct partition_state *s = &n->p->state;
     if (!n->waits || m->number != n->fetches)
         return;
     n->waits = false;
-    if (s->role != REPLICA_FOLLOWER || s->epoch != m->fetch.current_epoch)
-        return;
-    LM_CHECK(r->run, "followers-are-told-where-to-cut", m->read.error != KE_OFFSET_OUT_OF_RANGE,
+    struct follower_response response = {.error = m->read.error,
+                                         .high_watermark = m->read.high_watermark,
+                                         .log_start = m->read.log_start,
+                                         .diverging_epoch = m->read.diverging_epoch,
+                                         .diverging_end = m->read.diverging_end,
+                                         .records = m->bytes};
+    struct errmsg why = {""};
+    struct follower_action action = follower_on_fetch(&n->at, &response, &why);
+    LM_CHECK(r->run, "followers-are-told-where-to-cut", action.step != FOLLOWER_ASK_END,
              "broker %d is only told that %lld is out of range", n->id, (long long)m->fetch.offset);
     if (m->read.error != KE_NONE)
         return;
-    if (m->read.diverging_epoch >= 0) {
-        cut(r, n, &m->read);
-        return;
-    }
-    for (struct batch_iter it = batch_iter_of(m->bytes); batch_iter_next(&it);) {
-        struct slice batch = slice_of(it.batch, it.size);
-        struct plog_append_result done;
-        int err = plog_append(n->log, &batch, 1, PLOG_AS_FOLLOWER, r->now, &done, NULL);
-        LM_CHECK(r->run, "what-is-fetched-goes-on", err == 0,
-                 "broker %d ends at %lld behind epoch %d and fetched offset %lld of epoch %d: %s", n->id,
-                 (long long)s->log_end, m->fetch.last_epoch, (long long)batch_base_offset(it.batch),
-                 batch_leader_epoch(it.batch), err_text(err));
-    }
-    (void)partition_state_learned(s, plog_end_offset(n->log), m->read.high_watermark);
-    plog_set_high_watermark(n->log, s->high_watermark);
+    log_offset committed = s->high_watermark;
+    LM_CHECK(r->run, "what-is-fetched-goes-on",
+             action.step == FOLLOWER_APPEND || action.step == FOLLOWER_TRUNCATE,
+             "broker %d fetched at %lld behind epoch %d: %s", n->id, (long long)m->fetch.offset,
+             m->fetch.last_epoch, why.text);
+    assert_int_not_equal(partition_follow_blocking(n->p, &n->at, &action, r->now, &r->woken, NULL),
+                         FOLLOW_FAILED);
+    LM_CHECK(r->run, "only-the-uncommitted-is-cut", s->log_end >= committed,
+             "broker %d cuts at %lld, its high watermark was %lld", n->id, (long long)s->log_end,
+             (long long)committed);
     lm_outcome(r->run, " has %lld of %lld", (long long)s->log_end, (long long)s->high_watermark);
 }
 
@@ -422,7 +384,8 @@ void replica_start(struct replicas *r, struct replica *n)
             clean ? " after a clean stop" : "", (long long)n->epoch, (long long)end);
     publish(r);
     n->waits = false;
-    n->p = partition_new(NULL, uuid_number(1), 0, n->id, n->log, r->rules);
+    n->p = partition_new(NULL, topic_id(image_topic_named(r->k.img, SLICE_LIT("t"))), 0, n->id, n->log,
+                         r->rules);
     replica_hear(r, n, r->images_count - 1);
 }
 

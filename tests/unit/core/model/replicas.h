@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // One partition on several brokers: its replicas, the controller, and the messages between them.
 //
-// Partitions, their logs and the controller's decisions are the production code. What lies between them is
-// played here: followers fetch, cut and append as KIP-101, 279 and 595 say, leaders propose ISRs, processes
-// end and start again. Messages come when replicas_deliver says so: late, in any order, some twice, also
-// those of a process that is gone.
+// Partitions, their logs and the decisions of followers, leaders and the controller are the production code.
+// The model carries their messages and ends and restarts processes. Messages come when replicas_deliver says
+// so: late, in any order, some twice, also those of a process that is gone.
 #ifndef KRAFT_TEST_CORE_MODEL_REPLICAS_H
 #define KRAFT_TEST_CORE_MODEL_REPLICAS_H
 
+#include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_wake.h"
 #include "storage/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
@@ -22,14 +23,15 @@
 #define REPLICAS_LAG_MS 30000     // replica.lag.time.max.ms
 
 struct replica {
-    broker_id id;              // 1 and up
-    struct partition_log *log; // outlives the process
-    struct partition *p;       // NULL: there is no process
-    broker_epoch epoch;        // of the process that runs, or ran last
-    unsigned heard;            // image that it has
-    unsigned fetches;          // sent so far
-    bool waits;                // for the answer to the newest one
-    unsigned proposals;        // made so far
+    broker_id id;                // 1 and up
+    struct partition_log *log;   // outlives the process
+    struct partition *p;         // NULL: there is no process
+    broker_epoch epoch;          // of the process that runs, or ran last
+    unsigned heard;              // image that it has
+    unsigned fetches;            // sent so far
+    bool waits;                  // for the answer to the newest one
+    struct follower_position at; // of the newest one
+    unsigned proposals;          // made so far
 };
 enum replica_message_kind { REPLICA_FETCH, REPLICA_FETCHED, REPLICA_PROPOSAL, REPLICA_DECISION };
 struct replica_message {

@@ -229,7 +229,7 @@ static void a_replica_with_an_old_broker_epoch_may_not_join(void **unused)
     partition_state_fini(&s);
 }
 
-static void an_uncleanly_elected_leader_does_not_grow_its_isr(void **unused)
+static void an_uncleanly_elected_leader_may_grow_its_isr(void **unused)
 {
     (void)unused;
     struct partition_state s;
@@ -240,7 +240,7 @@ static void an_uncleanly_elected_leader_does_not_grow_its_isr(void **unused)
     (void)partition_state_apply(&s, &a, 0);
     partition_state_set_broker(&s, 2, true, 12);
     (void)fetched(&s, 2, 10, 1);
-    assert_false(partition_state_may_expand(&s, 2));
+    assert_true(partition_state_may_expand(&s, 2));
     partition_state_fini(&s);
 }
 
@@ -282,8 +282,8 @@ static void a_follower_learns_the_high_watermark_up_to_its_log_end(void **unused
     assert_int_equal(partition_state_apply(&s, &a, 0), PARTITION_CHANGE_FOLLOWER);
     assert_true(partition_state_learned(&s, 30, 100));
     assert_int_equal(s.high_watermark, 30);
-    assert_false(partition_state_learned(&s, 30, 10));
-    assert_int_equal(s.high_watermark, 30);
+    assert_true(partition_state_learned(&s, 30, 10));
+    assert_int_equal(s.high_watermark, 10);
     partition_state_fini(&s);
 }
 
@@ -316,6 +316,9 @@ static void the_low_watermark_is_the_smallest_start_of_the_live_replicas(void **
     (void)partition_state_fetched(&s, 3, 13, 100, 10, 1001);
     assert_int_equal(partition_state_low_watermark(&s), 10);
     partition_state_set_broker(&s, 3, false, 13);
+    assert_int_equal(partition_state_low_watermark(&s), 10); // it could still be elected
+    struct partition_assignment shrunk = assignment(SELF, 1, 2, all, 2);
+    (void)partition_state_apply(&s, &shrunk, 1002);
     assert_int_equal(partition_state_low_watermark(&s), 40);
     partition_state_fini(&s);
 }
@@ -349,7 +352,7 @@ int main(void)
         cmocka_unit_test(a_follower_that_keeps_pace_under_load_is_not_dropped),
         cmocka_unit_test(a_replica_joins_only_past_high_watermark_and_epoch_start),
         cmocka_unit_test(a_replica_with_an_old_broker_epoch_may_not_join),
-        cmocka_unit_test(an_uncleanly_elected_leader_does_not_grow_its_isr),
+        cmocka_unit_test(an_uncleanly_elected_leader_may_grow_its_isr),
         cmocka_unit_test(older_assignments_are_ignored),
         cmocka_unit_test(a_new_leader_does_not_lower_nor_guess_the_high_watermark),
         cmocka_unit_test(a_follower_learns_the_high_watermark_up_to_its_log_end),

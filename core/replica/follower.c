@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+// A follower's decisions: append, truncate, start over, or wait.
+#include "core/replica/follower.h"
+
+#include "core/protocol/gen/errors.h"
+#include "core/record/batch.h"
+
+#define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
+
+static struct follower_action step(enum follower_step next)
+{
+    return (struct follower_action){.step = next, .epoch = -1};
+}
+
+static struct follower_action pause_with(enum follower_step next, struct errmsg *why, const char *reason)
+{
+    (void)err_set(why, ERR_AGAIN, "%s", reason);
+    return step(next);
+}
+
+static struct follower_action on_error(int16_t error, struct errmsg *why)
+{
+    return pause_with(error == KE_FENCED_LEADER_EPOCH ? FOLLOWER_STOP : FOLLOWER_RETRY, why,
+                      kafka_error_name(error));
+}
+
+// After DeleteRecords the leader's log may start inside a batch. An empty follower stores that batch whole.
+static bool starts_inside(const struct follower_position *at, const uint8_t *batch)
+{
+    return at->log_start == at->log_end && batch_base_offset(batch) >= 0 &&
+           batch_base_offset(batch) < at->log_end && batch_last_offset(batch) >= at->log_end;
+}
+
+// One bad batch rejects the whole response. Offsets may have gaps, as in a compacted log.
+static struct follower_action on_records(const struct follower_position *at,
+                                         const struct follower_response *r, struct errmsg *why)
+{
+    struct follower_action a = {.step = FOLLOWER_APPEND,
+                                .records = slice_of(r->records.data, 0),
+                                .high_watermark = r->high_watermark,
+                                .log_start = r->log_start};
+    log_offset next = at->log_end;
+    struct batch_iter it = batch_iter_of(r->records);
+    // A batch of a later epoch was written after the leader checked this fetch for divergence (KAFKA-18723).
+    while (batch_iter_next(&it) && batch_leader_epoch(it.batch) <= at->epoch) {
+        if (batch_check_crc(it.batch, why) != 0)
+            return step(FOLLOWER_RETRY);
+        if (a.records.len == 0 && starts_inside(at, it.batch)) {
+            a.step = FOLLOWER_RESTART;
+            a.offset = next = batch_base_offset(it.batch);
+        }
+        if (batch_base_offset(it.batch) < next || batch_base_offset(it.batch) > OFFSET_MAX)
+            return pause_with(FOLLOWER_REJECT, why, "the offsets of the fetched batches are out of order");
+        next = batch_next_offset(it.batch);
+        a.records.len += it.size;
+    }
+    if (it.err != 0 && it.err != ERR_AGAIN)
+        return pause_with(FOLLOWER_RETRY, why, "a fetched batch has an invalid header");
+    return a;
+}
+
+struct follower_action follower_on_fetch(const struct follower_position *at,
+                                         const struct follower_response *r, struct errmsg *why)
+{
+    if (r->error == KE_OFFSET_OUT_OF_RANGE)
+        return step(FOLLOWER_ASK_END);
+    if (r->error != KE_NONE)
+        return on_error(r->error, why);
+    if (r->diverging_epoch >= 0) {
+        if (r->diverging_end < 0)
+            return pause_with(FOLLOWER_REJECT, why, "the diverging epoch has no end offset");
+        if (r->diverging_epoch >= at->last_epoch && r->diverging_end >= at->log_end)
+            return pause_with(FOLLOWER_RETRY, why, "the diverging epoch leaves nothing to truncate");
+        return (struct follower_action){
+            .step = FOLLOWER_TRUNCATE, .epoch = r->diverging_epoch, .offset = r->diverging_end};
+    }
+    if (r->log_start > at->log_start && r->log_start > r->high_watermark)
+        return pause_with(FOLLOWER_REJECT, why, "the leader's log start is above its high watermark");
+    return on_records(at, r, why);
+}
+
+struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
+                                          int16_t error, log_offset offset, struct errmsg *why)
+{
+    if (error != KE_NONE)
+        return on_error(error, why);
+    if (offset < 0 || offset > OFFSET_MAX)
+        return pause_with(FOLLOWER_REJECT, why, "ListOffsets returned an invalid offset");
+    if (asked == FOLLOWER_ASK_END && offset < at->log_end)
+        return (struct follower_action){.step = FOLLOWER_TRUNCATE, .epoch = -1, .offset = offset};
+    if (asked == FOLLOWER_ASK_END)
+        return step(FOLLOWER_ASK_START);
+    if (offset > at->log_end)
+        return (struct follower_action){.step = FOLLOWER_RESTART, .offset = offset};
+    return pause_with(FOLLOWER_RETRY, why, "the fetch offset was out of range, but no longer is");
+}
+
+log_offset follower_truncation_offset(const struct follower_position *at, const struct follower_action *a,
+                                      log_offset own_end)
+{
+    log_offset keep = at->log_end;
+    if (a->epoch >= 0) // without an epoch that old, the two logs have no record in common
+        keep = own_end < 0 ? at->log_start : own_end;
+    return a->offset < keep ? a->offset : keep;
+}
+
+uint32_t follower_backoff_ms(unsigned failures, uint32_t limit_ms)
+{
+    uint32_t ms = failures <= 31 ? 1U << (failures - 1) : UINT32_MAX;
+    return ms < limit_ms ? ms : limit_ms;
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a follower does with each response of its leader (KIP-101, 279, 595), as pure functions.
+#ifndef KRAFT_REPLICA_FOLLOWER_H
+#define KRAFT_REPLICA_FOLLOWER_H
+
+#include "core/base/err.h"
+#include "core/base/slice.h"
+#include "core/base/types.h"
+
+// What a follower sends in a fetch.
+struct follower_position {
+    leader_epoch epoch;      // the leader epoch it follows in
+    leader_epoch last_epoch; // newest epoch of its log; -1 none
+    log_offset log_start;    // first offset of its log
+    log_offset log_end;      // the fetch offset
+};
+
+// One partition of a Fetch response. Nothing in it is trusted.
+struct follower_response {
+    int16_t error;                // enum kafka_error
+    log_offset high_watermark;    // the leader's
+    log_offset log_start;         // the leader's
+    leader_epoch diverging_epoch; // -1 none
+    log_offset diverging_end;     // where that epoch ends in the leader's log
+    struct slice records;         // batches; the last one may be incomplete
+};
+
+enum follower_step {
+    FOLLOWER_APPEND,    // append `records` (may be empty), then take over `high_watermark` and `log_start`
+    FOLLOWER_RESTART,   // empty the log, let it begin at `offset`, then continue as for APPEND
+    FOLLOWER_TRUNCATE,  // cut the log at follower_truncation_offset()
+    FOLLOWER_ASK_END,   // send ListOffsets for the leader's log end
+    FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
+    FOLLOWER_RETRY,     // fetch again after the backoff
+    FOLLOWER_REJECT,    // no correct leader sends this response: fetch again after a long pause
+    FOLLOWER_STOP,      // the epoch is over: wait for metadata
+};
+
+struct follower_action {
+    enum follower_step step;   // says which fields below are set
+    struct slice records;      // whole, verified batches inside the response's bytes
+    log_offset high_watermark; // the leader's
+    log_offset log_start;      // the leader's
+    log_offset offset;         // RESTART: the new log start. TRUNCATE: where `epoch` or the leader's log ends
+    leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
+};
+
+// `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
+struct follower_action follower_on_fetch(const struct follower_position *at,
+                                         const struct follower_response *r, struct errmsg *why);
+// The ListOffsets response to `asked`, which is FOLLOWER_ASK_END or FOLLOWER_ASK_START.
+struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
+                                          int16_t error, log_offset offset, struct errmsg *why);
+// Where FOLLOWER_TRUNCATE cuts. `own_end`: the local end of the newest epoch not above a->epoch; -1 none.
+log_offset follower_truncation_offset(const struct follower_position *at, const struct follower_action *a,
+                                      log_offset own_end);
+
+// The pause after `failures` (1 or more) attempts in a row. It doubles from 1 ms to `limit_ms`, because a new
+// leader usually learns of its election within milliseconds of its followers.
+uint32_t follower_backoff_ms(unsigned failures, uint32_t limit_ms);
+
+#endif

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// A replica fetcher: one connection and one fetch session to one leader. Shared by fetcher*.c and
+// replica_fetchers.c.
+//
+// It lives on a data loop, has one request in flight, and writes fetched batches straight from the receive
+// buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
+//
+//   FETCHING --error, full disk--> DELAYED --timer--> FETCHING
+//   FETCHING --load, truncate, flush--> ON_DISK --done--> FETCHING
+//   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
+//   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
+#ifndef KRAFT_SERVER_FETCHER_H
+#define KRAFT_SERVER_FETCHER_H
+
+#include "core/base/hmap.h"
+#include "core/server/link/partition_key.h"
+#include "core/server/link/peer_line.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/partition_follow.h"
+
+enum followed_state {
+    FOLLOWED_STOPPED,
+    FOLLOWED_FETCHING,
+    FOLLOWED_DELAYED,
+    FOLLOWED_ON_DISK,
+    FOLLOWED_ASKING_END,
+    FOLLOWED_ASKING_START,
+    FOLLOWED_REMOVED, // kept until the session has forgotten it
+    FOLLOWED_STATES
+};
+
+// A partition of a fetcher.
+struct followed {
+    struct partition_key key;     // which
+    struct fetcher *fetcher;      // whose
+    struct partition *partition;  // one reference; NULL when REMOVED
+    struct follower_position at;  // what the next fetch says
+    struct list_node link;        // in the fetcher's list for its state
+    struct list_node change_link; // in `changed`; the response in flight is then out of date for it
+    struct node_timer timer;      // ends DELAYED
+    struct disk_task *task;       // while ON_DISK
+    uint8_t state;                // enum followed_state
+    uint8_t failures;             // in a row, in this epoch; saturates
+    bool accepted;                // the leader has answered without an error in this epoch
+    bool in_session;              // the leader's session holds it
+};
+
+struct fetcher {
+    struct broker *broker;                 // whose
+    struct broker_loop *home;              // the data loop it runs on
+    struct node_loop *loop;                // of `home`
+    broker_id leader;                      // whom it fetches from
+    broker_epoch leader_registration;      // which `host` and `port` come from
+    char *host;                            // of the leader's inter-broker listener; NULL if it has none
+    uint16_t port;                         // of that listener
+    char client_id[48];                    // for request headers
+    struct peer_line line;                 // to the leader
+    struct node_timer backoff;             // nothing is dialed or sent while it runs
+    unsigned failures;                     // of connections and whole requests, in a row
+    struct hmap partitions;                // partition_key -> followed
+    size_t count;                          // of those that are not REMOVED
+    struct list in_state[FOLLOWED_STATES]; // FETCHING: the least recently served first
+    struct list changed;                   // what the next incremental fetch adds, updates or forgets
+    int32_t session_id;                    // 0 none
+    int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
+    struct {
+        bool active;                // a request is in flight
+        bool outdated;              // a partition became ready since it was sent
+        bool interrupted;           // the leader was asked to answer it now
+        int16_t api, version;       // of the request
+        int32_t correlation;        // of the request
+        enum followed_state asking; // ListOffsets: the state of the partitions it names
+    } pending;
+    struct arena arena;         // of the request being built or the response being read
+    struct log_limit log_limit; // of warnings
+};
+
+// fetcher.c: the connection
+struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane);
+void fetcher_destroy(struct fetcher *f);
+void fetcher_locate(struct fetcher *f,
+                    const struct image *image); // takes the leader's address from the image
+void fetcher_advance(struct fetcher *f);        // dials or sends what is due; call it after any change
+void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body);
+void fetcher__back_off(struct fetcher *f, const char *reason);
+bool fetcher__may_log(struct fetcher *f);
+
+// fetcher_partition.c: the states of a partition
+void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
+void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
+struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
+void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
+void followed__resume(struct followed *e); // fetches from where the log ends now
+void followed__retry(struct followed *e, const char *reason);
+void followed__free(struct followed *e);
+
+// fetcher_disk.c: work that waits for the disk. Both tasks end with followed__resume or followed__retry.
+void followed__start_blocking(struct followed *e, const struct follower_action *a);
+void followed__start_flush(struct followed *e);
+void followed__abandon_task(struct followed *e);
+
+// fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
+void fetcher__send_fetch(struct fetcher *f);
+int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body);
+void fetcher__send_list_offsets(struct fetcher *f);
+int fetcher__read_list_offsets(struct fetcher *f, struct kp_reader *body);
+
+static inline bool fetcher__has(const struct fetcher *f, enum followed_state state)
+{
+    return !list_is_empty(&f->in_state[state]);
+}
+
+#endif

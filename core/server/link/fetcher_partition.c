@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Moves a fetcher's partitions between their states; fetcher.h has the diagram.
+#include "core/server/link/fetcher.h"
+
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/metadata/image.h"
+#include "core/server/partition/data_plane.h"
+
+#define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
+#define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
+
+static void end_waits(struct followed *e)
+{
+    node_timer_stop(e->fetcher->loop, &e->timer);
+    if (e->task)
+        followed__abandon_task(e);
+}
+
+// Also from FETCHING to FETCHING, when the position has moved.
+static void enter(struct followed *e, enum followed_state state)
+{
+    struct fetcher *f = e->fetcher;
+    end_waits(e);
+    e->state = (uint8_t)state;
+    list_remove(&e->link);
+    list_add_tail(&f->in_state[state], &e->link);
+    if (!list_is_linked(&e->change_link))
+        list_add_tail(&f->changed, &e->change_link);
+    if (state == FOLLOWED_FETCHING)
+        f->pending.outdated = true;
+}
+
+static void warn(struct followed *e, const char *reason)
+{
+    struct fetcher *f = e->fetcher;
+    const struct image_topic *topic = image_topic(f->home->image, e->key.topic_id);
+    if (topic && fetcher__may_log(f))
+        log_warn(f->broker->log, "replica", "cannot replicate the partition, retrying",
+                 "log=" SLICE_FMT "-%d leader=%d epoch=%d offset=%lld reason=%s",
+                 SLICE_ARG(topic_name(topic)), e->key.index, f->leader, e->at.epoch, (long long)e->at.log_end,
+                 reason);
+}
+
+static void delay(struct followed *e, uint32_t ms)
+{
+    enter(e, FOLLOWED_DELAYED);
+    node_timer_start(e->fetcher->loop, &e->timer, ms);
+}
+
+// A first failure is not logged: it is ordinary while a topic is being deleted.
+void followed__retry(struct followed *e, const char *reason)
+{
+    uint32_t backoff_ms = (uint32_t)e->fetcher->broker->config->replica_fetch_backoff_ms;
+    if (e->failures < UINT8_MAX)
+        e->failures++;
+    if (e->failures > (e->accepted ? 1 : QUIET_FAILURES))
+        warn(e, reason);
+    delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
+}
+
+static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
+{
+    if (result == FOLLOW_READY) {
+        enter(e, FOLLOWED_FETCHING);
+    } else if (result == FOLLOW_UNFLUSHED) {
+        enter(e, FOLLOWED_ON_DISK);
+        followed__start_flush(e);
+    } else if (result == FOLLOW_FAILED) {
+        followed__retry(e, why->text);
+    } else {
+        enter(e, FOLLOWED_STOPPED);
+    }
+}
+
+void followed__resume(struct followed *e)
+{
+    struct errmsg why = {""};
+    proceed(e, partition_follow_position(e->partition, &e->at, &why), &why);
+}
+
+static void delay_cb(struct node_timer *t)
+{
+    struct followed *e = LIST_ENTRY(t, struct followed, timer);
+    followed__resume(e);
+    fetcher_advance(e->fetcher);
+}
+
+static void change_log(struct followed *e, const struct follower_action *a, struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    struct follower_position before = e->at;
+    enum follow_result result =
+        partition_follow(e->partition, &e->at, a, data_plane_wall(e->fetcher->home->data), &wl, why);
+    wake_list_send(&wl);
+    e->accepted = true;
+    if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
+        e->failures = 0;
+    if (result == FOLLOW_WOULD_BLOCK) {
+        enter(e, FOLLOWED_ON_DISK);
+        followed__start_blocking(e, a);
+    } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
+               e->at.log_start != before.log_start) {
+        proceed(e, result, why);
+    }
+}
+
+void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why)
+{
+    switch (a->step) {
+    case FOLLOWER_APPEND:
+    case FOLLOWER_RESTART:
+    case FOLLOWER_TRUNCATE:
+        change_log(e, a, why);
+        break;
+    case FOLLOWER_ASK_END:
+        enter(e, FOLLOWED_ASKING_END);
+        break;
+    case FOLLOWER_ASK_START:
+        enter(e, FOLLOWED_ASKING_START);
+        break;
+    case FOLLOWER_RETRY:
+        followed__retry(e, why->text);
+        break;
+    case FOLLOWER_REJECT:
+        warn(e, why->text);
+        delay(e, REJECT_PAUSE_MS);
+        break;
+    case FOLLOWER_STOP:
+        enter(e, FOLLOWED_STOPPED);
+        break;
+    }
+}
+
+struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index)
+{
+    struct partition_key key = {topic_id, index};
+    return hmap_get(&f->partitions, partition_key_bytes(&key));
+}
+
+// An idle partition would not notice that its directory failed, and its fetches would keep it in the ISR.
+static void check_health(struct followed *e)
+{
+    struct errmsg why = {""};
+    struct follower_position at = e->at;
+    if (e->state == FOLLOWED_FETCHING && partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
+        followed__retry(e, why.text);
+}
+
+void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
+{
+    struct followed *e = fetcher__find(f, p->topic_id, p->index);
+    if (!e) {
+        e = mem_alloc(sizeof *e);
+        *e = (struct followed){.key = {p->topic_id, p->index}, .fetcher = f, .timer.fire = delay_cb};
+        (void)hmap_put(&f->partitions, partition_key_bytes(&e->key), e);
+    }
+    if (e->partition == p && e->at.epoch == epoch) {
+        check_health(e);
+        return;
+    }
+    f->count += e->partition == NULL;
+    partition_unref(e->partition);
+    e->partition = partition_ref(p);
+    e->at.epoch = epoch;
+    e->failures = 0;
+    e->accepted = false;
+    followed__resume(e);
+    f->failures = 0; // a broker that was just elected is probably reachable
+    node_timer_stop(f->loop, &f->backoff);
+}
+
+void fetcher_unfollow(struct fetcher *f, const struct partition_key *key)
+{
+    struct followed *e = fetcher__find(f, key->topic_id, key->index);
+    if (!e || e->state == FOLLOWED_REMOVED)
+        return;
+    enter(e, FOLLOWED_REMOVED);
+    partition_unref(e->partition);
+    e->partition = NULL;
+    f->count--;
+    if (!e->in_session)
+        followed__free(e);
+}
+
+void followed__free(struct followed *e)
+{
+    end_waits(e);
+    list_remove(&e->link);
+    list_remove(&e->change_link);
+    (void)hmap_remove(&e->fetcher->partitions, partition_key_bytes(&e->key));
+    partition_unref(e->partition);
+    mem_free(e);
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+// A follower's appends and truncations. Each checks the leader epoch under the partition's lock, so a late
+// response of a former leader changes nothing.
+#include "core/server/partition/partition_follow.h"
+
+#include "core/server/partition/replica_internal.h"
+
+#define RUN_BATCHES_MAX 1024 // batches of one write; bounds the stack
+
+static enum follow_result check(const struct partition *p, const struct follower_position *at,
+                                struct errmsg *why)
+{
+    if (p->deleted || p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
+        return FOLLOW_STALE;
+    if (partition_check_locked(p, -1, false) == KE_NONE)
+        return FOLLOW_READY;
+    (void)err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
+    return FOLLOW_FAILED;
+}
+
+static enum follow_result read_position(struct partition *p, struct follower_position *at)
+{
+    at->last_epoch = plog_last_epoch(p->log);
+    at->log_start = p->state.log_start;
+    at->log_end = p->state.log_end;
+    return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
+}
+
+enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,
+                                             struct errmsg *why)
+{
+    mutex_lock(&p->lock);
+    enum follow_result result = check(p, at, why);
+    if (result == FOLLOW_READY)
+        result = read_position(p, at);
+    mutex_unlock(&p->lock);
+    return result;
+}
+
+static int write_batches(struct partition_log *log, struct slice records, time_ms now, struct errmsg *why)
+{
+    struct slice run[RUN_BATCHES_MAX];
+    int err = 0;
+    for (size_t pos = 0; pos < records.len && err == 0;) {
+        unsigned count = 0;
+        for (; count < RUN_BATCHES_MAX && pos < records.len; pos += run[count++].len)
+            run[count] = slice_of(records.data + pos, batch_size(records.data + pos));
+        struct plog_append_result written;
+        err = plog_append(log, run, count, PLOG_AS_FOLLOWER, now, &written, why);
+    }
+    return err;
+}
+
+// The offsets are taken over even if the write fails: a higher log start may free a full disk.
+static int append(struct partition *p, const struct follower_action *a, time_ms now, struct wake_list *wl,
+                  struct errmsg *why)
+{
+    struct partition_state *s = &p->state;
+    int err = write_batches(p->log, a->records, now, why);
+    bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
+    log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
+    if (start > s->log_start && plog_advance_start(p->log, start, NULL) == 0) {
+        (void)partition_state_log_start(s, start);
+        moved = true;
+    }
+    if (moved)
+        partition_high_watermark_moved_locked(p, 0, wl);
+    return err;
+}
+
+static void log_truncation(const struct partition *p)
+{
+    const struct partition_state *s = &p->state;
+    log_offset end = plog_end_offset(p->log);
+    if (p->manager == NULL || end == s->log_end)
+        return;
+    bool committed = end < s->high_watermark && s->log_start < s->high_watermark;
+    const char *message = "truncated the log to match the leader";
+    if (committed)
+        message = "truncated committed records that the leader does not have";
+    else if (end > s->log_end)
+        message = "restarted the log at the leader's log start";
+    log_write(p->manager->broker->log, committed ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica", message,
+              "log=%s-%d leader=%d epoch=%d old_end=%lld new_end=%lld high_watermark=%lld",
+              plog_topic(p->log), p->index, s->leader, s->epoch, (long long)s->log_end, (long long)end,
+              (long long)s->high_watermark);
+}
+
+static int truncate_log(struct partition *p, const struct follower_position *at,
+                        const struct follower_action *a, struct wake_list *wl, struct errmsg *why)
+{
+    int err;
+    if (a->step == FOLLOWER_RESTART) {
+        err = plog_truncate_fully(p->log, a->offset, why);
+    } else {
+        leader_epoch found;
+        log_offset own_end;
+        (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
+        err = plog_truncate_to(p->log, follower_truncation_offset(at, a, own_end), why);
+        plog_drop_empty_epochs(p->log);
+    }
+    log_truncation(p);
+    partition_state_truncated(&p->state, plog_end_offset(p->log));
+    (void)partition_state_log_start(&p->state, plog_start_offset(p->log));
+    partition_high_watermark_moved_locked(p, 0, wl);
+    return err;
+}
+
+// An idle follower leaves its log unloaded.
+static bool would_block(const struct partition *p, const struct follower_action *a)
+{
+    bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;
+    return a->step != FOLLOWER_APPEND || (uses_log && !plog_is_loaded(p->log) && p->state.log_end > 0);
+}
+
+static enum follow_result carry_out(struct partition *p, struct follower_position *at,
+                                    const struct follower_action *a, time_ms now, struct wake_list *wl,
+                                    struct errmsg *why)
+{
+    if (p->state.log_end != at->log_end)
+        return read_position(p, at);
+    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(p, at, a, wl, why);
+    if (err == 0 && a->step != FOLLOWER_TRUNCATE)
+        err = append(p, a, now, wl, why);
+    return err == 0 ? read_position(p, at) : FOLLOW_FAILED;
+}
+
+enum follow_result partition_follow(struct partition *p, struct follower_position *at,
+                                    const struct follower_action *a, time_ms now, struct wake_list *wl,
+                                    struct errmsg *why)
+{
+    mutex_lock(&p->lock);
+    enum follow_result result = check(p, at, why);
+    if (result == FOLLOW_READY)
+        result = would_block(p, a) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
+    mutex_unlock(&p->lock);
+    return result;
+}
+
+enum follow_result partition_follow_blocking(struct partition *p, struct follower_position *at,
+                                             const struct follower_action *a, time_ms now,
+                                             struct wake_list *wl, struct errmsg *why)
+{
+    int16_t load_error = partition_load(p);
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    enum follow_result result = check(p, at, why);
+    if (result == FOLLOW_READY && load_error != KE_NONE) {
+        (void)err_set(why, ERR_IO, "the log cannot be loaded");
+        result = FOLLOW_FAILED;
+    }
+    if (result == FOLLOW_READY)
+        result = carry_out(p, at, a, now, wl, why);
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return result;
+}

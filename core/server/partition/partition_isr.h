@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+// A leader's ISR: tracks its followers and proposes changes through broker_ops.propose_isr. Any thread.
+//
+// A proposal ends when an image brings a higher partition epoch, or with partition_isr_refused.
+#ifndef KRAFT_SERVER_PARTITION_ISR_H
+#define KRAFT_SERVER_PARTITION_ISR_H
+
+#include "core/server/partition/partition.h"
+
+struct image;
+
+// A follower fetched without divergence. Returns an enum kafka_error: a stale broker epoch is refused.
+int16_t partition_fetched_by_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
+                                    struct wake_list *wl);
+// Takes from the image which replicas may join the ISR, and their broker epochs.
+void partition_set_brokers(struct partition *p, const struct image *image, time_ms now, struct wake_list *wl);
+// Proposes to remove the followers that lag for longer than replica.lag.time.max.ms.
+void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl);
+// The controller did not apply the proposal made at `partition_epoch`, and never will.
+void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl);
+
+#endif

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replication between real brokers: copying, truncation, the ISR and the log start."""
+import shutil
+import signal
+
+import pytest
+
+import kraft
+import replicated
+import wire
+
+ALL = [11, 12, 13]
+NOT_ENOUGH_REPLICAS = 19
+
+
+@pytest.mark.parametrize('configs', [{}, {'flush.messages': 1}], ids=['page-cache', 'flushed'])
+def test_acknowledged_batches_are_on_every_replica(cluster, configs):
+    brokers = replicated.start(cluster, extra={'num.replica.fetchers': 2})
+    brokers.create_topic('t', [ALL[i % 3:] + ALL[:i % 3] for i in range(6)], configs)
+    for i in range(18):
+        value = b'value-%d.' % i
+        assert brokers.produce('t', wire.batch([value]), i % 6) == i // 6
+        assert all(value in replicated.log_bytes(n.data, 't', i % 6) for n in brokers.nodes)
+    for partition in range(6):
+        brokers.wait_equal('t', ALL, partition)
+    for node in brokers.nodes:
+        node.stop()
+
+
+def test_a_new_leader_recognizes_a_retried_batch(cluster):
+    brokers = replicated.start(cluster)
+    brokers.create_topic('t', [ALL])
+    batch = wire.batch([b'a', b'b'], producer=(7, 0, 0))
+    assert brokers.produce('t', batch) == 0
+    brokers[11].kill()
+    assert brokers.produce('t', batch) == 0
+    assert brokers.produce('t', wire.batch([b'c'], producer=(7, 0, 2))) == 2
+    brokers[11].start()
+    brokers.wait_isr('t', ALL)
+    brokers.wait_equal('t', ALL)
+
+
+def test_a_former_leader_truncates_what_nobody_copied(cluster):
+    brokers = replicated.start(cluster, 2, extra={'replica.fetch.max.bytes': 1})
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch([b'common']))
+    brokers[12].signal(signal.SIGSTOP)
+    for value in (b'in the pending fetch', b'uncopied'):
+        brokers.produce('t', wire.batch([value]), acks=1)
+    brokers[11].kill()
+    brokers[12].signal(signal.SIGCONT)
+    brokers.produce('t', wire.batch([b'later']))
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    log = brokers.wait_equal('t', [11, 12])
+    assert b'common' in log and b'later' in log and b'uncopied' not in log
+
+
+def test_a_stalled_follower_leaves_the_isr_and_returns(cluster):
+    brokers = replicated.start(cluster, 2, extra={'replica.lag.time.max.ms': 800, 'broker.session.timeout.ms': 120000})
+    brokers.create_topic('t', [[11, 12]], {'min.insync.replicas': 2})
+    brokers[12].signal(signal.SIGSTOP)
+    brokers.produce('t', wire.batch(), acks=1)
+    brokers.wait_isr('t', [11])
+    with wire.Client(brokers[11].port) as client:
+        assert client.produce('t', wire.batch())[0] == NOT_ENOUGH_REPLICAS
+        assert client.end_offset('t') == 0
+        brokers[12].signal(signal.SIGCONT)
+        brokers.wait_isr('t', [11, 12])
+        assert client.end_offset('t') == 1
+
+
+def test_idle_partitions_rejoin_after_a_rolling_restart(cluster):
+    brokers = replicated.start(cluster)
+    brokers.create_topic('t', [ALL, ALL])
+    brokers.produce('t', wire.batch())
+    for node in brokers.nodes:
+        node.stop()
+        node.start()
+        brokers.wait_isr('t', ALL, 0)
+        brokers.wait_isr('t', ALL, 1)
+    for partition in (0, 1):
+        brokers.produce('t', wire.batch(), partition)
+        brokers.wait_equal('t', ALL, partition)
+
+
+def test_an_empty_follower_starts_inside_the_leaders_first_batch(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]])
+    for values in ([b'deleted'], [b'a', b'b', b'c'], [b'd']):
+        brokers.produce('t', wire.batch(values))
+    with wire.Client(brokers[11].port) as client:
+        assert client.delete_records('t', 2) == (2, wire.NONE)
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    shutil.rmtree(brokers[12].data)
+    brokers[12].format(cluster.cluster_id, '--no-initial-controllers')
+    brokers[12].start()
+    brokers.wait_isr('t', [11, 12])
+    assert replicated.log_bytes(brokers[12].data, 't') == replicated.log_bytes(brokers[11].data, 't')[len(wire.batch([b'deleted'])):]
+    brokers[11].stop()
+    with wire.Client(brokers.wait_leader('t').port) as client:
+        assert client.list_offset('t', -2)[2] == 2
+        kraft.wait_for('high watermark', lambda: client.list_offset('t', -1)[2] == 5)
