@@ -3,10 +3,11 @@
 # From a fresh Debian 12 or 13 to a running Kraft with lines going through it.
 #
 #   deploy/quickstart.sh                install, build, format, start one node, send a text through it, leave it running
-#   deploy/quickstart.sh --stop         stop that node (its data stays)
+#   deploy/quickstart.sh --cluster      the same with three nodes and three replicas of each partition
+#   deploy/quickstart.sh --stop         stop the nodes (their data stays)
 #
-#   --data DIR    where the node keeps its data and log        (./data)
-#   --port N      client port; the controller takes N + 1      (9092)
+#   --data DIR    where the nodes keep their data and logs     (./data)
+#   --port N      first client port; each node takes two ports (9092)
 #   --topic T     topic that the lines go through              (quickstart)
 #   --file F      text whose lines are sent                    (LICENSE of this tree)
 #
@@ -14,7 +15,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 top=$PWD
-data=$top/data port=9092 topic=quickstart file=$top/LICENSE stop=
+data=$top/data port=9092 topic=quickstart file=$top/LICENSE stop= nodes=1
 
 say() { printf '%s\n' "$*"; }
 die() {
@@ -22,13 +23,14 @@ die() {
     exit 1
 }
 usage() {
-    sed -n '3,13s/^# \{0,1\}//p' "$0"
+    sed -n '3,14s/^# \{0,1\}//p' "$0"
     exit "$1"
 }
 
 while [ $# -gt 0 ]; do
     case $1 in
     --stop) stop=yes ;;
+    --cluster) nodes=3 ;;
     -h | --help) usage 0 ;;
     --data | --port | --topic | --file)
         [ $# -ge 2 ] || die "$1 needs a value; see --help"
@@ -45,95 +47,122 @@ while [ $# -gt 0 ]; do
     shift
 done
 case $port in '' | *[!0-9]*) die "--port $port is not a number" ;; esac
-[ "$port" -ge 1 ] && [ "$port" -le 65534 ] || die "--port must be from 1 to 65534"
+[ "$port" -ge 1 ] && [ "$port" -le $((65536 - 2 * nodes)) ] || die "--port must be from 1 to $((65536 - 2 * nodes))"
 [ -r "$file" ] || die "cannot read $file; give a text with --file"
 
-pid_file=$data/kraft.pid config=$data/server.properties log=$data/kraft.log
+node_dir() { if [ "$nodes" -eq 1 ]; then echo "$data"; else echo "$data/node-$1"; fi; }
+client_port() { echo $((port + 2 * ($1 - 1))); } # the node's controller takes the next one
 alive() { # does the process run? One that nobody has collected yet does not
     grep -qs '^State:[[:space:]]*[A-WYa-wy]' "/proc/$1/status"
 }
-running() { # the pid of our node, if it runs
-    [ -r "$pid_file" ] || return 1
+running() { # running DIR: the pid of that node, if it runs
+    [ -r "$1/kraft.pid" ] || return 1
     local pid
-    pid=$(cat "$pid_file")
+    pid=$(cat "$1/kraft.pid")
     [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = kraft-server ] && alive "$pid" && printf '%s' "$pid"
 }
 
-if [ -n "$stop" ]; then
-    pid=$(running) || die "no node of $data is running"
-    kill "$pid"
-    for _ in $(seq 300); do
-        alive "$pid" || { rm -f "$pid_file"; say "Stopped. The data stays in $data; run deploy/quickstart.sh to go on."; exit 0; }
+write_config() { # write_config ID
+    local own n voters=
+    own=$(client_port "$1")
+    for n in $(seq "$nodes"); do voters+=${voters:+,}$n@127.0.0.1:$(($(client_port "$n") + 1)); done
+    cat <<EOF
+# A combined node, for trying Kraft. docs/configuration.md has every key.
+process.roles=broker,controller
+node.id=$1
+listeners=PLAINTEXT://127.0.0.1:$own,CONTROLLER://127.0.0.1:$((own + 1))
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
+log.dirs=$(node_dir "$1")/logs
+EOF
+    if [ "$nodes" -eq 1 ]; then
+        echo "controller.quorum.bootstrap.servers=${voters#1@}"
+    else
+        printf '%s\n' "controller.quorum.voters=$voters" default.replication.factor=3 min.insync.replicas=2
+    fi
+}
+
+start_node() { # start_node ID
+    local dir options=(--standalone)
+    dir=$(node_dir "$1")
+    [ "$nodes" -eq 1 ] || options=()
+    mkdir -p "$dir"
+    write_config "$1" >"$dir/server.properties"
+    if [ ! -f "$dir/logs/meta.properties" ]; then
+        "$bin/kraft-format" format "${options[@]}" --cluster-id "$cluster_id" --config "$dir/server.properties" >/dev/null
+    fi
+    setsid "$bin/kraft-server" "$dir/server.properties" >>"$dir/kraft.log" 2>&1 </dev/null &
+    printf '%s\n' "$!" >"$dir/kraft.pid"
+}
+
+wait_ready() { # wait_ready ID
+    local dir pid why end=$((SECONDS + 30))
+    dir=$(node_dir "$1") pid=$(cat "$dir/kraft.pid")
+    until why=$("$bin/kraft-server" --health "$dir/server.properties" 2>&1); do
+        alive "$pid" || { tail -5 "$dir/kraft.log" >&2; die "node $1 did not start (see above)"; }
+        [ "$SECONDS" -lt "$end" ] || die "$why; its log is $dir/kraft.log"
         sleep 0.1
     done
-    die "the node (pid $pid) did not stop within 30 s; its log is $log"
+    say "   node $1 is ready on port $(client_port "$1") (pid $pid)"
+}
+
+if [ -n "$stop" ]; then
+    pids=()
+    for dir in "$data" "$data"/node-{1,2,3}; do
+        if pid=$(running "$dir"); then pids+=("$pid"); fi
+    done
+    [ ${#pids[@]} -gt 0 ] || die "no node of $data is running"
+    kill "${pids[@]}"
+    for pid in "${pids[@]}"; do
+        while alive "$pid"; do
+            [ "$SECONDS" -lt 30 ] || die "the node with pid $pid did not stop within 30 s; see its kraft.log in $data"
+            sleep 0.1
+        done
+    done
+    rm -f "$data"/kraft.pid "$data"/node-{1,2,3}/kraft.pid
+    say "Stopped. The data stays in $data; the command that started the nodes starts them again."
+    exit 0
 fi
 
 say "1. Packages"
 deploy/setup.sh build
-say "2. Build (some minutes the first time)"
+say "2. Build (a minute or two the first time)"
 mkdir -p build
 if [ ! -f build/build.ninja ]; then
     meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
 fi
-ninja -C build >build/ninja.log 2>&1 || { grep -E 'error|FAILED' -A4 build/ninja.log | head -40 >&2; die "the build failed (see above; all of it is in build/ninja.log)"; }
+ninja -C build tools/kraft-{server,format,admin,dump} >build/ninja.log 2>&1 || { grep -E 'error|FAILED' -A4 build/ninja.log | head -40 >&2; die "the build failed (see above; all of it is in build/ninja.log)"; }
 bin=$top/build/tools
 
-say "3. Node"
-mkdir -p "$data"
-if pid=$(running); then
-    port=$(sed -n 's/^listeners=PLAINTEXT:\/\/127\.0\.0\.1:\([0-9]*\),.*/\1/p' "$config")
-    say "   is running already (pid $pid, port $port)"
-else
-    cat >"$config" <<EOF
-# One combined node, for trying Kraft. docs/configuration.md has every key.
-process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:$port,CONTROLLER://127.0.0.1:$((port + 1))
-controller.listener.names=CONTROLLER
-controller.quorum.bootstrap.servers=127.0.0.1:$((port + 1))
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
-log.dirs=$data/logs
-EOF
-    for p in "$port" "$((port + 1))"; do
-        if (exec 3<>"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then die "port $p is taken by another program; choose another one with --port"; fi
-    done
-    if [ ! -f "$data/logs/meta.properties" ]; then
-        "$bin/kraft-format" format --standalone --cluster-id "$("$bin/kraft-format" random-uuid)" --config "$config"
+say "3. Nodes"
+cluster_id=$("$bin/kraft-format" random-uuid) stopped=()
+for n in $(seq "$nodes"); do # what exists already decides the cluster id and the ports
+    dir=$(node_dir "$n")
+    [ ! -f "$dir/logs/meta.properties" ] || cluster_id=$(sed -n 's/^cluster\.id=//p' "$dir/logs/meta.properties")
+    if running "$dir" >/dev/null; then
+        port=$(($(sed -n 's/^listeners=PLAINTEXT:\/\/127\.0\.0\.1:\([0-9]*\),.*/\1/p' "$dir/server.properties") - 2 * (n - 1)))
+    else
+        stopped+=("$n")
     fi
-    setsid "$bin/kraft-server" "$config" >>"$log" 2>&1 </dev/null &
-    pid=$!
-    printf '%s\n' "$pid" >"$pid_file"
-    tries=0
-    until "$bin/kraft-admin" cluster --bootstrap-server "127.0.0.1:$port" >/dev/null 2>&1; do
-        if ! alive "$pid"; then
-            tail -5 "$log" >&2
-            rm -f "$pid_file"
-            die "the node did not start (see above). Is port $port taken? Try --port"
+done
+for n in "${stopped[@]}"; do
+    for p in "$(client_port "$n")" $(($(client_port "$n") + 1)); do
+        if (exec 3<>"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then
+            die "port $p is in use; choose another one with --port, or end an earlier quickstart with --stop"
         fi
-        tries=$((tries + 1))
-        [ "$tries" -lt 200 ] || die "the node does not answer; its log is $log"
-        sleep 0.1
     done
-    say "   started (pid $pid)"
-fi
-at="127.0.0.1:$port"
+done
+for n in "${stopped[@]}"; do start_node "$n"; done
+for n in $(seq "$nodes"); do wait_ready "$n"; done
+at=$(for n in $(seq "$nodes"); do echo "127.0.0.1:$(client_port "$n")"; done | paste -sd,)
 
 say "4. Topic $topic"
-if ! "$bin/kraft-admin" topics describe --topic "$topic" --bootstrap-server "$at" >/dev/null 2>&1; then
-    tries=0 # a broker that has just started may not be live yet
-    until said=$("$bin/kraft-admin" topics create --topic "$topic" --partitions 1 --bootstrap-server "$at" 2>&1); do
-        tries=$((tries + 1))
-        [ "$tries" -lt 50 ] || die "$said"
-        sleep 0.1
-    done
-    say "   $said"
-fi
+"$bin/kraft-admin" topics create --topic "$topic" --partitions 1 --if-not-exists --bootstrap-server "$at" >/dev/null
 
 lines=$(grep -c '' "$file" || true) # the last one may lack its end
 say "5. $lines lines of $file through it"
 before=$("$bin/kraft-admin" topics offsets --topic "$topic" --bootstrap-server "$at" --output json | sed -n 's/.*"end_offset": *\([0-9]*\).*/\1/p' | head -1)
-"$bin/kraft-admin" produce --topic "$topic" --file "$file" --bootstrap-server "$at"
+"$bin/kraft-admin" produce --keep-cr --topic "$topic" --file "$file" --bootstrap-server "$at"
 "$bin/kraft-admin" consume --topic "$topic" --partition 0 --offset "${before:-0}" --exit-eof --bootstrap-server "$at" >"$data/received.txt"
 say "   and back:"
 grep -v '^ *$' "$data/received.txt" | head -5 | sed 's/^/   | /'
@@ -142,7 +171,7 @@ sed '$a\' "$file" | cmp -s - "$data/received.txt" || die "what came back differs
 say "   all $lines lines came back equal."
 cat <<EOF
 
-Kraft runs on $at (pid $pid, data in $data, log $log). What next:
+Kraft runs on $at with its data and logs in $data. What next:
 
   build/tools/kraft-admin topics list --bootstrap-server $at
   build/tools/kraft-admin consume --topic $topic --from-beginning --bootstrap-server $at

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+# The Kraft image. From the top of the tree: docker build -t kraft -f deploy/Dockerfile .
+ARG SUITE=trixie
+
+FROM debian:${SUITE}-slim AS build
+WORKDIR /src
+COPY deploy/setup.sh deploy/
+RUN deploy/setup.sh build && apt-get install -y --no-install-recommends busybox
+COPY meson.build meson_options.txt LICENSE ./
+COPY core core
+COPY net net
+COPY raft raft
+COPY storage storage
+COPY tools tools
+RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --destdir /image
+COPY deploy/image deploy/image
+RUN deploy/image/assemble.sh /image
+
+FROM scratch
+COPY --from=build /image /
+ENV PATH=/usr/bin:/opt/kafka/bin \
+    KRAFT_HEALTH_PROPERTIES=/dev/shm/kraft-server.properties \
+    KRAFT_BOOTSTRAP_SERVER=localhost:9092
+USER 1000
+VOLUME /var/lib/kafka/data
+EXPOSE 9092
+HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s CMD ["kraft-server", "--health"]
+CMD ["/etc/kafka/docker/run"]

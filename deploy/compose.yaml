@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+# Three controllers and three brokers:  docker compose up -d --wait
+#
+#   from this machine       localhost:9092
+#   from other containers   kafka-1:19092
+#   from other machines     start with KRAFT_HOST=<this machine's IP address>, then use that address and port 9092
+#
+# Topics get three replicas, and acks=all needs two of them. `down` keeps the data; `down -v` deletes it.
+
+x-node: &node
+  image: kraft
+  pull_policy: never
+  restart: unless-stopped
+  stop_grace_period: 60s
+  mem_limit: 1g
+  read_only: true
+  cap_drop: [ALL]
+  logging:
+    driver: json-file
+    options: {max-size: 10m, max-file: "3"}
+
+x-cluster: &cluster
+  CLUSTER_ID: ${CLUSTER_ID:-5L6g3nShT-eMCtK--X86sw}
+  KAFKA_CONTROLLER_QUORUM_VOTERS: 101@controller-1:9093,102@controller-2:9093,103@controller-3:9093
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
+  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
+  KAFKA_MIN_INSYNC_REPLICAS: 2
+  KRAFT_BOOTSTRAP_SERVER: kafka-1:19092,kafka-2:19092,kafka-3:19092 # for kraft-admin inside the containers
+
+x-controller: &controller
+  <<: *cluster
+  KAFKA_PROCESS_ROLES: controller
+  KAFKA_LISTENERS: CONTROLLER://:9093
+
+x-broker: &broker
+  <<: *cluster
+  KAFKA_PROCESS_ROLES: broker
+  KAFKA_LISTENERS: INTERNAL://:19092,EXTERNAL://:9092
+  KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
+
+services:
+  controller-1:
+    <<: *node
+    build: {context: .., dockerfile: deploy/Dockerfile} # builds the image for all services
+    hostname: controller-1
+    volumes: ["controller-1:/var/lib/kafka/data"]
+    environment:
+      <<: *controller
+      KAFKA_NODE_ID: 101
+
+  controller-2:
+    <<: *node
+    hostname: controller-2
+    volumes: ["controller-2:/var/lib/kafka/data"]
+    environment:
+      <<: *controller
+      KAFKA_NODE_ID: 102
+
+  controller-3:
+    <<: *node
+    hostname: controller-3
+    volumes: ["controller-3:/var/lib/kafka/data"]
+    environment:
+      <<: *controller
+      KAFKA_NODE_ID: 103
+
+  kafka-1:
+    <<: *node
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9092:9092"]
+    volumes: ["kafka-1:/var/lib/kafka/data"]
+    environment:
+      <<: *broker
+      KAFKA_NODE_ID: 1
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-1:19092,EXTERNAL://${KRAFT_HOST:-127.0.0.1}:9092
+
+  kafka-2:
+    <<: *node
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9093:9092"]
+    volumes: ["kafka-2:/var/lib/kafka/data"]
+    environment:
+      <<: *broker
+      KAFKA_NODE_ID: 2
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-2:19092,EXTERNAL://${KRAFT_HOST:-127.0.0.1}:9093
+
+  kafka-3:
+    <<: *node
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9094:9092"]
+    volumes: ["kafka-3:/var/lib/kafka/data"]
+    environment:
+      <<: *broker
+      KAFKA_NODE_ID: 3
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-3:19092,EXTERNAL://${KRAFT_HOST:-127.0.0.1}:9094
+
+  # A spare broker. It starts only when named: docker compose up -d --wait kafka-4
+  kafka-4:
+    <<: *node
+    profiles: [spare]
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9095:9092"]
+    volumes: ["kafka-4:/var/lib/kafka/data"]
+    environment:
+      <<: *broker
+      KAFKA_NODE_ID: 4
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-4:19092,EXTERNAL://${KRAFT_HOST:-127.0.0.1}:9095
+
+volumes:
+  controller-1:
+  controller-2:
+  controller-3:
+  kafka-1:
+  kafka-2:
+  kafka-3:
+  kafka-4:

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The image and the compose files on a real Docker engine. They use ports 9092 to 9095 of this machine."""
+import json
+import os
+import shutil
+import subprocess
+
+import confluent_kafka
+import pytest
+
+import kraft
+
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
+DEPLOY = os.path.join(kraft.TOP, 'deploy')
+BOOTSTRAP = {'bootstrap.servers': 'localhost:9092,localhost:9093', 'log_level': 0}
+
+
+class Compose:
+    def __init__(self):
+        self.file = os.path.join(DEPLOY, 'compose.yaml')
+
+    def __call__(self, *args, **options):
+        done = subprocess.run(['docker', 'compose', '-p', f'kraft-test-{os.getpid()}', '-f', self.file, *args], capture_output=True, text=True, **options)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def up(self, *services):
+        self('up', '-d', '--wait', *services)
+
+    def admin(self, service, *args, **options):
+        return self('exec', '-T', service, 'kraft-admin', *args, **options)
+
+
+@pytest.fixture(scope='module')
+def image():
+    if not shutil.which('docker') or subprocess.run(['docker', 'compose', 'ls'], capture_output=True).returncode != 0:
+        pytest.skip('needs a running Docker engine and docker compose')
+    subprocess.run(['docker', 'build', '-q', '-t', 'kraft', '-f', os.path.join(DEPLOY, 'Dockerfile'), kraft.TOP], check=True)
+
+
+@pytest.fixture
+def compose(image):
+    project = Compose()
+    yield project
+    print(project('logs', '--tail', '20'))
+    project('--profile', 'spare', 'down', '-v', '-t', '0')
+
+
+def produce(values, halfway=lambda: None):
+    errors = []
+    producer = confluent_kafka.Producer({**BOOTSTRAP, 'enable.idempotence': True})
+    for i, value in enumerate(values):
+        producer.produce('orders', value, key=value, on_delivery=lambda error, _: errors.append(error))
+        if i % 100 == 0:
+            producer.flush(30)
+        if i == len(values) // 2 + 50:
+            halfway()
+    producer.flush(30)
+    assert errors == [None] * len(values)
+
+
+def consume(group, count):
+    consumer = confluent_kafka.Consumer({**BOOTSTRAP, 'group.id': group, 'auto.offset.reset': 'earliest'})
+    consumer.subscribe(['orders'])
+    values = sorted(message.value() for message in consumer.consume(count, 60))
+    consumer.close()
+    return values
+
+
+def replicas():
+    topic = confluent_kafka.Producer(BOOTSTRAP).list_topics('orders', timeout=30).topics['orders']
+    return [broker for partition in topic.partitions.values() for broker in partition.replicas]
+
+
+def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose):
+    values = [b'%05d' % i for i in range(20000)]
+    compose.up()
+    compose.admin('kafka-1', 'topics', 'create', '--topic', 'orders', '--partitions', '12')
+    produce(values, halfway=lambda: compose('kill', 'kafka-2'))
+    assert len(replicas()) == 36
+    assert consume('after-kill', len(values)) == values
+
+    compose.up('kafka-2', 'kafka-4')
+    compose.admin('kafka-1', 'rebalance', '--execute', '--wait')
+    assert 4 in replicas()
+    compose.admin('kafka-1', 'brokers', 'drain', '--broker', '4', '--wait')
+    compose('rm', '-sf', 'kafka-4')
+    compose.admin('kafka-1', 'brokers', 'unregister', '--broker', '4')
+    assert sorted(replicas()) == [1] * 12 + [2] * 12 + [3] * 12
+
+    compose('down')
+    compose.up()
+    assert consume('after-restart', len(values)) == values
+
+
+def foreign(prefix, **more):
+    return {prefix + name: value for name, value in {
+        'NODE_ID': '0', 'PROCESS_ROLES': 'controller,broker', 'LISTENERS': 'PLAINTEXT://:9092,CONTROLLER://:9093',
+        'ADVERTISED_LISTENERS': 'PLAINTEXT://localhost:9092', 'CONTROLLER_LISTENER_NAMES': 'CONTROLLER',
+        'CONTROLLER_QUORUM_VOTERS': '0@kafka:9093'}.items()} | more
+
+
+SERVICES = {
+    'ours': None,
+    'one setting, any user': {'user': '10001:10001', 'read_only': True, 'environment': {'KAFKA_NUM_PARTITIONS': '2'},
+                              'volumes': ['data:/var/lib/kafka/data']},
+    'apache': {'environment': foreign('KAFKA_', CLUSTER_ID='MkU3OEVBNTcwNTJENDM2Qk', KAFKA_LOG_DIRS='/tmp/kraft-combined-logs'),
+               'volumes': ['data:/tmp/kraft-combined-logs'],
+               'healthcheck': {'test': 'nc -z localhost 9092 && /opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092'}},
+    'apache, parent mounted': {'environment': foreign('KAFKA_'), 'volumes': ['data:/var/lib/kafka']},
+    'bitnami': {'environment': foreign('KAFKA_CFG_', ALLOW_PLAINTEXT_LISTENER='yes'), 'volumes': ['data:/bitnami/kafka'],
+                'healthcheck': {'test': 'kafka-topics.sh --list --bootstrap-server localhost:9092'}},
+    'bitnami, parent mounted': {'environment': foreign('KAFKA_CFG_'), 'volumes': ['data:/bitnami']},
+}
+
+
+@pytest.mark.parametrize('name', SERVICES)
+def test_one_node_keeps_its_data_over_down_and_up(compose, tmp_path, name):
+    compose.file = os.path.join(DEPLOY, 'compose.single.yaml')
+    if SERVICES[name]:
+        compose.file = tmp_path / 'compose.yaml'
+        service = {'image': 'kraft', 'pull_policy': 'never', 'ports': ['127.0.0.1:9092:9092'], **SERVICES[name]}
+        compose.file.write_text(json.dumps({'services': {'kafka': service}, 'volumes': {'data': None}}))
+    compose.up()
+    produce([b'kept'])
+    assert ('advertises only localhost' in compose('logs')) == (name != 'ours')
+    compose('down')
+    compose.up()
+    assert compose.admin('kafka', 'consume', '--topic', 'orders', '--from-beginning', '--exit-eof') == 'kept\n'
