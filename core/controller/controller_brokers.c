@@ -5,6 +5,7 @@
 // unless the new process shows the same log directories at the same endpoints: directories are locked by
 // their process, so the old one is gone although its session has not run out.
 #include "core/controller/controller_priv.h"
+#include "core/controller/drain.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
 #include "core/protocol/gen/controller_registration_request.h"
@@ -238,6 +239,8 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     if (no.code != KE_NONE)
         return;
     controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
+    if (records->count + 1 < CONTROLLER_RECORDS_MAX)
+        drain__set_mark(c->image, b->id, false, records);
     struct kp_unregister_broker_record *r =
         &record_list_add(records, METADATA_UNREGISTER_BROKER, 0)->body.unregister_broker;
     r->broker_id = b->id;

@@ -7,6 +7,7 @@
 // before fenced ones, and the leader is always an unfenced one. For partitions added to a topic the order
 // begins with the racks and brokers that lead the fewest of its partitions.
 #include "core/controller/controller_priv.h"
+#include "core/controller/drain.h"
 
 struct ring {
     broker_id *ids; // brokers, in order
@@ -76,19 +77,6 @@ static void shuffle(struct controller *c, void *items, int32_t count, size_t siz
     }
 }
 
-// Whether every directory of the broker is closed to new replicas.
-static bool cordoned(const struct image_broker *b)
-{
-    for (int32_t i = 0; i < b->log_dirs_count; i++) {
-        bool closed = false;
-        for (int32_t k = 0; k < b->cordoned_dirs_count && !closed; k++)
-            closed = uuid_equal(b->log_dirs[i], b->cordoned_dirs[k]);
-        if (!closed)
-            return false;
-    }
-    return b->log_dirs_count > 0;
-}
-
 static struct rack *rack_named(struct racks *racks, struct slice name)
 {
     for (int32_t i = 0; i < racks->count; i++)
@@ -103,7 +91,7 @@ static void collect(struct controller *c, struct racks *racks)
     size_t all = (size_t)image_broker_count(c->image);
     *racks = (struct racks){.items = arena_zalloc(c->arena, all * sizeof *racks->items + 1), .epoch = -1};
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        if (cordoned(b))
+        if (drain__why_closed(c->image, b->id))
             continue;
         struct rack *rack = rack_named(racks, b->rack);
         struct ring *ring = image_broker_active(b) ? &rack->unfenced : &rack->fenced;
@@ -219,7 +207,8 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
     collect(c, &racks);
     if (factor < 1 || factor > racks.brokers)
         return controller__refuse(c, KE_INVALID_REPLICATION_FACTOR,
-                                  "Replication factor %d cannot be reached: %d broker(s) are registered.",
+                                  "Replication factor %d cannot be reached: %d broker(s) are registered and "
+                                  "neither drained nor cordoned.",
                                   factor, racks.brokers);
     if (racks.unfenced == 0)
         return controller__refuse(c, KE_INVALID_REPLICATION_FACTOR,
@@ -284,8 +273,7 @@ bool controller__add_partition(struct controller *c, struct record_list *records
     return true;
 }
 
-struct refusal controller__check_assignment(struct controller *c, const broker_id *ids, int32_t count,
-                                            int32_t factor)
+struct refusal controller__check_replicas(struct controller *c, const broker_id *ids, int32_t count)
 {
     if (count <= 0)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
@@ -302,6 +290,17 @@ struct refusal controller__check_assignment(struct controller *c, const broker_i
                 return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
                                           "The assignment names broker %d twice for one partition.", ids[i]);
     }
+    return NO_REFUSAL;
+}
+
+struct refusal controller__check_assignment(struct controller *c, const broker_id *ids, int32_t count,
+                                            int32_t factor)
+{
+    struct refusal no = controller__check_replicas(c, ids, count);
+    if (no.code == KE_NONE)
+        no = drain__check_open(c, broker_list_of(ids, count));
+    if (no.code != KE_NONE)
+        return no;
     if (factor >= 0 && count != factor)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
                                   "The assignment gives one partition %d replica(s) and others %d.", count,

@@ -64,6 +64,8 @@ struct uuid controller__default_dir(const struct image *img, broker_id id);
 // Appends the record of a new partition on `replicas`. False: none of them may lead.
 bool controller__add_partition(struct controller *c, struct record_list *records, struct uuid topic,
                                partition_id index, const broker_id *replicas, int32_t count);
+// Checks that a list of replicas is not empty and names registered brokers, each once.
+struct refusal controller__check_replicas(struct controller *c, const broker_id *ids, int32_t count);
 // Judges replicas that a user has listed; `factor` -1 = any, else the number that other partitions have.
 struct refusal controller__check_assignment(struct controller *c, const broker_id *ids, int32_t count,
                                             int32_t factor);

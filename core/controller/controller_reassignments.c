@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartitionReassignments and ListPartitionReassignments.
 #include "core/controller/controller_moves.h"
+#include "core/controller/drain.h"
 #include "core/controller/reassignment.h"
+#include "core/controller/topic_growth.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
@@ -18,19 +20,22 @@ typedef struct kp_list_partition_reassignments_response_ongoing_partition_reassi
 static bool seen_before(struct controller *c, struct hmap *seen, const struct image_topic *t,
                         partition_id index)
 {
-    struct {
-        struct uuid topic;
-        partition_id index;
-    } key = {topic_id(t), index};
-    return controller__seen(seen, arena_dup_slice(c->arena, slice_of(&key, sizeof key)));
+    return controller__seen(seen, reassignment__key(c->arena, topic_id(t), index));
 }
 
 static struct refusal check_target(struct controller *c, const struct image_partition *p,
                                    struct broker_list target, bool allow_factor_change)
 {
-    struct refusal no = controller__check_assignment(c, target.ids, target.count, -1);
+    struct refusal no = controller__require(c, CAPABILITY_REASSIGNMENT, KE_INVALID_REPLICA_ASSIGNMENT);
+    if (no.code == KE_NONE)
+        no = controller__check_replicas(c, target.ids, target.count);
+    if (no.code == KE_NONE)
+        no = drain__check_open(c, broker_list_minus(c->arena, target, PARTITION_LIST(p, replicas)));
     if (no.code != KE_NONE)
         return no;
+    if (p->replicas_count + broker_list_missing(target, PARTITION_LIST(p, replicas)) > IMAGE_REPLICAS_MAX)
+        return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
+                                  "Old and new replicas together must not exceed %d.", IMAGE_REPLICAS_MAX);
     int32_t factor = p->replicas_count - p->adding_count;
     if (!allow_factor_change && target.count != factor)
         return controller__refuse(
@@ -55,8 +60,11 @@ static struct refusal alter(struct controller *c, const struct image_topic *t, c
     if (in->replicas_count < 0)
         return reassignment__cancel(c, t, in->partition_index, records);
     struct refusal no = check_target(c, p, BROKER_LIST(in, replicas), allow_factor_change);
-    if (no.code == KE_NONE)
-        reassignment__start(c, t, in->partition_index, BROKER_LIST(in, replicas), records);
+    if (no.code != KE_NONE)
+        return no;
+    reassignment__start(c, t, in->partition_index, BROKER_LIST(in, replicas), records);
+    if (in->replicas_count != p->replicas_count - p->adding_count && records->count < CONTROLLER_RECORDS_MAX)
+        topic_growth__stop(c->image, topic_id(t), records);
     return no;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreateTopics and DeleteTopics.
 #include "core/controller/controller_priv.h"
+#include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/delete_topics_request.h"
@@ -88,7 +89,8 @@ static struct refusal placement_of(struct controller *c, const creatable_topic *
     if (in->assignments_count > 0)
         return manual_placement(c, in, out);
     int32_t count = partitions_asked(c, in);
-    int32_t factor = in->replication_factor == -1 ? c->opts->replication_factor : in->replication_factor;
+    int32_t factor =
+        in->replication_factor == -1 ? topic_growth__default_factor(c, in->name) : in->replication_factor;
     if (count < 1)
         return controller__refuse(c, KE_INVALID_PARTITIONS, "A topic has at least one partition, not %d.",
                                   count);
@@ -227,6 +229,8 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
     uint32_t before = records->count;
     struct uuid id = new_topic_id(c);
     no = topic_records(c, in, &placed, configs, id, records);
+    if (in->replication_factor == -1 && in->assignments_count <= 0)
+        topic_growth__start(in->name, id, placed.factor, records);
     if (no.code == KE_NONE && records->count > CONTROLLER_RECORDS_MAX)
         no = controller__refuse(c, KE_POLICY_VIOLATION,
                                 "One request can make at most %d topics and partitions.",

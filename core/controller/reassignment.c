@@ -2,6 +2,15 @@
 // Starting, replacing and reverting the reassignment of one partition.
 #include "core/controller/reassignment.h"
 
+struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)
+{
+    struct {
+        struct uuid topic;
+        partition_id index;
+    } key = {topic, index};
+    return arena_dup_slice(arena, slice_of(&key, sizeof key));
+}
+
 struct broker_list reassignment__original(struct arena *arena, const struct image_partition *p)
 {
     return broker_list_minus(arena, PARTITION_LIST(p, replicas), PARTITION_LIST(p, adding));

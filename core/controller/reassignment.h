@@ -8,6 +8,9 @@
 #include "core/controller/broker_list.h"
 #include "core/controller/controller_priv.h"
 
+// A key for the partition in an HMAP_SLICE map.
+struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index);
+
 // The replicas that a partition had before its reassignment, and those it will have afterwards. Both are the
 // current replicas if none is running.
 struct broker_list reassignment__original(struct arena *arena, const struct image_partition *p);

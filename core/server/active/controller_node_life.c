@@ -14,6 +14,7 @@ static void tick_cb(struct node_timer *t)
     struct controller_node *cn = OF(t, tick);
     if (cn->state == CONTROLLER_SERVING)
         controller_node_run(cn, &controller_op_expire);
+    controller_node_move_replicas(cn);
     if (cn->state == CONTROLLER_ACTIVATING && cn->activate_again)
         controller_node_activate(cn);
     node_timer_start(cn->opts.loop, &cn->tick, CONTROLLER_TICK_MS);
@@ -120,6 +121,7 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
         image_unref(cn->latest);
         cn->latest = image_ref(image);
     }
+    controller_node_move_replicas(cn);
     if (cn->opts.on_image)
         cn->opts.on_image(cn->opts.data, image);
 }

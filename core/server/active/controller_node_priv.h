@@ -53,6 +53,8 @@ struct controller_node {
     struct node_timer noop_timer;        // idle no-op
     struct node_timer balance_timer;     // preferred leaders
     struct node_timer unclean_timer;     // unclean elections
+    bool mover_queued;                   // a step of the move plan is queued or in flight
+    uint32_t mover_cursor;               // where the next one continues
     struct list watches;                 // heartbeat connections
     struct list waiters;                 // parked fetches
     log_offset high_watermark;           // as last told to them
@@ -72,7 +74,8 @@ void controller_node_run(struct controller_node *cn,
 void controller_node_activate(
     struct controller_node *cn); // queues the first operation of a term, before all others
 void controller_node_fence(struct controller_node *cn, broker_id id,
-                           broker_epoch epoch); // queues the fencing of a gone broker
+                           broker_epoch epoch);                 // queues the fencing of a gone broker
+void controller_node_move_replicas(struct controller_node *cn); // queues a step of the move plan, if any
 void controller_node_fail_list(struct list *ops, enum kafka_error error);
 void controller_node_activated(struct controller_node *cn);     // the first records of the term are committed
 void controller_node_probe_brokers(struct controller_node *cn); // is anybody gone? on becoming active

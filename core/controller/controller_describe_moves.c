@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
+#include "core/controller/drain.h"
+#include "core/controller/plan_runner.h"
+#include "core/protocol/gen/describe_move_plan_request.h"
+#include "core/protocol/gen/describe_move_plan_response.h"
+#include "core/protocol/gen/describe_replicas_request.h"
+#include "core/protocol/gen/describe_replicas_response.h"
+
+static void describe_brokers(struct controller *c, struct kp_describe_replicas_response *out)
+{
+    out->brokers = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *out->brokers + 1);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
+        out->brokers[out->brokers_count++] = (struct kp_describe_replicas_response_broker){
+            .broker_id = b->id,
+            .rack = arena_dup_slice(c->arena, b->rack),
+            .fenced = b->fenced,
+            .stopping = b->in_controlled_shutdown,
+            .drained = drain__marked(c->image, b->id),
+            .accepts_replicas = !drain__why_closed(c->image, b->id),
+            .heartbeat_age_ms =
+                (int64_t)(c->now - controller_session_of(c->sessions, b->id, b->epoch)->heard) / 1000};
+}
+
+static void describe_partition(struct controller *c, const struct image_partition *p,
+                               struct kp_describe_replicas_response_partition *out)
+{
+    struct broker_list offline = broker_list_create(c->arena, p->replicas_count);
+    for (uint32_t i = 0; i < p->replicas_count; i++) {
+        const struct image_broker *b = partition_in_isr(p, p->ids[i]) && p->leader != LEADER_NONE
+                                           ? NULL
+                                           : image_broker(c->image, p->ids[i]);
+        if (b && !image_broker_dir_online(b, partition_directory(p, i)))
+            offline.ids[offline.count++] = b->id;
+    }
+    out->leader = p->leader;
+    BROKER_LIST_STORE(out, replicas, broker_list_copy(c->arena, PARTITION_LIST(p, replicas)));
+    BROKER_LIST_STORE(out, isr, broker_list_copy(c->arena, PARTITION_LIST(p, isr)));
+    BROKER_LIST_STORE(out, adding, broker_list_copy(c->arena, PARTITION_LIST(p, adding)));
+    BROKER_LIST_STORE(out, removing, broker_list_copy(c->arena, PARTITION_LIST(p, removing)));
+    BROKER_LIST_STORE(
+        out, eligible,
+        broker_list_copy(c->arena, p->elr_count > 0 ? PARTITION_LIST(p, elr) : PARTITION_LIST(p, last_elr)));
+    BROKER_LIST_STORE(out, offline, offline);
+}
+
+static void describe_topic(struct controller *c, const struct image_topic *t, broker_id holder,
+                           struct kp_describe_replicas_response *response)
+{
+    struct kp_describe_replicas_response_topic out = {.name = arena_dup_slice(c->arena, topic_name(t)),
+                                                      .topic_id = topic_id(t),
+                                                      .min_insync_replicas = controller__min_isr(c, t)};
+    out.partitions = arena_alloc(c->arena, (size_t)topic_partition_count(t) * sizeof *out.partitions + 1);
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        if (!p || (holder >= 0 && !partition_has_replica(p, holder)))
+            continue;
+        out.partitions[out.partitions_count] =
+            (struct kp_describe_replicas_response_partition){.partition_index = i};
+        describe_partition(c, p, &out.partitions[out.partitions_count++]);
+    }
+    if (out.partitions_count > 0)
+        response->topics[response->topics_count++] = out;
+}
+
+void controller_describe_replicas(struct controller *c, const struct kp_describe_replicas_request *in,
+                                  struct kp_describe_replicas_response *out, struct record_list *records)
+{
+    kp_describe_replicas_response_init(out);
+    describe_brokers(c, out);
+    const struct image_topic *t = slice_is_null(in->topic) ? NULL : image_topic_named(c->image, in->topic);
+    out->topics =
+        arena_alloc(c->arena, (t ? 1 : (size_t)image_topic_count(c->image) + 1) * sizeof *out->topics);
+    if (t)
+        describe_topic(c, t, in->broker_id, out);
+    else if (!slice_is_null(in->topic))
+        out->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    else
+        while ((t = image_topic_next(c->image, t)) != NULL)
+            describe_topic(c, t, in->broker_id, out);
+}
+
+// Lists running moves, or pending moves that are blocked, until the response has `limit`.
+static void describe_moves(struct controller *c, struct plan_moves moves, bool running, int32_t limit,
+                           struct kp_describe_move_plan_response *response)
+{
+    for (const struct plan_move *m = moves.items;
+         m < moves.items + moves.count && response->moves_count < limit; m++) {
+        const struct image_partition *p = image_partition(c->image, m->topic, m->index);
+        const char *obstacle = p ? plan_move_obstacle(c, m, p) : NULL;
+        if (!p || (!running && !obstacle))
+            continue;
+        struct kp_describe_move_plan_response_move *out = &response->moves[response->moves_count++];
+        *out = (struct kp_describe_move_plan_response_move){
+            .topic = arena_dup_slice(c->arena, topic_name(image_topic(c->image, m->topic))),
+            .partition_index = m->index,
+            .size = m->size,
+            .leader = p->leader,
+            .running = running,
+            .blocked_by = slice_str(obstacle)};
+        BROKER_LIST_STORE(out, from, m->from);
+        BROKER_LIST_STORE(out, to, m->to);
+    }
+}
+
+void controller_describe_plan(struct controller *c, const struct kp_describe_move_plan_request *in,
+                              struct kp_describe_move_plan_response *out, struct record_list *records)
+{
+    struct plan plan = plan_read(c->image);
+    *out = (struct kp_describe_move_plan_response){.state = (int8_t)plan.state,
+                                                   .started_ms = plan.started_ms,
+                                                   .throttle = plan.throttle,
+                                                   .concurrency = (int32_t)plan.concurrency,
+                                                   .moves_total = plan.moves_total,
+                                                   .moves_done = plan.moves_done,
+                                                   .moves_skipped = plan.moves_skipped,
+                                                   .bytes_total = plan.bytes_total,
+                                                   .bytes_done = plan.bytes_done};
+    const struct image_config *goals = private_state_section(c->image, PLAN_GOALS);
+    out->goals = arena_alloc(c->arena, (size_t)goals->entries_count * sizeof *out->goals + 1);
+    for (int32_t i = 0; i < goals->entries_count; i++)
+        out->goals[out->goals_count++] = arena_dup_slice(c->arena, goals->entries[i].key);
+    struct plan_moves running = plan_read_running(c->image, c->arena);
+    int32_t limit =
+        running.count +
+        (in->pending_limit < 0 || in->pending_limit > PLAN_SCAN_MOVES ? PLAN_SCAN_MOVES : in->pending_limit);
+    out->moves = arena_alloc(c->arena, (size_t)limit * sizeof *out->moves + 1);
+    describe_moves(c, running, true, limit, out);
+    for (int64_t chunk = 0, scanned = 0;
+         plan_active(&plan) && chunk < plan.chunks && scanned < PLAN_SCAN_MOVES; chunk++) {
+        struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena);
+        describe_moves(c, pending, false, limit, out);
+        scanned += pending.count;
+    }
+}

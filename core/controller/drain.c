@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which brokers take new replicas.
+#include "core/controller/drain.h"
+
+#include <stdio.h>
+
+#include "core/controller/private_state.h"
+
+#define SECTION "drained" // keys are broker ids
+
+bool drain__marked(const struct image *img, broker_id id)
+{
+    if (private_state_section(img, SECTION)->entries_count == 0)
+        return false;
+    char key[12];
+    (void)snprintf(key, sizeof key, "%d", id);
+    return !slice_is_null(private_state_get(img, SECTION, slice_str(key)));
+}
+
+void drain__set_mark(const struct image *img, broker_id id, bool drained, struct record_list *records)
+{
+    if (drain__marked(img, id) != drained)
+        private_state_set(records, SECTION, slice_str(arena_printf(records->arena, "%d", id)),
+                          drained ? SLICE_LIT("true") : SLICE_NULL);
+}
+
+static bool fully_cordoned(const struct image_broker *b)
+{
+    for (int32_t i = 0; i < b->log_dirs_count; i++) {
+        bool cordoned = false;
+        for (int32_t k = 0; k < b->cordoned_dirs_count && !cordoned; k++)
+            cordoned = uuid_equal(b->log_dirs[i], b->cordoned_dirs[k]);
+        if (!cordoned)
+            return false;
+    }
+    return b->log_dirs_count > 0;
+}
+
+const char *drain__why_closed(const struct image *img, broker_id id)
+{
+    const struct image_broker *b = image_broker(img, id);
+    if (!b)
+        return "is not registered";
+    if (drain__marked(img, id))
+        return "is drained (see kraft-admin brokers undrain)";
+    return fully_cordoned(b) ? "has all its log directories cordoned" : NULL;
+}
+
+struct refusal drain__check_open(struct controller *c, struct broker_list brokers)
+{
+    for (int32_t i = 0; i < brokers.count; i++) {
+        const char *why = drain__why_closed(c->image, brokers.ids[i]);
+        if (why)
+            return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
+                                      "Broker %d takes no new replicas: it %s.", brokers.ids[i], why);
+    }
+    return NO_REFUSAL;
+}

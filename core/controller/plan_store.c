@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// The text form of the move plan.
+#include "core/controller/plan_store.h"
+
+#include "core/base/strbuf.h"
+
+#define CHUNK_BYTES 2048           // a chunk is closed when it has this much
+#define CHUNKS_MAX 3000            // one batch can write them all, or delete them all
+#define APPEND_BYTES_MAX (6 << 20) // with other operations this stays below the size limit of a batch
+#define PLAN_FIELDS (sizeof(struct plan) / sizeof(int64_t))
+
+struct slice plan_take_field(struct slice *text, char separator)
+{
+    if (text->len == 0)
+        return SLICE_LIT("");
+    const uint8_t *end = memchr(text->data, separator, text->len);
+    struct slice field = slice_of(text->data, end ? (size_t)(end - text->data) : text->len);
+    size_t used = field.len + (end != NULL);
+    *text = slice_of(text->data + used, text->len - used);
+    return field;
+}
+
+static int64_t take_number(struct slice *text, char separator)
+{
+    struct slice digits = plan_take_field(text, separator);
+    uint64_t number = 0;
+    for (size_t i = 0; i < digits.len; i++)
+        number = number * 10 + (uint64_t)(digits.data[i] - '0');
+    return (int64_t)(number & INT64_MAX);
+}
+
+static struct broker_list take_brokers(struct slice *text, struct arena *arena)
+{
+    struct slice ids = plan_take_field(text, ' ');
+    struct broker_list list = broker_list_create(arena, (int32_t)ids.len);
+    while (ids.len > 0)
+        list.ids[list.count++] = (broker_id)take_number(&ids, ',');
+    return list;
+}
+
+// A line that cannot be read yields a move of an unknown topic, which the runner skips.
+static struct plan_move take_move(struct slice *text, struct arena *arena)
+{
+    struct slice line = plan_take_field(text, '\n');
+    struct slice topic = plan_take_field(&line, ' ');
+    struct plan_move m = {.index = (partition_id)take_number(&line, ' ')};
+    m.size = take_number(&line, ' ');
+    m.from = take_brokers(&line, arena);
+    m.to = take_brokers(&line, arena);
+    if (m.from.count > 0 && m.to.count > 0)
+        (void)uuid_parse(topic, &m.topic);
+    return m;
+}
+
+static void print_move(struct strbuf *text, const struct plan_move *m)
+{
+    char topic[UUID_TEXT_BYTES];
+    uuid_format(m->topic, topic);
+    strbuf_printf(text, "%s %d %lld", topic, m->index, (long long)m->size);
+    for (int32_t i = 0; i < m->from.count; i++)
+        strbuf_printf(text, i ? ",%d" : " %d", m->from.ids[i]);
+    for (int32_t i = 0; i < m->to.count; i++)
+        strbuf_printf(text, i ? ",%d" : " %d", m->to.ids[i]);
+    strbuf_add_char(text, '\n');
+}
+
+static const char *chunk_section(int64_t chunk, struct arena *arena)
+{
+    return arena_printf(arena, "plan.pending.%lld", (long long)chunk);
+}
+
+struct plan plan_read(const struct image *img)
+{
+    struct slice text = private_state_get(img, "plan", SLICE_LIT("status"));
+    int64_t fields[PLAN_FIELDS];
+    for (size_t i = 0; i < PLAN_FIELDS; i++)
+        fields[i] = take_number(&text, ' ');
+    struct plan plan;
+    memcpy(&plan, fields, sizeof plan);
+    return plan;
+}
+
+struct plan_moves plan_read_chunk(const struct image *img, int64_t chunk, struct arena *arena)
+{
+    struct slice text = private_state_get(img, chunk_section(chunk, arena), SLICE_LIT("moves"));
+    size_t lines = 0;
+    for (struct slice rest = text; rest.len > 0; lines++)
+        (void)plan_take_field(&rest, '\n');
+    struct plan_moves moves = {arena_alloc(arena, lines * sizeof *moves.items + 1), 0};
+    while (text.len > 0)
+        moves.items[moves.count++] = take_move(&text, arena);
+    return moves;
+}
+
+struct plan_moves plan_read_running(const struct image *img, struct arena *arena)
+{
+    const struct image_config *running = private_state_section(img, PLAN_RUNNING);
+    struct plan_moves moves = {arena_alloc(arena, (size_t)running->entries_count * sizeof *moves.items + 1),
+                               0};
+    for (; moves.count < running->entries_count; moves.count++) {
+        struct slice line = running->entries[moves.count].value;
+        moves.items[moves.count] = take_move(&line, arena);
+    }
+    return moves;
+}
+
+// Stores the text, or deletes the key if it is empty, and frees the text.
+static void write_text(const char *section, const char *key, struct strbuf *text, struct record_list *records)
+{
+    private_state_set(records, section, slice_str(key), text->len > 0 ? strbuf_slice(text) : SLICE_NULL);
+    strbuf_fini(text);
+}
+
+void plan_write(const struct image *img, const struct plan *plan, struct record_list *records)
+{
+    struct plan stored = plan_read(img);
+    if (memcmp(&stored, plan, sizeof stored) == 0)
+        return;
+    int64_t fields[PLAN_FIELDS];
+    memcpy(fields, plan, sizeof fields);
+    struct strbuf text = {0};
+    for (size_t i = 0; i < PLAN_FIELDS; i++)
+        strbuf_printf(&text, i ? " %lld" : "%lld", (long long)fields[i]);
+    write_text("plan", "status", &text, records);
+}
+
+void plan_write_chunk(int64_t chunk, struct plan_moves moves, struct record_list *records)
+{
+    struct strbuf text = {0};
+    for (int32_t i = 0; i < moves.count; i++)
+        print_move(&text, &moves.items[i]);
+    write_text(chunk_section(chunk, records->arena), "moves", &text, records);
+}
+
+void plan_write_running(const struct plan_move *m, bool running, struct record_list *records)
+{
+    char topic[UUID_TEXT_BYTES];
+    uuid_format(m->topic, topic);
+    struct strbuf text = {0};
+    if (running)
+        print_move(&text, m);
+    write_text(PLAN_RUNNING, arena_printf(records->arena, "%s:%d", topic, m->index), &text, records);
+}
+
+bool plan_append(struct plan *plan, struct plan_moves moves, struct record_list *records)
+{
+    size_t written = 0;
+    for (const struct plan_move *m = moves.items, *end = m + moves.count; m < end;) {
+        struct strbuf text = {0};
+        bool overflow = false;
+        for (; m < end && text.len < CHUNK_BYTES; m++) {
+            print_move(&text, m);
+            overflow |=
+                __builtin_add_overflow(plan->bytes_total, m->size * plan_move_copies(m), &plan->bytes_total);
+        }
+        written += text.len;
+        write_text(chunk_section(plan->chunks++, records->arena), "moves", &text, records);
+        if (overflow || written > APPEND_BYTES_MAX || plan->chunks > CHUNKS_MAX)
+            return false;
+    }
+    plan->moves_total += moves.count;
+    return true;
+}

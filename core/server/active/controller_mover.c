@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// Queues the steps of the move plan, and of growing internal topics, on the active controller.
+#include "core/base/mem.h"
+#include "core/controller/controller_moves.h"
+#include "core/server/active/controller_node_priv.h"
+
+struct step {
+    struct controller_op op; // first member
+    struct arena arena;      // op.arena
+    bool of_plan;            // a plan was active when it was decided
+    uint32_t records;        // that it wrote
+    log_offset offset;       // of the image that it saw
+};
+
+// Topics do not grow while a plan runs: that would invalidate its moves.
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    struct step *step = (struct step *)op;
+    step->of_plan = controller_plan_active(c->image);
+    if (step->of_plan)
+        controller_step_plan(c, &op->node->mover_cursor, records);
+    else
+        controller_grow_topics(c, records);
+    step->records = records->count;
+    step->offset = image_offset(c->image);
+}
+
+static void fail(struct controller_op *op, enum kafka_error error) {} // the next tick tries again
+
+static void reply(struct controller_op *op)
+{
+    struct step *step = (struct step *)op;
+    struct controller_node *cn = op->node;
+    if (op->committed && step->records > 0 && step->of_plan && !controller_plan_active(cn->committed))
+        log_info(cn->opts.log, "controller", "the move plan has ended", "offset=%lld",
+                 (long long)image_offset(cn->committed));
+    bool again = op->committed && image_offset(cn->committed) > step->offset;
+    arena_fini(&step->arena);
+    mem_free(step);
+    cn->mover_queued = false;
+    if (again)
+        controller_node_move_replicas(cn);
+}
+
+void controller_node_move_replicas(struct controller_node *cn)
+{
+    static const struct controller_op_type type = {
+        .name = "move replicas", .decide = decide, .fail = fail, .reply = reply};
+    if (cn->state != CONTROLLER_SERVING || cn->stopping || cn->mover_queued ||
+        !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed)))
+        return;
+    struct step *step = mem_zalloc(sizeof *step);
+    arena_init(&step->arena);
+    step->op = (struct controller_op){.type = &type, .arena = &step->arena};
+    cn->mover_queued = true;
+    controller_node_submit(cn, &step->op);
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeFollowers (Kraft only): what the leader of a partition knows about its followers.
+#include "core/protocol/gen/describe_followers_request.h"
+#include "core/protocol/gen/describe_followers_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/server/api/api.h"
+#include "core/server/partition/partition_lookup.h"
+
+static int64_t age_ms(time_ms now, time_ms then)
+{
+    if (then == 0)
+        return -1;
+    return now > then ? now - then : 0;
+}
+
+static void describe(struct request *rq, const struct partition_state *s,
+                     struct kp_describe_followers_response *out)
+{
+    time_ms now = node_wall(node_loop_node(rq->loop->loop));
+    out->log_end_offset = s->log_end;
+    out->high_watermark = s->high_watermark;
+    out->followers = arena_alloc(&rq->arena, (size_t)s->others_count * sizeof *out->followers + 1);
+    for (int32_t i = 0; i < s->others_count; i++) {
+        const struct replica_progress *f = &s->others[i];
+        out->followers[out->followers_count++] = (struct kp_describe_followers_response_follower){
+            .broker_id = f->id,
+            .log_end_offset = f->log_end,
+            .fetch_age_ms = age_ms(now, f->last_fetch_ms),
+            .caught_up_age_ms = age_ms(now, f->caught_up_ms),
+            .stale_epoch = f->epoch >= 0 && f->epoch != f->registered_epoch};
+    }
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_describe_followers_request *in = REQUEST_DECODE(rq, describe_followers_request);
+    if (!in)
+        return;
+    struct kp_describe_followers_response out;
+    kp_describe_followers_response_init(&out);
+    struct partition *p = partition_lookup(rq, in->topic, in->partition_index, ACL_DESCRIBE, &out.error_code);
+    if (p) {
+        mutex_lock(&p->lock);
+        out.error_code = partition_check_locked(p, -1, true);
+        if (out.error_code == KE_NONE)
+            describe(rq, &p->state, &out);
+        mutex_unlock(&p->lock);
+        partition_unref(p);
+    }
+    REQUEST_REPLY(rq, describe_followers_response, &out);
+}
+
+const struct request_api api_describe_followers = {.key = KP_API_DESCRIBE_FOLLOWERS, .on_broker = handle};

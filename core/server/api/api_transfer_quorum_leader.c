@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// TransferQuorumLeader (Kraft only): the active controller hands its leadership to another voter.
+//
+// The response means that the transfer has begun. DescribeQuorum shows its outcome.
+#include "core/protocol/gen/transfer_quorum_leader_request.h"
+#include "core/protocol/gen/transfer_quorum_leader_response.h"
+#include "core/server/active/controller_node_priv.h"
+#include "core/server/active/quorum_change.h"
+#include "core/server/api/controller_api.h"
+
+static enum kafka_error transfer(struct request *rq, const struct kp_transfer_quorum_leader_request *in)
+{
+    struct controller_node *cn = rq->listener->controller_node;
+    if (!authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return KE_CLUSTER_AUTHORIZATION_FAILED;
+    if (!controller_node_is_serving(cn))
+        return KE_NOT_CONTROLLER;
+    struct quorum *quorum = controller_node_quorum(cn);
+    if (in->leader_epoch != quorum_term(quorum))
+        return KE_FENCED_LEADER_EPOCH;
+    return quorum_change_error(quorum_transfer_leadership(quorum, in->voter_id), CHANGE_UPDATE);
+}
+
+static void handle_on_controller(struct request *rq)
+{
+    struct kp_transfer_quorum_leader_request *in = REQUEST_DECODE(rq, transfer_quorum_leader_request);
+    if (!in)
+        return;
+    struct kp_transfer_quorum_leader_response out = {.error_code = (int16_t)transfer(rq, in)};
+    if (out.error_code == KE_NOT_CONTROLLER && rq->embedded_cb)
+        controller_envelope_refuse(rq);
+    REQUEST_REPLY(rq, transfer_quorum_leader_response, &out);
+}
+
+const struct request_api api_transfer_quorum_leader = {.key = KP_API_TRANSFER_QUORUM_LEADER,
+                                                       .on_broker = forward_handler,
+                                                       .on_controller = handle_on_controller};
