@@ -139,7 +139,7 @@ static struct refusal add_moves(struct plan_change *change, struct slice goal, s
     return NO_REFUSAL;
 }
 
-static struct refusal accept(struct plan_change *change, const request *in, const struct proposal *p)
+static struct refusal adopt(struct plan_change *change, const request *in, const struct proposal *p)
 {
     struct controller *c = change->c;
     if (plan_active(&change->plan)) {
@@ -187,7 +187,7 @@ static struct refusal start(struct plan_change *change, const request *in)
     if (no.code == KE_NONE)
         no = read_proposal(change->c, in, &proposal);
     if (no.code == KE_NONE)
-        no = accept(change, in, &proposal);
+        no = adopt(change, in, &proposal);
     if (no.code == KE_NONE)
         set_limits(change, in);
     hmap_fini(&proposal.by_partition);

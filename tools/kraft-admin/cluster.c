@@ -5,6 +5,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/brokers.h"
 
 static int cluster(struct admin *a)
 {
@@ -57,7 +58,9 @@ static int unregister(struct admin *a)
     if (r.error_code)
         return admin_refusal(a, slice_str(text), r.error_code, r.error_message);
     static const struct view view = {.line = "broker {broker} is no longer registered"};
-    return admin_print(a, json_pack("{s:i}", "broker", (int)id), &view);
+    return admin_print(
+        a, json_pack("{s:i, s:i}", "broker", (int)id, "replicas", brokers_warn_of_replicas(a, q.broker_id)),
+        &view);
 }
 
 static const struct args_option cluster_options[] = {

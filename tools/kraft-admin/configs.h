@@ -3,12 +3,8 @@
 #ifndef KRAFT_TOOLS_ADMIN_CONFIGS_H
 #define KRAFT_TOOLS_ADMIN_CONFIGS_H
 
+#include "core/metadata/image.h" // the resource types
 #include "tools/kraft-admin/admin.h"
-
-#define CONFIG_RESOURCE_TOPIC 2
-#define CONFIG_RESOURCE_BROKER 4
-#define CONFIG_RESOURCE_CLIENT_METRICS 16
-#define CONFIG_RESOURCE_GROUP 32
 
 // Sets the KEY=VALUE of each option `set` and takes back the KEY of each option `unset`. Heeds --dry-run.
 // ADMIN_OK or an exit code.

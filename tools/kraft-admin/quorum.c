@@ -6,12 +6,12 @@
 #include "core/protocol/gen/describe_quorum_response.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
-#include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/quorum.h"
 
 typedef struct kp_describe_quorum_response_replica_state replica_state;
 typedef struct kp_describe_quorum_response_partition_data quorum_state;
 
-static int ask(struct admin *a, struct kp_describe_quorum_response *r, const quorum_state **state)
+int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quorum_state **state)
 {
     struct kp_describe_quorum_request q;
     struct kp_describe_quorum_request_topic_data topic;
@@ -85,7 +85,7 @@ static int quorum_describe(struct admin *a)
                                                  {"LAG", "{lag|-}"},
                                                  {"DIRECTORY", "{directory|-}"},
                                                  {"ADDRESS", "{address|-}"}}};
-    int status = ask(a, &r, &s);
+    int status = quorum_ask(a, &r, &s);
     if (status)
         return status;
     json_t *rows = json_array();
@@ -111,7 +111,7 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
             (void)admin_usage(a, "--directory-id is 22 characters, as kraft-format prints it");
         return good;
     }
-    if (ask(a, &r, &s))
+    if (quorum_ask(a, &r, &s))
         return false;
     int32_t count = voter ? s->current_voters_count : s->observers_count;
     const replica_state *rows = voter ? s->current_voters : s->observers;
@@ -211,6 +211,10 @@ static const struct args_option remove_options[] = {
     {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
     {0},
 };
+static const struct args_option transfer_options[] = {
+    {"to", "ID", "the voter that takes over (default: any that is caught up)"},
+    {0},
+};
 
 const struct admin_verb quorum_verbs[] = {
     {{.name = "quorum describe",
@@ -227,5 +231,10 @@ const struct admin_verb quorum_verbs[] = {
       .options = remove_options,
       .example = "kraft-admin quorum remove --node 2"},
      quorum_remove},
+    {{.name = "quorum transfer",
+      .purpose = "make another voter the active controller",
+      .options = transfer_options,
+      .example = "kraft-admin quorum transfer --to 2"},
+     quorum_transfer},
     {.run = NULL},
 };

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "tools/kraft-admin/configs.h"
+#include "tools/kraft-admin/moves.h"
 #include "tools/kraft-admin/topics.h"
 
 #define TOPICS_WAIT_MS 30000 // how long the servers may take until all see the change
@@ -224,18 +225,24 @@ static int set_partitions(struct admin *a, const char *name, int32_t count)
 
 static int topics_alter(struct admin *a)
 {
-    int64_t partitions;
+    int64_t partitions, factor;
+    struct kp_alter_move_plan_request limits;
     const char *name = admin_need(a, "topic");
     if (!name)
         return ADMIN_USAGE;
-    if (!args_number(&a->args, "partitions", 1, INT32_MAX, 0, &partitions))
+    if (!args_number(&a->args, "partitions", 1, INT32_MAX, 0, &partitions) ||
+        !args_number(&a->args, "replication-factor", 1, INT16_MAX, 0, &factor))
         return admin_usage(a, "%s", a->args.error);
     bool configs = args_value(&a->args, "config") || args_value(&a->args, "delete-config");
-    if (!partitions && !configs)
-        return admin_usage(a, "--partitions, --config or --delete-config is needed");
-    int status = partitions ? set_partitions(a, name, (int32_t)partitions) : ADMIN_OK;
+    if (!partitions && !configs && !factor)
+        return admin_usage(a, "--partitions, --replication-factor, --config or --delete-config is needed");
+    int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
+    if (status == ADMIN_OK && partitions)
+        status = set_partitions(a, name, (int32_t)partitions);
     if (status == ADMIN_OK && configs)
         status = configs_change(a, CONFIG_RESOURCE_TOPIC, name, "config", "delete-config");
+    if (status == ADMIN_OK && factor)
+        return moves_set_factor(a, name, (int32_t)factor);
     if (status == ADMIN_OK && a->json)
         status = admin_print_json(
             json_pack("{s:s, s:b}", "topic", name, "dry_run", args_flag(&a->args, "dry-run")));
@@ -269,6 +276,8 @@ static const struct args_option delete_options[] = {
 static const struct args_option alter_options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"partitions", "N", "the new, higher number of partitions"},
+    {"replication-factor", "N", "the new number of replicas per partition"},
+    MOVE_OPTIONS,
     {"config", "KEY=VALUE", "set a topic config; repeatable"},
     {"delete-config", "KEY", "restore the default; repeatable"},
     {"dry-run", NULL, "validate the request without changing anything"},
@@ -301,7 +310,7 @@ const struct admin_verb topics_verbs[] = {
       .example = "kraft-admin topics delete --topic orders"},
      topics_delete},
     {{.name = "topics alter",
-      .purpose = "add partitions or change configs",
+      .purpose = "add partitions, or change the replication factor or configs",
       .options = alter_options,
       .example = "kraft-admin topics alter --topic orders --config retention.ms=3600000"},
      topics_alter},

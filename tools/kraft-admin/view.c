@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/view.h"
 
 #include "core/base/strbuf.h"
+#include "tools/kraft-admin/units.h"
 
 // Control characters are escaped: names and values come from other users and must not drive the terminal.
 static void add_text(struct strbuf *b, const char *text, size_t len)
@@ -58,7 +59,10 @@ static void add_field(struct strbuf *b, const json_t *object, const char *field)
         strbuf_add_str(b, json_integer_value(value) == 1 ? "" : "s");
         break;
     case '/':
-        strbuf_printf(b, "%.1f", json_number_value(value) / 1e6);
+        if (*text == 's')
+            strbuf_add_str(b, units_bytes(json_integer_value(value)).text);
+        else
+            strbuf_printf(b, "%.1f", json_number_value(value) / 1e6);
         break;
     default:
         add_value(b, value);

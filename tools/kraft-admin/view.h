@@ -8,6 +8,7 @@
 //   {key?yes:no}  one of two texts, by a boolean
 //   {key#}        the plural ending: "s" unless the number is 1
 //   {key/MB}      bytes as megabytes
+//   {key/size}    bytes with a suitable unit; "-" if negative
 #ifndef KRAFT_TOOLS_ADMIN_VIEW_H
 #define KRAFT_TOOLS_ADMIN_VIEW_H
 

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin brokers can-restart: what stopping a node now would do to partitions and to the quorum.
+//
+// A risk blocks if waiting can remove it. One that exists even in a healthy cluster (a single replica, a
+// single controller) is only reported, unless --strict is given; otherwise such a cluster could never be
+// restarted.
+#include "tools/kraft-admin/brokers.h"
+#include "tools/kraft-admin/inventory.h"
+#include "tools/kraft-admin/quorum.h"
+
+#define PARTITIONS_LISTED 128 // of each risk in JSON
+#define PARTITIONS_PRINTED 8  // and in text
+
+enum risk {
+    RISK_OFFLINE,
+    RISK_UNDER_MIN_ISR,
+    RISK_UNDER_MARGIN,
+    RISK_SINGLE_REPLICA,
+    RISK_NO_SPARE_REPLICA,
+    RISK_NONE
+};
+
+static const struct {
+    const char *name, *effect;
+    bool avoidable;
+} risks[RISK_NONE] = {
+    [RISK_OFFLINE] = {"offline", "would go offline: no other replica is in sync", true},
+    [RISK_UNDER_MIN_ISR] = {"under_min_isr", "would be below min.insync.replicas and reject acks=all", true},
+    [RISK_UNDER_MARGIN] = {"under_margin", "would have fewer spare in-sync replicas than --margin", true},
+    [RISK_SINGLE_REPLICA] = {"single_replica", "will be offline meanwhile: there is only one replica", false},
+    [RISK_NO_SPARE_REPLICA] = {"no_spare_replica",
+                               "will reject acks=all meanwhile: min.insync.replicas needs every replica",
+                               false},
+};
+
+struct verdict {
+    broker_id node;  // to be stopped
+    int32_t margin;  // --margin
+    bool strict;     // --strict
+    bool blocked;    // some reason blocks
+    json_t *reasons; // found so far
+};
+
+static enum risk risk_of(const struct verdict *v, const struct inventory_partition *p)
+{
+    int32_t left = p->info->isr_count - 1, min_isr = inventory_min_isr(p);
+    if (p->info->leader < 0 || !broker_list_has(BROKER_LIST(p->info, isr), v->node))
+        return RISK_NONE;
+    if (left == 0)
+        return p->info->replicas_count == 1 ? RISK_SINGLE_REPLICA : RISK_OFFLINE;
+    if (left < min_isr)
+        return p->info->isr_count == p->info->replicas_count ? RISK_NO_SPARE_REPLICA : RISK_UNDER_MIN_ISR;
+    return left < min_isr + v->margin ? RISK_UNDER_MARGIN : RISK_NONE;
+}
+
+static json_t *add_reason(struct verdict *v, const char *risk, bool avoidable, const char *message)
+{
+    json_t *reason =
+        json_pack("{s:s, s:b, s:s}", "risk", risk, "blocking", avoidable || v->strict, "message", message);
+    v->blocked = v->blocked || avoidable || v->strict;
+    json_array_append_new(v->reasons, reason);
+    return reason;
+}
+
+static void check_partitions(struct admin *a, struct verdict *v, const struct inventory *inv, enum risk risk)
+{
+    json_t *names = json_array();
+    const char *examples = "";
+    int count = 0;
+    for (const struct inventory_partition *p = inv->partitions; p < inv->partitions + inv->partitions_count;
+         p++) {
+        if (risk_of(v, p) != risk || ++count > PARTITIONS_LISTED)
+            continue;
+        const char *name =
+            arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(p->topic->name), p->info->partition_index);
+        json_array_append_new(names, json_string(name));
+        if (count <= PARTITIONS_PRINTED + 1)
+            examples = arena_printf(&a->arena, "%s%s%s", examples, count > 1 ? ", " : "",
+                                    count <= PARTITIONS_PRINTED ? name : "...");
+    }
+    if (count > 0) {
+        const char *message = arena_printf(&a->arena, "%d partition%s %s (%s)", count, count == 1 ? "" : "s",
+                                           risks[risk].effect, examples);
+        json_object_update_new(add_reason(v, risks[risk].name, risks[risk].avoidable, message),
+                               json_pack("{s:i, s:O}", "count", count, "partitions", names));
+    }
+    json_decref(names);
+}
+
+static json_t *check_quorum(struct admin *a, struct verdict *v, const struct quorum_health *q)
+{
+    if (!broker_list_has(q->voters, v->node))
+        return json_null();
+    int32_t needed = q->voters.count / 2 + 1,
+            left = q->caught_up.count - broker_list_has(q->caught_up, v->node);
+    struct broker_list behind = broker_list_minus(&a->arena, q->voters, q->caught_up);
+    if (q->voters.count == needed)
+        (void)add_reason(v, "no_spare_voter", false,
+                         "there will be no active controller meanwhile: the quorum needs every voter");
+    else if (left < needed)
+        (void)add_reason(v, "quorum", true,
+                         arena_printf(&a->arena,
+                                      "the quorum would lose its majority of %d: voter %s is down or behind",
+                                      needed, admin_numbers(a, behind.ids, behind.count)));
+    return json_pack("{s:i, s:o, s:o, s:i}", "leader", q->leader, "voters",
+                     admin_numbers_json(q->voters.ids, q->voters.count), "caught_up",
+                     admin_numbers_json(q->caught_up.ids, q->caught_up.count), "needed", needed);
+}
+
+int brokers_can_restart(struct admin *a)
+{
+    static const struct view answer = {
+        .line = "node {broker} {can_restart?can be restarted:must not be restarted} now"};
+    static const struct view reason = {.line = "  {blocking?blocked:warning}: {message}"};
+    struct verdict v = {.strict = args_flag(&a->args, "strict")};
+    struct quorum_health quorum;
+    struct inventory inv;
+    int64_t margin;
+    if (!args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
+        return admin_usage(a, "%s", a->args.error);
+    int status = admin_need_id(a, "broker", &v.node) ? quorum_check_health(a, v.node, &quorum) : ADMIN_USAGE;
+    if (status == ADMIN_OK)
+        status = inventory_read(a, NULL, v.node, &inv);
+    if (status != ADMIN_OK)
+        return status;
+    if (!inventory_broker(&inv, v.node) && !broker_list_has(quorum.voters, v.node) &&
+        !broker_list_has(quorum.observers, v.node))
+        return admin_refused(a, "node %d is neither a broker nor a controller of this cluster", v.node);
+    v.margin = (int32_t)margin;
+    v.reasons = json_array();
+    json_t *voters = check_quorum(a, &v, &quorum);
+    for (enum risk risk = 0; risk < RISK_NONE; risk++)
+        check_partitions(a, &v, &inv, risk);
+    (void)admin_print(a,
+                      json_pack("{s:i, s:b, s:O, s:o}", "broker", v.node, "can_restart", !v.blocked,
+                                "reasons", v.reasons, "quorum", voters),
+                      &answer);
+    if (!a->json)
+        view_print(&reason, v.reasons, stdout);
+    json_decref(v.reasons);
+    return v.blocked ? ADMIN_REFUSED : ADMIN_OK;
+}

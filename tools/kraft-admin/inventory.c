@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects what each broker holds.
+#include "tools/kraft-admin/inventory.h"
+
+#include <stdlib.h>
+
+#include "core/protocol/gen/describe_log_dirs_request.h"
+#include "core/protocol/gen/describe_replicas_request.h"
+
+typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
+
+// All of these requests can be repeated, so one that met a dying broker is sent again to another.
+int admin_call_controller(struct admin *a, int api_key, const void *request, void *response)
+{
+    int rc = admin_call(a, api_key, request, response);
+    if (rc == ERR_RESET)
+        rc = admin_call(a, api_key, request, response);
+    if (rc == ERR_UNSUPPORTED)
+        return admin_refused(a,
+                             "%s:%u is Apache Kafka or an older Kraft, which lacks this command. Connect to "
+                             "an upgraded Kraft node.",
+                             a->client->first ? a->client->first->host : "the server",
+                             a->client->first ? a->client->first->port : 0u);
+    if (rc == ERR_RESET)
+        err_prefix(&a->err, "there is no active controller, or it is Apache Kafka or an older Kraft");
+    return rc ? admin_failed(a, rc) : ADMIN_OK;
+}
+
+bool admin_need_id(struct admin *a, const char *option, int32_t *out)
+{
+    int64_t id;
+    if (!admin_need(a, option))
+        return false;
+    if (!args_number(&a->args, option, 0, INT32_MAX, -1, &id)) {
+        (void)admin_usage(a, "%s", a->args.error);
+        return false;
+    }
+    *out = (int32_t)id;
+    return true;
+}
+
+static int compare_brokers(const void *a, const void *b)
+{
+    broker_id x = ((const struct inventory_broker *)a)->info.broker_id,
+              y = ((const struct inventory_broker *)b)->info.broker_id;
+    return (x > y) - (x < y);
+}
+
+static int compare_partitions(const void *a, const void *b)
+{
+    const struct inventory_partition *x = a, *y = b;
+    int order = x->topic == y->topic ? 0 : slice_compare(x->topic->name, y->topic->name);
+    return order ? order
+                 : (x->info->partition_index > y->info->partition_index) -
+                       (x->info->partition_index < y->info->partition_index);
+}
+
+struct inventory_broker *inventory_broker(const struct inventory *inv, broker_id id)
+{
+    struct inventory_broker key = {.info.broker_id = id};
+    return bsearch(&key, inv->brokers, (size_t)inv->brokers_count, sizeof key, compare_brokers);
+}
+
+struct inventory_partition *inventory_partition(const struct inventory *inv, struct slice topic,
+                                                partition_id index)
+{
+    struct inventory_partition key = {&(topic_info){.name = topic},
+                                      &(partition_info){.partition_index = index}, 0};
+    return bsearch(&key, inv->partitions, (size_t)inv->partitions_count, sizeof key, compare_partitions);
+}
+
+const char *inventory_broker_state(const struct inventory_broker *b)
+{
+    if (!b->registered)
+        return "unregistered";
+    if (b->info.drained && !b->info.fenced)
+        return b->replicas > 0 ? "draining" : "drained";
+    if (b->info.fenced || b->info.stopping)
+        return b->info.fenced ? "fenced" : "stopping";
+    return b->info.accepts_replicas ? "running" : "cordoned";
+}
+
+int32_t inventory_min_isr(const struct inventory_partition *p)
+{
+    return p->topic->min_insync_replicas < p->info->replicas_count ? p->topic->min_insync_replicas
+                                                                   : p->info->replicas_count;
+}
+
+static struct inventory_broker *add_unregistered(struct admin *a, struct inventory *inv, broker_id id)
+{
+    struct inventory_broker *more = arena_alloc(&a->arena, ((size_t)inv->brokers_count + 1) * sizeof *more);
+    memcpy(more, inv->brokers, (size_t)inv->brokers_count * sizeof *more);
+    more[inv->brokers_count++] =
+        (struct inventory_broker){.info = {.broker_id = id, .fenced = true}, .bytes = -1, .free_bytes = -1};
+    qsort(more, (size_t)inv->brokers_count, sizeof *more, compare_brokers);
+    inv->brokers = more;
+    return inventory_broker(inv, id);
+}
+
+static void add_partition(struct admin *a, struct inventory *inv, const topic_info *t,
+                          const partition_info *p)
+{
+    inv->partitions[inv->partitions_count++] = (struct inventory_partition){t, p, 0};
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        struct inventory_broker *b = inventory_broker(inv, p->replicas[i]);
+        if (!b)
+            b = add_unregistered(a, inv, p->replicas[i]);
+        b->replicas++;
+        b->in_sync += broker_list_has(BROKER_LIST(p, isr), p->replicas[i]);
+        b->leaders += p->leader == p->replicas[i];
+    }
+}
+
+int inventory_read(struct admin *a, const char *topic, broker_id holder, struct inventory *out)
+{
+    struct kp_describe_replicas_request q = {.topic = slice_str(topic), .broker_id = holder};
+    struct kp_describe_replicas_response r;
+    *out = (struct inventory){0};
+    int status = admin_call_controller(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    if (status != ADMIN_OK)
+        return status;
+    if (r.error_code)
+        return admin_refusal(a, topic ? q.topic : SLICE_LIT("cluster"), r.error_code, r.error_message);
+    size_t partitions = 0;
+    for (int32_t i = 0; i < r.topics_count; i++)
+        partitions += (size_t)r.topics[i].partitions_count;
+    out->brokers = arena_alloc(&a->arena, (size_t)r.brokers_count * sizeof *out->brokers + 1);
+    out->partitions = arena_alloc(&a->arena, partitions * sizeof *out->partitions + 1);
+    for (int32_t i = 0; i < r.brokers_count; i++)
+        out->brokers[out->brokers_count++] = (struct inventory_broker){
+            .info = r.brokers[i], .registered = true, .bytes = -1, .free_bytes = -1};
+    for (int32_t i = 0; i < r.topics_count; i++)
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++)
+            add_partition(a, out, &r.topics[i], &r.topics[i].partitions[k]);
+    qsort(out->partitions, partitions, sizeof *out->partitions, compare_partitions);
+    return ADMIN_OK;
+}
+
+static void add_sizes(struct inventory *inv, struct inventory_broker *b, const log_dir *dir)
+{
+    if (dir->usable_bytes >= 0 && !dir->is_cordoned)
+        b->free_bytes = (b->free_bytes < 0 ? 0 : b->free_bytes) + dir->usable_bytes;
+    for (int32_t i = 0; i < dir->topics_count; i++) {
+        for (int32_t k = 0; k < dir->topics[i].partitions_count; k++) {
+            int64_t size = dir->topics[i].partitions[k].partition_size;
+            struct inventory_partition *p =
+                inventory_partition(inv, dir->topics[i].name, dir->topics[i].partitions[k].partition_index);
+            b->bytes += size;
+            if (p && size > p->size)
+                p->size = size;
+        }
+    }
+}
+
+void inventory_measure(struct admin *a, struct inventory *inv)
+{
+    const struct kp_describe_log_dirs_request all = {.topics_count = -1};
+    for (struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++) {
+        struct kp_describe_log_dirs_response r;
+        if (b->info.fenced ||
+            admin_call_node(a, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, -1, &all, &r) != 0 ||
+            r.error_code)
+            continue;
+        b->dirs = r;
+        b->bytes = 0;
+        for (int32_t i = 0; i < r.results_count; i++)
+            add_sizes(inv, b, &r.results[i]);
+    }
+}

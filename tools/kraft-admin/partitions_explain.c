@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin partitions explain: why a replica is out of sync, since when, and what brings it back.
+//
+// The controller knows the brokers and directories; the partition's leader knows how its followers fetch.
+#include "core/protocol/gen/describe_followers_request.h"
+#include "core/protocol/gen/describe_followers_response.h"
+#include "tools/kraft-admin/inventory.h"
+#include "tools/kraft-admin/units.h"
+
+#define SILENT_MS 5000 // a healthy follower that is behind fetches far more often
+
+typedef struct kp_describe_followers_response_follower follower_info;
+
+struct finding {
+    const char *cause;  // stable name for scripts
+    const char *reason; // for people
+    const char *remedy; // NULL: nothing to do
+};
+
+// What the controller's view explains; no cause if it shows nothing wrong.
+static struct finding diagnose_broker(struct arena *arena, const partition_info *p,
+                                      const struct inventory_broker *b)
+{
+    broker_id id = b->info.broker_id;
+    if (b->info.fenced)
+        return (struct finding){b->registered ? "broker_down" : "broker_unregistered",
+                                b->registered ? "the broker is down or still starting"
+                                              : "the broker is not registered",
+                                p->leader < 0 ? "start the broker"
+                                              : arena_printf(arena,
+                                                             "start the broker, or replace its replicas with "
+                                                             "'kraft-admin brokers drain --broker %d'",
+                                                             id)};
+    if (b->info.stopping)
+        return (struct finding){"broker_stopping", "the broker is shutting down", "start it again"};
+    if (broker_list_has(BROKER_LIST(p, offline), id))
+        return (struct finding){
+            "log_dir_offline", "its log directory has failed",
+            arena_printf(arena, "repair the disk, then run 'kraft-admin log-dirs retry --broker %d'", id)};
+    if (p->leader < 0)
+        return (struct finding){"no_leader", "there is no leader to fetch from", NULL};
+    return (struct finding){0};
+}
+
+static struct finding diagnose_follower(struct arena *arena, const partition_info *p, const follower_info *f,
+                                        int64_t lag)
+{
+    if (!f)
+        return (struct finding){"unknown", "the leader gives no details", "look at the log of this broker"};
+    if (f->stale_epoch)
+        return (struct finding){"restarted", "it has not fetched since it restarted",
+                                "wait; if this lasts, look at its log"};
+    if (f->fetch_age_ms < 0 || f->fetch_age_ms > SILENT_MS)
+        return (struct finding){"not_fetching",
+                                f->fetch_age_ms < 0 ? "it has not fetched from this leader"
+                                                    : arena_printf(arena, "it last fetched %s ago",
+                                                                   units_duration(f->fetch_age_ms).text),
+                                arena_printf(arena,
+                                             "check its log, its free disk space, the replication throttle, "
+                                             "and that it can reach broker %d",
+                                             p->leader)};
+    if (lag == 0)
+        return (struct finding){"joining", "it has caught up and is about to join the ISR",
+                                "wait; if this lasts, check 'kraft-admin quorum describe'"};
+    if (broker_list_has(BROKER_LIST(p, adding), f->broker_id))
+        return (struct finding){
+            "copying", arena_printf(arena, "it is a new replica, %lld records behind", (long long)lag),
+            "wait; 'kraft-admin rebalance --status' shows progress and throttle"};
+    return (struct finding){
+        "lagging", arena_printf(arena, "it is %lld records behind", (long long)lag),
+        "wait; if the lag grows, check its disk, its network and the replication throttle"};
+}
+
+static const char *since_text(struct arena *arena, const struct inventory_broker *b, const follower_info *f)
+{
+    if (b->registered && b->info.fenced)
+        return arena_printf(arena, "no heartbeat for at least %s",
+                            units_duration(b->info.heartbeat_age_ms).text);
+    if (f && f->caught_up_age_ms >= 0)
+        return arena_printf(arena, "last caught up %s ago", units_duration(f->caught_up_age_ms).text);
+    return f ? "never caught up with this leader" : NULL;
+}
+
+static json_t *explain_replica(struct arena *arena, const partition_info *p, const struct inventory_broker *b,
+                               const struct kp_describe_followers_response *leader)
+{
+    broker_id id = b->info.broker_id;
+    const follower_info *f = NULL;
+    for (int32_t i = 0; i < leader->followers_count; i++)
+        if (leader->followers[i].broker_id == id)
+            f = &leader->followers[i];
+    bool in_sync = p->leader >= 0 && broker_list_has(BROKER_LIST(p, isr), id);
+    json_int_t lag = f && f->log_end_offset >= 0 ? leader->log_end_offset - f->log_end_offset : -1;
+    struct finding found = in_sync ? (struct finding){0} : diagnose_broker(arena, p, b);
+    if (!in_sync && !found.cause)
+        found = diagnose_follower(arena, p, f, lag);
+    const char *move = broker_list_has(BROKER_LIST(p, removing), id) ? "removing" : NULL;
+    return json_pack("{s:i, s:b, s:b, s:s?, s:I, s:I, s:s?, s:s?, s:s?, s:s?}", "broker", id, "leader",
+                     id == p->leader, "in_sync", in_sync, "move",
+                     broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : move, "lag",
+                     id == p->leader ? 0 : lag, "caught_up_age_ms",
+                     (json_int_t)(f && !in_sync ? f->caught_up_age_ms : -1), "cause", found.cause, "reason",
+                     found.reason, "since", in_sync ? NULL : since_text(arena, b, f), "remedy", found.remedy);
+}
+
+static struct finding diagnose_partition(struct admin *a, const struct inventory_partition *partition)
+{
+    const partition_info *p = partition->info;
+    struct broker_list heirs = p->isr_count > 0 ? BROKER_LIST(p, isr) : BROKER_LIST(p, eligible);
+    if (p->leader < 0)
+        return (struct finding){
+            "offline", "offline",
+            arena_printf(&a->arena,
+                         "it gets a leader when one of the brokers [%s] returns with its log. An unclean "
+                         "election ('kraft-admin topics elect --help') can lose records",
+                         admin_numbers(a, heirs.ids, heirs.count))};
+    if (p->isr_count < inventory_min_isr(partition))
+        return (struct finding){"under_min_isr", "below min.insync.replicas and rejects acks=all", NULL};
+    if (broker_list_missing(BROKER_LIST(p, isr), BROKER_LIST(p, adding)) <
+        p->replicas_count - p->adding_count)
+        return (struct finding){"under_replicated", "under-replicated", NULL};
+    if (p->adding_count + p->removing_count > 0)
+        return (struct finding){"moving", "being moved", NULL};
+    return (struct finding){"healthy", "healthy", NULL};
+}
+
+static void print_findings(json_t *replicas, const char *remedy)
+{
+    static const struct view view = {.line = "\nreplica {broker}: {reason}\n  since: {since|not known}\n  to "
+                                             "do: {remedy|nothing on this broker}"};
+    for (size_t i = 0; i < json_array_size(replicas); i++)
+        if (json_is_false(json_object_get(json_array_get(replicas, i), "in_sync")))
+            view_print(&view, json_array_get(replicas, i), stdout);
+    if (remedy)
+        printf("\npartition: %s\n", remedy);
+}
+
+static int explain(struct admin *a)
+{
+    static const struct view view = {
+        .line = "{topic}-{partition} is {summary} (min.insync.replicas {min_insync_replicas})",
+        .rows = "replicas",
+        .columns = {{"BROKER", "{broker}"},
+                    {"ROLE", "{leader?leader:follower}"},
+                    {"IN SYNC", "{in_sync?yes:no}"},
+                    {"LAG", "{lag|-}"},
+                    {"MOVE", "{move|-}"}}};
+    const char *topic = admin_need(a, "topic");
+    struct kp_describe_followers_request q = {.topic = slice_str(topic)};
+    struct kp_describe_followers_response leader;
+    struct inventory inv;
+    int status = topic && admin_need_id(a, "partition", &q.partition_index)
+                     ? inventory_read(a, topic, INVENTORY_ALL, &inv)
+                     : ADMIN_USAGE;
+    if (status != ADMIN_OK)
+        return status;
+    const struct inventory_partition *p = inventory_partition(&inv, q.topic, q.partition_index);
+    if (!p)
+        return admin_refused(a, "%s has the partitions 0 to %d", topic, inv.partitions_count - 1);
+    if (p->info->leader < 0 ||
+        admin_call_node(a, p->info->leader, KP_API_DESCRIBE_FOLLOWERS, -1, &q, &leader) != 0)
+        kp_describe_followers_response_init(&leader);
+    json_t *replicas = json_array();
+    for (int32_t i = 0; i < p->info->replicas_count; i++)
+        json_array_append_new(
+            replicas,
+            explain_replica(&a->arena, p->info, inventory_broker(&inv, p->info->replicas[i]), &leader));
+    struct finding found = diagnose_partition(a, p);
+    status = admin_print(a,
+                         json_pack("{s:s, s:i, s:s, s:s, s:s?, s:i, s:i, s:O}", "topic", topic, "partition",
+                                   q.partition_index, "state", found.cause, "summary", found.reason, "remedy",
+                                   found.remedy, "leader", p->info->leader, "min_insync_replicas",
+                                   inventory_min_isr(p), "replicas", replicas),
+                         &view);
+    if (!a->json)
+        print_findings(replicas, found.remedy);
+    json_decref(replicas);
+    return status;
+}
+
+static const struct args_option explain_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"partition", "N", "the partition (required)"},
+    {0},
+};
+
+const struct admin_verb explain_verbs[] = {
+    {{.name = "partitions explain",
+      .purpose = "show why replicas are out of sync and what brings them back",
+      .options = explain_options,
+      .example = "kraft-admin partitions explain --topic orders --partition 3"},
+     explain},
+    {.run = NULL},
+};
