@@ -270,7 +270,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->advertised = mem_calloc(c->advertised_count + 1, sizeof *s->advertised);
     atomic_store(&s->active_controller, -1);
     mutex_init(&s->mail_lock);
-    s->pool_short = node_pool_create(s->node, "short", 2);
+    // Threads start on demand. With several directories, jobs stuck on one must leave some for the others.
+    s->pool_short = node_pool_create(s->node, "short", c->log_dirs_count > 1 ? 4 * c->log_dirs_count : 2);
     int err = lock_metadata_dir(s, msg);
     if (err == 0 && c->is_broker) {
         s->pool_long = node_pool_create(s->node, "long", 1);

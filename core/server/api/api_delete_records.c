@@ -6,11 +6,11 @@
 // Unlike in Kafka, an acknowledged deletion is durable: the leader writes its log start checkpoint before it
 // answers, followers write theirs before they report the new start, and the ISR must have its minimum size,
 // because below that a replica outside the ISR may become the next leader.
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
-#include "core/server/api/cluster_view.h"
 #include "core/server/partition/partition_lookup.h"
 #include "core/server/partition/preload.h"
 
@@ -104,7 +104,7 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
 {
     struct wake_list wl = {.count = 0};
     a->low_watermark = -1;
-    if (cluster_view_internal(topic)) {
+    if (topic_name_is_internal(topic)) {
         a->error_code = KE_INVALID_TOPIC_EXCEPTION;
         return;
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeTopicPartitions: topics page by page, in order of their names (KIP-966).
 #include <stdlib.h>
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_topic_partitions_request.h"
 #include "core/protocol/gen/describe_topic_partitions_response.h"
 #include "core/security/authorize.h"
@@ -151,15 +152,15 @@ static void handle(struct request *rq)
         topic_answer *a = &out.topics[out.topics_count++];
         kp_describe_topic_partitions_response_describe_topic_partitions_response_topic_init(a);
         a->name = names[i];
-        a->is_internal = cluster_view_internal(names[i]);
+        a->is_internal = topic_name_is_internal(names[i]);
         if (!authorize(rq->ctx, ACL_DESCRIBE, ACL_TOPIC, names[i])) {
             a->error_code = KE_TOPIC_AUTHORIZATION_FAILED;
             continue;
         }
         if (t == NULL) {
             a->topic_authorized_operations = cluster_view_topic_operations();
-            a->error_code = cluster_view_valid_name(names[i]) ? KE_UNKNOWN_TOPIC_OR_PARTITION
-                                                              : KE_INVALID_TOPIC_EXCEPTION;
+            a->error_code = topic_name_check(names[i]) == NULL ? KE_UNKNOWN_TOPIC_OR_PARTITION
+                                                               : KE_INVALID_TOPIC_EXCEPTION;
             continue;
         }
         partition_id next = answer_topic(rq, image, t, from, &room, a);

@@ -10,6 +10,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/api/loopback_warning.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 
@@ -70,7 +71,7 @@ static void answer_topic(struct request *rq, const struct metadata_op *op, const
     kp_metadata_response_metadata_response_topic_init(to);
     to->name = topic_name(t);
     to->topic_id = topic_id(t);
-    to->is_internal = cluster_view_internal(to->name);
+    to->is_internal = topic_name_is_internal(to->name);
     if (op->in->include_topic_authorized_operations) {
         to->topic_authorized_operations = cluster_view_topic_operations();
     }
@@ -140,7 +141,7 @@ static void answer_named(struct request *rq, struct metadata_op *op, const struc
         kp_metadata_response_metadata_response_topic_init(to);
         to->name = asked->name;
         to->topic_id = asked->topic_id;
-        to->is_internal = !by_id && cluster_view_internal(asked->name);
+        to->is_internal = !by_id && topic_name_is_internal(asked->name);
         if (told && !by_id && in->include_topic_authorized_operations) {
             to->topic_authorized_operations = cluster_view_topic_operations();
         }
@@ -148,7 +149,7 @@ static void answer_named(struct request *rq, struct metadata_op *op, const struc
             to->error_code = by_id ? KE_UNKNOWN_TOPIC_ID : KE_TOPIC_AUTHORIZATION_FAILED;
         } else if (by_id) {
             to->error_code = KE_UNKNOWN_TOPIC_ID;
-        } else if (!cluster_view_valid_name(asked->name)) {
+        } else if (topic_name_check(asked->name) != NULL) {
             to->error_code = KE_INVALID_TOPIC_EXCEPTION;
         } else {
             to->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;

@@ -8,6 +8,7 @@
 // Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
 // error; acks=0 with any error closes the connection, as there is no answer to tell it by.
 #include "core/base/assert.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/security/authorize.h"
@@ -281,7 +282,7 @@ static int16_t check_topic(struct request *rq, struct slice name)
     if (!authorize(rq->ctx, ACL_WRITE, ACL_TOPIC, name)) {
         return KE_TOPIC_AUTHORIZATION_FAILED;
     }
-    if (cluster_view_internal(name) && !slice_equal_str(rq->client_id, ADMIN_CLIENT)) {
+    if (topic_name_is_internal(name) && !slice_equal_str(rq->client_id, ADMIN_CLIENT)) {
         return KE_INVALID_TOPIC_EXCEPTION;
     }
     return KE_NONE;

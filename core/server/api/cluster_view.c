@@ -33,27 +33,6 @@ bool cluster_view_alive(const struct image *image, broker_id id, struct slice li
     return b != NULL && !b->fenced && cluster_view_endpoint(b, listener) != NULL;
 }
 
-bool cluster_view_internal(struct slice topic)
-{
-    return slice_equal_str(topic, "__consumer_offsets") || slice_equal_str(topic, "__transaction_state") ||
-           slice_equal_str(topic, "__share_group_state");
-}
-
-bool cluster_view_valid_name(struct slice topic)
-{
-    if (topic.len == 0 || topic.len > 249 || slice_equal_str(topic, ".") || slice_equal_str(topic, "..")) {
-        return false;
-    }
-    for (size_t i = 0; i < topic.len; i++) {
-        uint8_t c = topic.data[i];
-        if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-              c == '_' || c == '-')) {
-            return false;
-        }
-    }
-    return true;
-}
-
 int16_t cluster_view_partition(const struct image *image, const struct image_partition *p,
                                struct slice listener, bool listener_error, broker_id *leader)
 {

@@ -14,10 +14,6 @@
 const struct image_endpoint *cluster_view_endpoint(const struct image_broker *b, struct slice listener);
 // Alive, for clients: registered, unfenced, with an endpoint of this listener.
 bool cluster_view_alive(const struct image *image, broker_id id, struct slice listener);
-bool cluster_view_internal(
-    struct slice topic); // __consumer_offsets, __transaction_state, __share_group_state
-// Kafka's rule for a topic name: 1-249 characters of [a-zA-Z0-9._-], not "." or "..".
-bool cluster_view_valid_name(struct slice topic);
 
 // Error and shown leader of a partition, as Metadata tells it: LEADER_NOT_AVAILABLE without a live leader,
 // LISTENER_NOT_FOUND where the leader lacks the listener (from `listener_error` on).

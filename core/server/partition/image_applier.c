@@ -19,9 +19,9 @@ struct apply_job {
     struct stall_guard guard;      // where this one is now
 };
 
-// Checks that a data loop still runs.
+// Checks that the short pool and a data loop still run.
 struct loop_probe {
-    struct node_task task;         // posted to the loop
+    struct node_job job;           // passes through the pool to the loop
     struct image_applier *applier; // whose
 };
 
@@ -116,9 +116,14 @@ static void apply_next(struct image_applier *a)
     }
 }
 
-static void probe_cb(struct node_task *t)
+static void probe_work(struct node_job *j)
 {
-    struct loop_probe *probe = LIST_ENTRY(t, struct loop_probe, task);
+    // Getting a thread is the test.
+}
+
+static void probe_cb(struct node_job *j)
+{
+    struct loop_probe *probe = LIST_ENTRY(j, struct loop_probe, job);
     (void)atomic_fetch_sub(&probe->applier->probes, 1);
     mem_free(probe);
 }
@@ -129,7 +134,7 @@ static void probe_timer_cb(struct node_timer *t)
     if (atomic_load(&a->probes) > 0) {
         node_stop(
             a->broker->node,
-            "a data loop is blocked on a stalled log directory; repair the disk or remove it from log.dirs");
+            "requests are blocked on a stalled log directory; repair the disk or remove it from log.dirs");
     }
 }
 
@@ -137,9 +142,11 @@ static void probe_data_loops(struct image_applier *a)
 {
     for (unsigned i = 0; i < a->broker->loops_count; i++) {
         struct loop_probe *probe = mem_alloc(sizeof *probe);
-        *probe = (struct loop_probe){.task.run = probe_cb, .applier = a};
+        *probe = (struct loop_probe){
+            .job = {.work = probe_work, .done = probe_cb, .loop = a->broker->loops[i].requests.loop},
+            .applier = a};
         (void)atomic_fetch_add(&a->probes, 1);
-        node_loop_post(a->broker->loops[i].requests.loop, &probe->task);
+        node_pool_run(a->broker->pool_short, &probe->job);
     }
     node_timer_start(a->loop, &a->probe_timer, timeout_ms(a));
 }

@@ -9,7 +9,7 @@
 #define REQUEST_POOL_MAX 4096 // pooled requests of a loop: as many as wait in a busy one; the rest is freed
 #define REQUEST_POOL_LARGE_MAX 16      // pooled requests that may keep a large arena
 #define REQUEST_ARENA_KEEP_BYTES 16384 // an arena above it is large
-#define REQUEST_PIPELINE_DEFAULT 1024  // unanswered requests of a connection where the listener does not say
+#define REQUEST_PIPELINE_MAX 1024 // unanswered requests of a connection; it is read again at half of them
 #define REQUEST_QUEUED_BYTES_MAX                                                                             \
     (64u << 20) // replies that the kernel has not taken: a client that does not read is paused above
 #define FORWARDED_ANSWER_BYTES_MAX                                                                           \
@@ -22,7 +22,7 @@
 #define REFUSED_LOG_PERIOD_US (10ull * 1000000)       // one line in this time tells of the same refusal
 #define HOST_TEXT_BYTES 64                            // an address as text, with scope, and NUL
 
-_Static_assert(REQUEST_PIPELINE_DEFAULT <= REQUEST_POOL_MAX, "one connection does not exceed the pool");
+_Static_assert(REQUEST_PIPELINE_MAX <= REQUEST_POOL_MAX, "one connection does not exceed the pool");
 _Static_assert(METADATA_RESERVE_BYTES < LOG_DIR_KEEP_FREE_BYTES,
                "topics can be deleted when produce is refused");
 _Static_assert(METADATA_RESERVE_BYTES < LOG_DIR_RESERVE_BYTES, "a node starts on what the reserve gives");

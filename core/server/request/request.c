@@ -109,7 +109,7 @@ static void drain(struct request_conn *c)
             node_conn_resume(c->conn);
         }
     }
-    if (c->full && c->unanswered <= c->listener->pipeline_max / 2) {
+    if (c->full && c->unanswered <= REQUEST_PIPELINE_MAX / 2) {
         c->full = false;
         node_conn_resume(c->conn);
     }
@@ -198,15 +198,8 @@ struct rope *request_reply_begin(struct request *rq)
     struct rope *out = c != NULL && c->first == rq ? &c->out : &rq->reply;
     rq->out = out;
     rq->reply_start = out->len;
-    bool flexible =
-        rq->api_key != KP_API_API_VERSIONS && rq->version >= kp_apis[KP_API_SLOT(rq->api_key)].flexible_from;
-    size_t prefix = rq->embedded_cb != NULL ? 0 : 4; // an embedded reply is framed by what it is in
-    uint8_t *head = rope_reserve(out, prefix + 4 + flexible);
-    rq->reply_size = prefix > 0 ? head : NULL;
-    bytes_store_be32(head + prefix, (uint32_t)rq->correlation_id);
-    if (flexible) {
-        head[prefix + 4] = 0; // no tagged fields in the header
-    }
+    rq->reply_size = rq->embedded_cb == NULL ? rope_reserve(out, 4) : NULL; // an embedded reply has no length
+    kp_header_write_response(out, &kp_apis[KP_API_SLOT(rq->api_key)], rq->version, rq->correlation_id);
     return out;
 }
 
@@ -304,50 +297,19 @@ void request_post(struct request *rq, void (*cb)(struct request *rq))
 
 // ---- taking in ------------------------------------------------------------------------------------------
 
-// Reads the request header in place (version 1, or 2 with tagged fields, which are skipped). ERR_MALFORMED,
-// ERR_UNSUPPORTED.
-static int parse_header(struct request *rq, const uint8_t *p, size_t len)
+// Leaves the request's reader at the body. ERR_MALFORMED, ERR_UNSUPPORTED.
+static int read_header(struct request *rq, struct slice frame)
 {
-    if (len < 10) {
-        return ERR_MALFORMED;
-    }
-    rq->api_key = (int16_t)bytes_load_be16(p);
-    rq->version = (int16_t)bytes_load_be16(p + 2);
-    rq->correlation_id = (int32_t)bytes_load_be32(p + 4);
-    const struct kp_api_info *info = kp_api_find(rq->api_key);
-    rq->api = info ? request_table[KP_API_SLOT(rq->api_key)] : NULL;
-    if (info == NULL || rq->api == NULL) {
-        return ERR_UNSUPPORTED;
-    }
-    int16_t client_len = (int16_t)bytes_load_be16(p + 8);
-    size_t at = 10;
-    rq->client_id = SLICE_NULL;
-    if (client_len >= 0) {
-        if ((size_t)client_len > len - at) {
-            return ERR_MALFORMED;
-        }
-        rq->client_id = slice_of(p + at, (size_t)client_len);
-        at += (size_t)client_len;
-    }
-    if (rq->version >= info->flexible_from) {
-        uint32_t tags = 0;
-        size_t n = uvarint_read(p + at, len - at, &tags);
-        for (uint32_t i = 0; n > 0 && i < tags; i++) {
-            uint32_t tag = 0;
-            uint32_t size = 0;
-            at += n;
-            n = uvarint_read(p + at, len - at, &tag);
-            at += n;
-            size_t m = n > 0 ? uvarint_read(p + at, len - at, &size) : 0;
-            n = m > 0 && size <= len - at - m ? m + size : 0;
-        }
-        if (n == 0) {
-            return ERR_MALFORMED;
-        }
-        at += n;
-    }
-    kp_reader_init(&rq->reader, slice_of(p + at, len - at), &rq->arena, NULL);
-    return 0;
+    struct kp_request_header h = {.request_api_key = -1};
+    const struct kp_api_info *info = NULL;
+    kp_reader_init(&rq->reader, frame, &rq->arena, NULL);
+    int err = kp_header_read_request(&rq->reader, &h, &info);
+    rq->api_key = h.request_api_key;
+    rq->version = h.request_api_version;
+    rq->correlation_id = h.correlation_id;
+    rq->client_id = h.client_id;
+    rq->api = err == 0 ? request_table[KP_API_SLOT(rq->api_key)] : NULL;
+    return err == 0 && rq->api == NULL ? ERR_UNSUPPORTED : err;
 }
 
 static request_handler *find_handler(struct request *rq)
@@ -368,7 +330,7 @@ static request_handler *find_handler(struct request *rq)
 
 static int start(struct request *rq, struct slice frame)
 {
-    int err = parse_header(rq, frame.data, frame.len);
+    int err = read_header(rq, frame);
     if (err != 0) {
         return err;
     }
@@ -445,8 +407,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
             rq->paused = true;
             node_conn_pause(conn);
         }
-        uint32_t max = c->listener->pipeline_max;
-        if (!c->full && c->unanswered >= (max > 0 ? max : REQUEST_PIPELINE_DEFAULT)) {
+        if (!c->full && c->unanswered >= REQUEST_PIPELINE_MAX) {
             c->full = true;
             node_conn_pause(conn);
         }

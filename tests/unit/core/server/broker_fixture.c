@@ -43,6 +43,7 @@ static void add_broker(struct record_list *l, struct kp_register_broker_record_b
     r->incarnation_id.b[0] = (uint8_t)id;
     r->end_points = e;
     r->end_points_count = 1;
+    r->rack = id == 1 ? SLICE_NULL : SLICE_LIT("rack-2");
     r->fenced = false;
 }
 
@@ -355,7 +356,7 @@ struct client *fixture_connect(struct fixture *f, unsigned number)
     for (unsigned k = 0; k < c->replies_count; k++) {
         free((void *)(uintptr_t)c->replies[k].data);
     }
-    *c = (struct client){.f = f};
+    *c = (struct client){.f = f, .produce_version = 9};
     (void)world_call(world_host_node(f->client_host), dial, c);
     assert_true(world_run_until(f->world, MINUTE_MS, is_connected, c));
     return c;
@@ -481,14 +482,14 @@ void client_send_produce(struct client *c, const char *topic, partition_id parti
     t.partition_data_count = 1;
     p.index = partition;
     p.records.bytes = batch;
-    client_send(c, KP_API_PRODUCE, 9, &in);
+    client_send(c, KP_API_PRODUCE, c->produce_version, &in);
 }
 
 int16_t client_produce(struct client *c, const char *topic, partition_id partition, int16_t acks,
                        struct slice batch, log_offset *base)
 {
     client_send_produce(c, topic, partition, acks, batch);
-    struct kp_produce_response *out = client_receive(c, KP_API_PRODUCE, 9);
+    struct kp_produce_response *out = client_receive(c, KP_API_PRODUCE, c->produce_version);
     if (base != NULL) {
         *base = out->responses[0].partition_responses[0].base_offset;
     }

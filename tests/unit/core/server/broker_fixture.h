@@ -15,7 +15,7 @@
 #include "tests/sim/world/world.h"
 
 #define FIXTURE_PORT 9092
-#define FIXTURE_REPLIES_MAX 256
+#define FIXTURE_REPLIES_MAX 2048
 
 struct client {
     struct fixture *f;                         // whose
@@ -23,6 +23,7 @@ struct client {
     bool closed;                               // the broker closed it
     struct slice replies[FIXTURE_REPLIES_MAX]; // frames that came, malloc'd
     unsigned replies_count, replies_taken;     // number of them; how many the test has looked at
+    int16_t produce_version;                   // of client_send_produce
     int32_t correlation;                       // of the last request
 };
 

@@ -462,8 +462,7 @@ static void deleted_records_are_gone_for_fetch_and_offsets(void **unused)
     assert_int_equal(out->topics[0].partitions[0].low_watermark, 4);
 }
 
-// As in Kafka: not with the answer, but within log.flush.start.offset.checkpoint.interval.ms.
-static void a_moved_log_start_is_on_disk_after_its_interval(void **unused)
+static void an_acknowledged_deletion_survives_a_kill(void **unused)
 {
     (void)unused;
     struct client *c = fixture_connect(&f, 0);
@@ -481,9 +480,6 @@ static void a_moved_log_start_is_on_disk_after_its_interval(void **unused)
     t.partitions_count = 1;
     p.offset = 2;
     (void)client_call(c, KP_API_DELETE_RECORDS, 2, &in);
-    world_run(f.world, (uint64_t)f.broker.settings.log_start_checkpoint_ms + 1000);
-    assert_true(f.broker.settings.recovery_point_checkpoint_ms >
-                2 * f.broker.settings.log_start_checkpoint_ms);
     fixture_restart(&f, false);
     assert_int_equal(list(fixture_connect(&f, 1), 9, -2)->offset, 2);
 }
@@ -551,7 +547,7 @@ int main(void)
         BROKER_TEST(offsets_are_found_by_time),
         BROKER_TEST(special_times_need_their_version),
         BROKER_TEST(deleted_records_are_gone_for_fetch_and_offsets),
-        BROKER_TEST(a_moved_log_start_is_on_disk_after_its_interval),
+        BROKER_TEST(an_acknowledged_deletion_survives_a_kill),
         BROKER_TEST(log_directories_list_their_partitions),
         BROKER_TEST(requests_leave_no_memory_behind),
     };

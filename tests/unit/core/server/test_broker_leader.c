@@ -1,0 +1,419 @@
+// SPDX-License-Identifier: Apache-2.0
+// A broker that leads a replicated topic, with the test playing its follower, producers and consumers.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "core/protocol/gen/api_versions_request.h"
+#include "core/protocol/gen/delete_records_request.h"
+#include "core/protocol/gen/delete_records_response.h"
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/server/partition/replica_internal.h"
+#include "core/server/request/limits.h"
+#include "tests/unit/core/server/broker_fixture.h"
+
+#define TOPIC "copied" // replicas 1 and 2
+#define TOPIC_ID ((struct uuid){{[3] = 50}})
+#define PARTITIONS 3
+#define FOLLOWER 2
+#define CONSUMER (-1)
+#define FETCH_VERSION 18
+#define LONG_WAIT_MS 20000
+#define LATEST (-1)
+#define EARLIEST (-2)
+
+typedef struct kp_fetch_response_partition_data fetched;
+typedef struct kp_produce_response_partition_produce_response produced;
+typedef struct kp_list_offsets_response_list_offsets_partition_response listed;
+
+// One side of a fetch session.
+struct reader {
+    struct client *client;
+    struct kp_fetch_request request;
+    struct kp_fetch_request_fetch_topic topic;
+    struct kp_fetch_request_fetch_partition partitions[PARTITIONS];
+};
+
+static struct fixture f;
+static struct client *client; // produces and administers
+static struct reader follower, consumer;
+
+static void add_topic(struct record_list *l)
+{
+    static int32_t replicas[] = {1, FOLLOWER};
+    struct kp_topic_record *t = &record_list_add(l, METADATA_TOPIC, 0)->body.topic;
+    t->name = SLICE_LIT(TOPIC);
+    t->topic_id = TOPIC_ID;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        struct kp_partition_record *p = &record_list_add(l, METADATA_PARTITION, 0)->body.partition;
+        p->topic_id = TOPIC_ID;
+        p->partition_id = i;
+        p->replicas = p->isr = replicas;
+        p->replicas_count = p->isr_count = 2;
+        p->leader = 1;
+        p->leader_epoch = p->partition_epoch = 0;
+    }
+}
+
+static struct kp_partition_change_record *elect(struct record_list *l, broker_id leader)
+{
+    struct kp_partition_change_record *p =
+        &record_list_add(l, METADATA_PARTITION_CHANGE, 0)->body.partition_change;
+    p->topic_id = TOPIC_ID;
+    p->partition_id = 0;
+    p->leader = leader;
+    return p;
+}
+
+static void lead_again(struct record_list *l)
+{
+    (void)elect(l, 1);
+}
+
+static void hand_over(struct record_list *l)
+{
+    (void)elect(l, FOLLOWER);
+}
+
+static void move_away(struct record_list *l)
+{
+    static int32_t replicas[] = {FOLLOWER};
+    struct kp_partition_change_record *p = elect(l, FOLLOWER);
+    p->replicas = p->isr = replicas;
+    p->replicas_count = p->isr_count = 1;
+}
+
+static const struct partition *partition(partition_id index)
+{
+    return replica_table_get(&f.broker.replicas->topics, TOPIC_ID, index);
+}
+
+// Sends the session's next fetch, naming its first `named` partitions.
+static void send_fetch(struct reader *r, int32_t named, int32_t wait_ms)
+{
+    r->topic.partitions_count = named;
+    r->request.max_wait_ms = wait_ms;
+    client_send(r->client, KP_API_FETCH, FETCH_VERSION, &r->request);
+    r->request.session_epoch++;
+    world_run(f.world, 20);
+}
+
+// The response must be there. Returns the first partition in it, or NULL.
+static fetched *response(struct reader *r)
+{
+    world_run(f.world, 20);
+    assert_true(client_has_reply(r->client));
+    struct kp_fetch_response *out = client_receive(r->client, KP_API_FETCH, FETCH_VERSION);
+    assert_int_equal(out->error_code, KE_NONE);
+    r->request.session_id = out->session_id;
+    return out->responses_count > 0 ? out->responses[0].partitions : NULL;
+}
+
+static fetched *fetch_from(struct reader *r, log_offset offset)
+{
+    r->partitions[0].fetch_offset = offset;
+    send_fetch(r, 1, 0);
+    return response(r);
+}
+
+static void open_session(struct reader *r, unsigned connection, broker_id replica)
+{
+    r->client = fixture_connect(&f, connection);
+    kp_fetch_request_init(&r->request);
+    r->request.replica_state.replica_id = replica;
+    r->request.replica_state.replica_epoch = replica; // as the fixture registers brokers
+    r->request.min_bytes = 1;
+    r->request.session_epoch = 0;
+    r->request.topics = &r->topic;
+    r->request.topics_count = 1;
+    r->topic = (struct kp_fetch_request_fetch_topic){.topic_id = TOPIC_ID, .partitions = r->partitions};
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        kp_fetch_request_fetch_partition_init(&r->partitions[i]);
+        r->partitions[i].partition = i;
+        r->partitions[i].log_start_offset = 0;
+        r->partitions[i].partition_max_bytes = 1 << 20;
+    }
+    send_fetch(r, PARTITIONS, 0);
+    assert_int_equal(response(r)->error_code, KE_NONE);
+}
+
+static void produce(partition_id index, int32_t records)
+{
+    assert_int_equal(client_produce(client, TOPIC, index, 1, fixture_batch(&f, records, -1, -1), NULL),
+                     KE_NONE);
+}
+
+static produced *produce_response(void)
+{
+    struct kp_produce_response *out = client_receive(client, KP_API_PRODUCE, 9);
+    return out->responses[0].partition_responses;
+}
+
+// Asks for partitions 0, 1 and 0 again, or for the first `count` of those.
+static listed *list_offsets(broker_id replica, int64_t time, int32_t count)
+{
+    struct kp_list_offsets_request_list_offsets_partition p[3];
+    for (int32_t i = 0; i < count; i++) {
+        kp_list_offsets_request_list_offsets_partition_init(&p[i]);
+        p[i].partition_index = i % 2;
+        p[i].timestamp = time;
+    }
+    struct kp_list_offsets_request_list_offsets_topic t = {
+        .name = SLICE_LIT(TOPIC), .partitions = p, .partitions_count = count};
+    struct kp_list_offsets_request in = {.replica_id = replica, .topics = &t, .topics_count = 1};
+    struct kp_list_offsets_response *out = client_call(client, KP_API_LIST_OFFSETS, 9, &in);
+    return out->topics[0].partitions;
+}
+
+static int setup(void **state)
+{
+    fixture_start(&f, 1);
+    fixture_change(&f, add_topic);
+    f.more_topics = add_topic;
+    client = fixture_connect(&f, 0);
+    open_session(&follower, 1, FOLLOWER);
+    open_session(&consumer, 2, CONSUMER);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    fixture_stop(&f);
+    return 0;
+}
+
+static void followers_wake_at_the_log_end_and_consumers_at_the_high_watermark(void **state)
+{
+    send_fetch(&follower, 0, LONG_WAIT_MS);
+    send_fetch(&consumer, 0, LONG_WAIT_MS);
+    produce(0, 2);
+    assert_true(response(&follower)->records.bytes.len > 0);
+    assert_false(client_has_reply(consumer.client));
+    follower.partitions[0].fetch_offset = 2;
+    send_fetch(&follower, 1, LONG_WAIT_MS);
+    assert_true(response(&consumer)->records.bytes.len > 0);
+    assert_false(client_has_reply(follower.client));
+}
+
+static void a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once(void **state)
+{
+    produce(0, 2);
+    follower.partitions[0].fetch_offset = 2;
+    follower.partitions[0].high_watermark = 0;
+    send_fetch(&follower, 1, LONG_WAIT_MS);
+    assert_int_equal(response(&follower)->high_watermark, 2);
+}
+
+static void a_fetch_does_not_read_idle_partitions(void **state)
+{
+    time_ms first_read = partition(1)->state.others[0].last_fetch_ms;
+    produce(2, 1);
+    send_fetch(&follower, 0, LONG_WAIT_MS);
+    assert_int_equal(response(&follower)->partition_index, 2);
+    assert_true(partition(2)->state.others[0].last_fetch_ms > first_read);
+    assert_int_equal(partition(1)->state.others[0].last_fetch_ms, first_read);
+}
+
+static void an_abandoned_session_stops_watching_after_one_change(void **state)
+{
+    assert_false(list_is_empty(&partition(0)->watches));
+    fixture_change(&f, lead_again);
+    assert_true(list_is_empty(&partition(0)->watches));
+}
+
+static void partitions_that_do_not_fit_a_response_take_turns(void **state)
+{
+    for (partition_id i = 0; i < PARTITIONS; i++) {
+        produce(i, 1);
+    }
+    follower.request.max_bytes = 1;
+    for (int32_t i = 0; i < 2 * PARTITIONS; i++) {
+        send_fetch(&follower, 0, LONG_WAIT_MS);
+        assert_int_equal(response(&follower)->partition_index, i % PARTITIONS);
+    }
+}
+
+static void the_next_request_of_a_follower_ends_its_long_poll(void **state)
+{
+    struct kp_api_versions_request versions;
+    kp_api_versions_request_init(&versions);
+    send_fetch(&follower, 0, LONG_WAIT_MS);
+    client_send(follower.client, KP_API_API_VERSIONS, 0, &versions);
+    assert_null(response(&follower));
+    assert_true(client_has_reply(follower.client));
+}
+
+static void a_consumer_is_sent_to_the_follower_in_its_rack(void **state)
+{
+    produce(0, 2);
+    (void)fetch_from(&follower, 2);
+    consumer.request.rack_id = SLICE_LIT("rack-2");
+    assert_int_equal(fetch_from(&consumer, 0)->preferred_read_replica, -1);
+    f.broker.settings.rack_aware_reads = true;
+    send_fetch(&consumer, 1, LONG_WAIT_MS);
+    const fetched *p = response(&consumer);
+    assert_int_equal(p->preferred_read_replica, FOLLOWER);
+    assert_int_equal(p->records.bytes.len, 0);
+    fixture_change(&f, hand_over); // a follower serves the records itself
+    p = fetch_from(&consumer, 0);
+    assert_int_equal(p->preferred_read_replica, -1);
+    assert_true(p->records.bytes.len > 0);
+}
+
+static void a_waiting_fetch_gets_the_new_leader_as_a_hint(void **state)
+{
+    consumer.partitions[0].current_leader_epoch = 0;
+    send_fetch(&consumer, 1, LONG_WAIT_MS);
+    fixture_change(&f, hand_over);
+    const fetched *p = response(&consumer);
+    assert_int_equal(p->error_code, KE_FENCED_LEADER_EPOCH);
+    assert_int_equal(p->current_leader.leader_id, FOLLOWER);
+    assert_int_equal(p->current_leader.leader_epoch, 1);
+}
+
+static void a_waiting_produce_gets_the_new_leader_as_a_hint(void **state)
+{
+    client->produce_version = 10;
+    client_send_produce(client, TOPIC, 0, -1, fixture_batch(&f, 1, -1, -1));
+    world_run(f.world, 20);
+    fixture_change(&f, hand_over);
+    struct kp_produce_response *out = client_receive(client, KP_API_PRODUCE, 10);
+    const produced *p = out->responses[0].partition_responses;
+    assert_int_equal(p->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(p->current_leader.leader_id, FOLLOWER);
+    assert_int_equal(p->current_leader.leader_epoch, 1);
+    assert_int_equal(out->node_endpoints_count, 1);
+    assert_int_equal(out->node_endpoints[0].node_id, FOLLOWER);
+}
+
+static void a_partition_that_moved_away_is_not_reported_as_unknown(void **state)
+{
+    client_send_produce(client, TOPIC, 0, -1, fixture_batch(&f, 1, -1, -1));
+    send_fetch(&consumer, 0, LONG_WAIT_MS);
+    fixture_change(&f, move_away);
+    assert_int_equal(produce_response()->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(response(&consumer)->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed(void **state)
+{
+    produce(0, 3);
+    fixture_change(&f, lead_again);
+    assert_int_equal(list_offsets(CONSUMER, LATEST, 1)->error_code, KE_OFFSET_NOT_AVAILABLE);
+    assert_int_equal(list_offsets(CONSUMER, EARLIEST, 1)->offset, 0);
+    assert_int_equal(list_offsets(FOLLOWER, LATEST, 1)->offset, 3);
+    (void)fetch_from(&follower, 3);
+    assert_int_equal(list_offsets(CONSUMER, LATEST, 1)->offset, 3);
+}
+
+static void list_offsets_refuses_a_partition_named_twice(void **state)
+{
+    const listed *p = list_offsets(CONSUMER, LATEST, 3);
+    assert_int_equal(p[0].error_code, KE_INVALID_REQUEST);
+    assert_int_equal(p[1].error_code, KE_NONE);
+    assert_int_equal(p[2].error_code, KE_INVALID_REQUEST);
+}
+
+static void delete_records_waits_for_the_follower_and_survives_a_power_loss(void **state)
+{
+    struct kp_delete_records_request_delete_records_partition p = {.offset = 2};
+    struct kp_delete_records_request_delete_records_topic t = {
+        .name = SLICE_LIT(TOPIC), .partitions = &p, .partitions_count = 1};
+    struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_WAIT_MS};
+    produce(0, 3);
+    fixture_restart(&f, true); // the records are on disk
+    client = fixture_connect(&f, 0);
+    open_session(&follower, 1, FOLLOWER);
+    (void)fetch_from(&follower, 3);
+    send_fetch(&follower, 0, LONG_WAIT_MS);
+    client_send(client, KP_API_DELETE_RECORDS, 2, &in);
+    assert_int_equal(response(&follower)->log_start_offset, 2);
+    world_run(f.world, 200);
+    assert_false(client_has_reply(client));
+    follower.partitions[0].log_start_offset = 2;
+    (void)fetch_from(&follower, 3);
+    struct kp_delete_records_response *out = client_receive(client, KP_API_DELETE_RECORDS, 2);
+    assert_int_equal(out->topics[0].partitions[0].low_watermark, 2);
+    fixture_lose_power(&f);
+    client = fixture_connect(&f, 0);
+    assert_int_equal(list_offsets(CONSUMER, EARLIEST, 1)->offset, 2);
+}
+
+static void a_full_pipeline_is_read_again_when_half_of_it_is_answered(void **state)
+{
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    for (int i = 0; i < REQUEST_PIPELINE_MAX + 10; i++) {
+        client_send_produce(client, TOPIC, 0, -1, batch);
+    }
+    world_run(f.world, 200);
+    assert_int_equal(partition(0)->state.log_end, REQUEST_PIPELINE_MAX);
+    (void)fetch_from(&follower, REQUEST_PIPELINE_MAX / 2);
+    assert_int_equal(partition(0)->state.log_end, REQUEST_PIPELINE_MAX + 10);
+}
+
+static void requests_stay_in_order_while_their_log_is_loaded_on_the_pool(void **state)
+{
+    produce(0, 1);
+    fixture_restart(&f, true);
+    client = fixture_connect(&f, 0);
+    world_host_set_job_us(f.host, 500000, 500000);
+    client_send_produce(client, TOPIC, 0, 1, fixture_batch(&f, 2, -1, -1));
+    client_send_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1));
+    assert_int_equal(client_produce(fixture_connect(&f, 1), "t", 0, 1, fixture_batch(&f, 1, -1, -1), NULL),
+                     KE_NONE);
+    world_run(f.world, 100);
+    assert_false(client_has_reply(client));
+    assert_int_equal(produce_response()->base_offset, 1);
+    assert_int_equal(produce_response()->base_offset, 3);
+}
+
+static void a_few_stray_bytes_after_a_batch_are_dropped(void **state)
+{
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    uint8_t *padded = arena_zalloc(&f.arena, batch.len + 12);
+    memcpy(padded, batch.data, batch.len);
+    assert_int_equal(client_produce(client, TOPIC, 0, 1, slice_of(padded, batch.len + 3), NULL), KE_NONE);
+    assert_int_equal(client_produce(client, TOPIC, 0, 1, slice_of(padded, batch.len + 12), NULL),
+                     KE_INVALID_RECORD);
+    assert_int_equal(fetch_from(&follower, 0)->records.bytes.len, batch.len);
+}
+
+static void a_repeated_batch_is_answered_with_its_stored_time(void **state)
+{
+    struct slice batch = fixture_batch(&f, 3, 7, 0); // timestamps 1000 to 1002
+    client_send_produce(client, TOPIC, 0, 1, batch);
+    assert_int_equal(produce_response()->log_append_time_ms, -1);
+    client_send_produce(client, TOPIC, 0, 1, batch);
+    assert_int_equal(produce_response()->log_append_time_ms, 1002);
+}
+
+#define LEADER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        LEADER_TEST(followers_wake_at_the_log_end_and_consumers_at_the_high_watermark),
+        LEADER_TEST(a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once),
+        LEADER_TEST(a_fetch_does_not_read_idle_partitions),
+        LEADER_TEST(an_abandoned_session_stops_watching_after_one_change),
+        LEADER_TEST(partitions_that_do_not_fit_a_response_take_turns),
+        LEADER_TEST(the_next_request_of_a_follower_ends_its_long_poll),
+        LEADER_TEST(a_consumer_is_sent_to_the_follower_in_its_rack),
+        LEADER_TEST(a_waiting_fetch_gets_the_new_leader_as_a_hint),
+        LEADER_TEST(a_waiting_produce_gets_the_new_leader_as_a_hint),
+        LEADER_TEST(a_partition_that_moved_away_is_not_reported_as_unknown),
+        LEADER_TEST(a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed),
+        LEADER_TEST(list_offsets_refuses_a_partition_named_twice),
+        LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
+        LEADER_TEST(a_full_pipeline_is_read_again_when_half_of_it_is_answered),
+        LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
+        LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
+        LEADER_TEST(a_repeated_batch_is_answered_with_its_stored_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
