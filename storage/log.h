@@ -45,6 +45,10 @@ struct log_config {
     int64_t flush_ms;               // flush.ms; INT64_MAX never
     int64_t file_delete_delay_ms;   // file.delete.delay.ms
     int64_t producer_expiration_ms; // producer.id.expiration.ms
+    int64_t delete_retention_ms;    // delete.retention.ms
+    int64_t min_compaction_lag_ms;  // min.compaction.lag.ms
+    int64_t max_compaction_lag_ms;  // max.compaction.lag.ms
+    double min_cleanable_ratio;     // min.cleanable.dirty.ratio
     bool preallocate;     // preallocate: reserve segment_bytes at creation (size stays what was written)
     bool cleanup_delete;  // cleanup.policy has "delete"
     bool cleanup_compact; // cleanup.policy has "compact"
@@ -229,6 +233,9 @@ struct plog_timestamp {
 // batches. May read and decompress: slow when cold. ERR_CORRUPT, ERR_IO.
 int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
                         struct plog_timestamp *out, struct errmsg *msg);
+// The same among the records at or after offset `from`.
+int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
+                             struct plog_timestamp *out, struct errmsg *msg);
 // The record with the largest timestamp below `bound`, the first of them (ListOffsets -3). Slow when cold.
 int plog_find_max_timestamp(struct partition_log *log, log_offset bound, struct plog_timestamp *out,
                             struct errmsg *msg);
@@ -250,7 +257,7 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
 // ---- truncation, start offset, retention ------------------------------------------------------------------
 // Cuts off everything at and after
 // `offset` (nothing happens if that is at or past the end). Indexes, epochs and producer state follow; the
-// recovery point is lowered. Slow.
+// recovery point is lowered. The log ends below `offset` if that lies inside a batch or a gap. Slow.
 int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg *msg);
 // Empties the log and lets it begin at `offset`, which is its new log start as well. ERR_NOSPACE: it is empty
 // and begins there, but has no segment yet, so that a restart may not know where; try again. Slow.

@@ -84,7 +84,8 @@ static int roll_at(struct partition_log *log, log_offset base, time_ms now, stru
     if (base == old->base) // nothing in it: it is what a new one would be
         return 0;
     int rc = 0;
-    if (old->cut_unsynced)
+    // Recovery could not tell a lost end from the gap in front of a segment that starts further on.
+    if (old->cut_unsynced || base > plog__load(&log->end))
         rc = sync_cut(old, &at, msg);
     // After a truncation the checkpoint may say that all of the old segment is on disk: recovery would not
     // look at it.
@@ -102,7 +103,7 @@ static int roll_at(struct partition_log *log, log_offset base, time_ms now, stru
     if (rc == 0)
         rc = plog__write_aborted(log, msg);
     if (rc == 0)
-        rc = plog__snapshot_take(log, plog__load(&log->end), msg);
+        rc = plog__snapshot_take(log, base, msg);
     if (rc) {
         segment_free(fresh, at.files);
         // Left behind, it would be the first segment once those before it are gone.
@@ -116,6 +117,7 @@ static int roll_at(struct partition_log *log, log_offset base, time_ms now, stru
     segment_index_drop(old);
     txn_index_fini(&l->aborted);
     plog__segment_add(log, fresh);
+    plog__store(&log->end, base);
     return 0;
 }
 
@@ -307,7 +309,10 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
         plog__segment_add(log, s);
     }
     log->changed = true; // even where it fails: a clean stop must sync what is cut off again
-    rc = append_runs(log, batches, count, now, out, msg);
+    if (flags & PLOG_AS_FOLLOWER)
+        rc = plog__gaps_before_append(log, batches, count, msg);
+    if (rc == 0)
+        rc = append_runs(log, batches, count, now, out, msg);
     if (rc) {
         struct errmsg why;
         if (plog__load(&log->end) > before &&

@@ -17,6 +17,10 @@ void log_config_defaults(struct log_config *c)
     c->flush_ms = INT64_MAX;
     c->file_delete_delay_ms = 60000;
     c->producer_expiration_ms = 86400000;
+    c->delete_retention_ms = 86400000;
+    c->min_compaction_lag_ms = 0;
+    c->max_compaction_lag_ms = INT64_MAX;
+    c->min_cleanable_ratio = 0.5;
     c->preallocate = false;
     c->cleanup_delete = true;
     c->cleanup_compact = false;

@@ -429,6 +429,7 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->end = plog__load(&log->end);
         s->watermark = plog__load(&log->watermark);
         s->recovery = plog__load(&log->recovery);
+        s->clean_offset = plog__load(&log->clean_offset);
         s->size = log->size;
         s->last_epoch = log->loaded ? epoch_cache_last(&log->loaded->epochs) : log->last_epoch;
     }

@@ -140,12 +140,17 @@ int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums)
                       &sums->watermark, &bad);
     if (rc == 0)
         rc = read_one(d, CHECKPOINT_LOG_START, offsetof(struct log_dir_saved, start), &sums->start, &bad);
+    uint32_t cleaner_sum = 0;
+    if (rc == 0)
+        rc =
+            read_one(d, CHECKPOINT_CLEANER, offsetof(struct log_dir_saved, clean_offset), &cleaner_sum, &bad);
+    d->has_cleaner_file = cleaner_sum != 0;
     return rc;
 }
 
 // ---- writing ----------------------------------------------------------------------------------------------
 struct texts {
-    struct checkpoint_writer recovery, watermark, start;
+    struct checkpoint_writer recovery, watermark, start, cleaner;
 };
 
 static void add(struct texts *t, const char *topic, partition_id partition, const struct log_dir_saved *s)
@@ -154,6 +159,8 @@ static void add(struct texts *t, const char *topic, partition_id partition, cons
     checkpoint_add(&t->watermark, topic, partition, s->watermark);
     if (s->start > 0 && s->start != s->first_base)
         checkpoint_add(&t->start, topic, partition, s->start);
+    if (s->clean_offset > 0)
+        checkpoint_add(&t->cleaner, topic, partition, s->clean_offset);
 }
 
 // Under the directory's mutex.
@@ -162,6 +169,7 @@ static void collect(struct log_dir *d, struct texts *t)
     checkpoint_begin(&t->recovery);
     checkpoint_begin(&t->watermark);
     checkpoint_begin(&t->start);
+    checkpoint_begin(&t->cleaner);
     LIST_FOR_EACH(it, &d->logs)
     {
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
@@ -170,6 +178,7 @@ static void collect(struct log_dir *d, struct texts *t)
         struct log_dir_saved now = {.recovery = plog__load(&log->recovery),
                                     .watermark = plog__load(&log->watermark),
                                     .start = plog__load(&log->start),
+                                    .clean_offset = plog__load(&log->clean_offset),
                                     .first_base = plog__load(&log->first_base)};
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
@@ -217,6 +226,9 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     int rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, 0, msg);
     rc = write_one(d, CHECKPOINT_HIGH_WATERMARK, &t.watermark, hw, &sums->watermark, rc, msg);
     rc = write_one(d, CHECKPOINT_LOG_START, &t.start, rest, &sums->start, rc, msg);
+    uint32_t cleaner_sum;
+    d->has_cleaner_file |= t.cleaner.count > 0;
+    rc = write_one(d, CHECKPOINT_CLEANER, &t.cleaner, rest && d->has_cleaner_file, &cleaner_sum, rc, msg);
     mutex_lock(&d->mutex);
     if (rc == 0 && rest)
         LIST_FOR_EACH(it, &d->logs)

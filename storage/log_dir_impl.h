@@ -22,6 +22,7 @@ struct log_dir_saved {
     size_t topic_len; // bytes of TOPIC in it
     partition_id partition;
     log_offset recovery, watermark, start; // -1: not in that file
+    log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
     bool manifest;                         // the rest is known as well
     struct uuid topic_id;                  // zero: not known
     log_offset end;
@@ -58,6 +59,7 @@ struct log_dir {
     bool close_unsynced;             // closed logs wrote files that were not synced
     bool close_failed;               // a log was not closed cleanly
     struct mutex writer;             // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;           // a cleaner checkpoint may exist; under `writer`
     broker_epoch previous;           // of the mark; -1 none
     struct errmsg warning;           // what was wrong with the files at the start; "" nothing
     uint64_t reserve_bytes;          // size of the reserve file; 0 none

@@ -10,6 +10,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/batch_scan.h"
+#include "storage/segment.h"
 
 struct found {
     struct layout_name what; // parsed
@@ -18,12 +19,14 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
+    bool has_gap_limit;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
 {
     struct listing *l = data;
     struct layout_name what = layout_parse(name);
+    l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
         return 0;
     if (l->count == l->cap) {
@@ -65,7 +68,7 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
     if (rc)
         return rc;
     rc = fs->ops->size(file, &size);
-    *end = f->what.offset;
+    *end = f->what.offset + 1; // an empty one still replaces the segment of its name
     struct batch_scan scan;
     batch_scan_init(&scan, file, 0, size, NULL, BATCH_SCAN_LONG_BYTES);
     const uint8_t *b;
@@ -79,47 +82,46 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
     return rc == ERR_IO ? err_set(msg, rc, "cannot read %s: %s", path, err_text(rc)) : 0;
 }
 
-static int finish_swaps(struct vfs *fs, const char *dir, struct listing *l, bool *changed, struct errmsg *msg)
+// Removes the old segments that a .log.swap replaces. Later ones of which nothing had survived may stay;
+// the next compaction removes them again.
+static int remove_replaced(const struct segment_place *at, struct listing *l, const struct found *swap,
+                           bool *changed, struct errmsg *msg)
 {
-    log_offset from = INT64_MAX, to = -1;
-    for (unsigned i = 0; i < l->count; i++) {
-        struct found *f = &l->list[i];
-        if (f->what.kind != LAYOUT_LOG || f->what.state != LAYOUT_SWAP)
-            continue;
-        log_offset end = -1;
-        int rc = swap_end(fs, dir, f, &end, msg);
-        if (rc)
-            return rc;
-        from = f->what.offset < from ? f->what.offset : from;
-        to = end > to ? end : to;
+    log_offset end = -1;
+    int rc = swap_end(at->fs, at->dir, swap, &end, msg);
+    if (rc == 0) // the process may have died before the commit was on disk
+        rc = segment_sync_names(at, msg);
+    for (unsigned i = 0; i < l->count && rc == 0; i++) {
+        const struct layout_name *w = &l->list[i].what;
+        if (w->kind < LAYOUT_SNAPSHOT && w->state == LAYOUT_PLAIN && w->offset >= swap->what.offset &&
+            w->offset < end)
+            rc = remove_file(at->fs, at->dir, &l->list[i], changed, msg);
     }
-    for (unsigned i = 0; i < l->count; i++) { // old segments that the swapped ones replace
-        struct found *f = &l->list[i];
-        if (f->what.kind == LAYOUT_OTHER || f->what.kind == LAYOUT_SNAPSHOT ||
-            f->what.state != LAYOUT_PLAIN || f->what.offset < from || f->what.offset >= to)
-            continue;
-        int rc = remove_file(fs, dir, f, changed, msg);
-        if (rc)
-            return rc;
-    }
-    for (unsigned i = 0; i < l->count; i++) {
-        struct found *f = &l->list[i];
-        char old[LAYOUT_PATH_BYTES], new[LAYOUT_PATH_BYTES];
-        if (f->what.kind == LAYOUT_OTHER || f->what.state != LAYOUT_SWAP)
-            continue;
-        if (!layout_join(old, dir, f->name) ||
-            !layout_path(new, dir, f->what.offset, f->what.kind, LAYOUT_PLAIN))
-            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
-        int rc = fs->ops->rename(fs, old, new);
-        if (rc)
-            return err_set(msg, rc, "cannot rename %s to %s: %s", old, new, err_text(rc));
-        f->what.state = LAYOUT_PLAIN;
-        *changed = true;
+    return rc ? rc : segment_sync_names(at, msg);
+}
+
+// The .log goes first: after another crash, indexes beside a .log.swap would be taken for old ones.
+static int finish_swaps(const struct segment_place *at, struct listing *l, bool *changed, struct errmsg *msg)
+{
+    for (unsigned kind = LAYOUT_LOG; kind < LAYOUT_KINDS; kind++) {
+        for (struct found *f = l->list; f < l->list + l->count; f++) {
+            if (f->what.kind != kind || f->what.state != LAYOUT_SWAP)
+                continue;
+            int rc = kind == LAYOUT_LOG ? remove_replaced(at, l, f, changed, msg) : 0;
+            if (rc == 0)
+                rc = segment_rename_file(f->what.offset, at, f->what.kind, LAYOUT_SWAP, LAYOUT_PLAIN, msg);
+            if (rc)
+                return rc;
+            f->what.state = LAYOUT_PLAIN;
+            *strrchr(f->name, '.') = '\0';
+            *changed = true;
+        }
     }
     return 0;
 }
 
-static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *changed, struct errmsg *msg)
+// They must be gone from the disk before the .cleaned file that marks them as incomplete is.
+static int drop_incomplete_swaps(const struct segment_place *at, struct listing *l, struct errmsg *msg)
 {
     log_offset lowest_cleaned = INT64_MAX;
     for (unsigned i = 0; i < l->count; i++) {
@@ -127,16 +129,26 @@ static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *ch
         if (w->kind != LAYOUT_OTHER && w->state == LAYOUT_CLEANED && w->offset < lowest_cleaned)
             lowest_cleaned = w->offset;
     }
-    for (unsigned i = 0; i < l->count; i++) {
-        struct found *f = &l->list[i];
-        bool drop = f->what.state == LAYOUT_DELETE || f->what.state == LAYOUT_CLEANED ||
-                    f->what.state == LAYOUT_TMP ||
-                    (f->what.state == LAYOUT_SWAP && f->what.offset >= lowest_cleaned);
-        int rc = drop ? remove_file(fs, dir, f, changed, msg) : 0;
-        if (rc)
-            return rc;
+    int rc = 0;
+    bool removed = false;
+    for (unsigned i = 0; i < l->count && rc == 0; i++)
+        if (l->list[i].what.state == LAYOUT_SWAP && l->list[i].what.offset >= lowest_cleaned)
+            rc = remove_file(at->fs, at->dir, &l->list[i], &removed, msg);
+    return rc == 0 && removed ? segment_sync_names(at, msg) : rc;
+}
+
+static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *changed, struct errmsg *msg)
+{
+    if (l->count == 0)
+        return 0;
+    struct segment_place at = {.fs = fs, .dir = dir};
+    int rc = drop_incomplete_swaps(&at, l, msg);
+    for (unsigned i = 0; i < l->count && rc == 0; i++) {
+        enum layout_state state = l->list[i].what.state;
+        if (state == LAYOUT_DELETE || state == LAYOUT_CLEANED || state == LAYOUT_TMP)
+            rc = remove_file(fs, dir, &l->list[i], changed, msg);
     }
-    return finish_swaps(fs, dir, l, changed, msg);
+    return rc ? rc : finish_swaps(&at, l, changed, msg);
 }
 
 static int by_base(const void *a, const void *b)
@@ -159,13 +171,14 @@ static struct log_file_set *find_set(struct log_files *f, log_offset base)
 
 int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struct errmsg *msg)
 {
-    *out = (struct log_files){NULL, 0, NULL, 0, false};
-    struct listing l = {NULL, 0, 0};
+    *out = (struct log_files){0};
+    struct listing l = {0};
     int rc = fs->ops->list(fs, dir, collect, &l);
     if (rc)
         rc = err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
     else
         rc = clear_up(fs, dir, &l, &out->changed, msg);
+    out->has_gap_limit = l.has_gap_limit;
     out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
     out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));
     for (unsigned i = 0; i < l.count; i++) {
@@ -197,5 +210,5 @@ void log_files_fini(struct log_files *f)
 {
     mem_free(f->sets);
     mem_free(f->snapshots);
-    *f = (struct log_files){NULL, 0, NULL, 0, false};
+    *f = (struct log_files){0};
 }

@@ -7,6 +7,8 @@
 #include "storage/layout.h"
 #include "storage/vfs.h"
 
+#define LOG_GAP_LIMIT_NAME "gap-limit" // see log_gaps.c
+
 struct log_file_set {
     log_offset base;        // of the segment
     bool has[LAYOUT_KINDS]; // which of its files are there (snapshots stand apart)
@@ -16,7 +18,8 @@ struct log_files {
     unsigned sets_count;
     log_offset *snapshots; // producer snapshots, rising
     unsigned snapshots_count;
-    bool changed; // something was removed or renamed: the directory is not synced
+    bool changed;       // something was removed or renamed: the directory is not synced
+    bool has_gap_limit; // there is a LOG_GAP_LIMIT_NAME
 };
 
 // Lists `dir`; removes .deleted, .cleaned and .tmp files, finishes a complete swap or drops an incomplete one

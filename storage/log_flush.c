@@ -19,6 +19,15 @@ static bool segment_dirty(const struct segment *s)
     return s->synced < s->size || s->cut_unsynced || s->index_unsynced;
 }
 
+bool plog__is_flushed_below(const struct partition_log *log, log_offset base)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count && l->segments[i]->base < base; i++)
+        if (segment_dirty(l->segments[i]))
+            return false;
+    return plog__load(&log->recovery) >= base;
+}
+
 // Opens the side file of a segment for the sync; one that is not there is none to sync.
 static int take_side(struct plog_flush *f, const struct segment_place *at, log_offset base,
                      enum layout_kind kind)

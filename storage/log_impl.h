@@ -47,6 +47,11 @@ struct log_loaded {
     uint32_t names_changed; // files made, renamed or removed; it only rises, as an append while a flush
                             // runs may flush itself
     uint32_t names_synced;  // what that was at the last directory sync
+
+    log_offset gap_limit;                          // see log_gaps.c; -1 none
+    struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
+    struct compaction_failure *compaction_failure; // of the last pass, or NULL
+    bool compaction_canceled;                      // segments were cut or removed since the pass began
 };
 
 struct partition_log {
@@ -60,6 +65,7 @@ struct partition_log {
     _Atomic int64_t end;              // log end offset
     _Atomic int64_t recovery;         // recovery point
     _Atomic int64_t watermark;        // high watermark, for the checkpoint
+    _Atomic int64_t clean_offset;     // compacted below this offset; 0 never
     _Atomic int64_t first_base;       // base offset of the first segment, once its name tells it after a
                                       // crash too; -1 not known
     _Atomic int64_t recovery_on_disk; // recovery point that the checkpoint file has
@@ -101,6 +107,8 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
 // Syncs a segment. A disk that is found full by it has lost what it should have written, which the next sync
 // does not bring back: that is no refusal.
 int plog__sync(struct vfs_file *f);
+// Whether the segments below this base offset are on disk with all their files.
+bool plog__is_flushed_below(const struct partition_log *log, log_offset base);
 static inline struct segment *plog__active(const struct partition_log *log)
 {
     struct log_loaded *l = log->loaded;
@@ -142,6 +150,7 @@ void plog__snapshots_drop_stale(struct partition_log *log);
 // Those beyond. One that stays would be taken for the state of other batches later.
 int plog__snapshots_remove_above(struct partition_log *log, log_offset offset, struct errmsg *msg);
 int plog__snapshot_remove(struct partition_log *log, log_offset offset);
+void plog__snapshot_forget(struct partition_log *log, log_offset offset); // the caller takes the file away
 void plog__snapshots_note(struct partition_log *log, log_offset offset);
 // State as of `upto`: newest good snapshot at or below `base`, then the batches from there on. Snapshots that
 // cannot be read are removed.
@@ -152,6 +161,19 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
                   struct errmsg *msg);
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
                      struct plog_recovery *report, struct errmsg *msg);
+
+// ---- gaps between segments (log_gaps.c) -------------------------------------------------------------------
+int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg);
+// Writes the file only. No lock.
+int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable,
+                          struct errmsg *msg);
+// Gives the log a gap limit when a follower receives its first compacted batch.
+int plog__gaps_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
+                             struct errmsg *msg);
+// After a load or truncation: lowers the gap limit and the clean offset to `end`.
+int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *msg);
+// May the offsets [from, to) be missing between two segments? `sparse`: there are gaps inside a segment too.
+bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to, bool sparse);
 
 // ---- truncation -------------------------------------------------------------------------------------------
 // Cuts the end off at `offset`, which is inside the log or a batch's end: whatever the log start is, older

@@ -31,6 +31,7 @@ static struct log_loaded *loaded_new(void)
     epoch_cache_init(&l->epochs);
     l->producers_saved = -1;
     l->unflushed_since = -1;
+    l->gap_limit = -1;
     for (int i = 0; i < LOG_HINTS; i++)
         l->hints[i].offset = -1;
     return l;
@@ -51,6 +52,7 @@ void plog__unload(struct partition_log *log)
     mem_free(l->snapshots);
     mem_free(l->stale);
     mem_free(l->iov);
+    mem_free(l->compaction_failure);
     mem_free(l);
     log->loaded = NULL;
 }
@@ -162,6 +164,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         plog__store(&log->start, saved.start > 0 ? saved.start : 0);
         plog__store(&log->recovery, saved.recovery > 0 ? saved.recovery : 0);
         plog__store(&log->recovery_on_disk, plog__load(&log->recovery));
+        plog__store(&log->clean_offset, saved.clean_offset > 0 ? saved.clean_offset : 0);
         if (args->clean && saved.manifest) {
             plog__store(&log->end, saved.end);
             log->size = saved.size;

@@ -161,6 +161,16 @@ int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg
     return 0;
 }
 
+void plog__snapshot_forget(struct partition_log *log, log_offset offset)
+{
+    struct log_loaded *l = log->loaded;
+    unsigned stay = 0;
+    for (unsigned i = 0; i < l->snapshots_count; i++)
+        if (l->snapshots[i] != offset)
+            l->snapshots[stay++] = l->snapshots[i];
+    l->snapshots_count = stay;
+}
+
 int plog__snapshot_remove(struct partition_log *log, log_offset offset)
 {
     struct log_loaded *l = log->loaded;

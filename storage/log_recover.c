@@ -243,9 +243,7 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
     if (rc)
         return rc;
     s->synced = 0;
-    // Compaction leaves gaps, nothing else does. A broker opens its logs before it knows how they are
-    // configured.
-    bool gap = i > r->first && s->base > r->next && !r->log->config->cleanup_compact && !r->sparse;
+    bool gap = i > r->first && s->base > r->next && !plog__gap_is_valid(r->log, r->next, s->base, r->sparse);
     bool apart = i > 0 && (s->base < r->next ||
                            gap); // begins inside the one before, or batches between the two are lost
     if (!apart) {
@@ -499,6 +497,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
     rc = add_segments(log, &files, clean, report, msg);
+    if (rc == 0 && files.has_gap_limit)
+        rc = plog__gap_limit_load(log, msg);
     log_files_fini(&files);
     struct log_loaded *l = log->loaded;
     if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
@@ -549,6 +549,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     epoch_cache_truncate_end(&l->epochs, end);
     epoch_cache_truncate_start(&l->epochs, start);
     rc = plog__snapshots_remove_above(log, end, msg);
+    if (rc == 0)
+        rc = plog__gaps_end_at(log, end, msg);
     if (rc)
         return rc;
     drop_stray_snapshots(log);

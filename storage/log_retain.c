@@ -87,13 +87,9 @@ static int rename_files(const struct segment_place *at, log_offset base, bool *g
 {
     *gone = false;
     for (int k = 0; k < LAYOUT_KINDS; k++) {
-        char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
-        if (!layout_path(from, at->dir, base, (enum layout_kind)k, LAYOUT_PLAIN) ||
-            !layout_path(to, at->dir, base, (enum layout_kind)k, LAYOUT_DELETE))
-            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
-        int rc = at->fs->ops->rename(at->fs, from, to);
+        int rc = segment_rename_file(base, at, (enum layout_kind)k, LAYOUT_PLAIN, LAYOUT_DELETE, msg);
         if (rc && rc != ERR_NOTFOUND)
-            return err_set(msg, rc, "cannot rename %s: %s", from, err_text(rc));
+            return rc;
         *gone = true; // the .log is the first
     }
     return 0;
@@ -125,14 +121,7 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
         rc = rename_files(&at, s->base, &gone, msg);
         if (!gone)
             break;
-        for (unsigned i = 0; i < l->snapshots_count; i++) {
-            if (l->snapshots[i] != s->base)
-                continue;
-            memmove(l->snapshots + i, l->snapshots + i + 1,
-                    (l->snapshots_count - i - 1) * sizeof(*l->snapshots));
-            l->snapshots_count--;
-            break;
-        }
+        plog__snapshot_forget(log, s->base);
         if (s->index_unsynced) // with it goes the one that would sync the producer snapshot at its end
             l->segments[done + 1]->index_unsynced = true;
         out->bases[out->count++] = s->base;
@@ -143,6 +132,7 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
     memmove(l->segments, l->segments + done, (l->count - done) * sizeof(struct segment *));
     l->count -= done;
     plog__store(&log->first_base, -1); // until its name is on the disk: a crash may bring the others back
+    l->compaction_canceled = true;
     l->generation++;
     l->names_changed++;
     if (rc) {
@@ -160,6 +150,8 @@ int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermar
         return plog__need_online(log, msg);
     if (!log->loaded && now < log->rests_until)
         return plog__need_online(log, msg);
+    if (log->loaded && log->loaded->compaction) // else a long pass might never complete
+        return 0;
     bool idle = !log->loaded, changed = log->changed;
     leader_epoch due = log->epoch_due;
     int rc = plog__need(log, msg);

@@ -145,7 +145,7 @@ static void drop_other_indexes(struct partition_log *log, unsigned used)
     for (unsigned i = 0; i + 1 < l->count; i++)
         have += l->segments[i]->index != NULL;
     for (unsigned i = 0; i + 1 < l->count && have > LOG_CLOSED_INDEXES; i++) {
-        if (i == used || !l->segments[i]->index)
+        if (i == used || !l->segments[i]->index || l->segments[i]->pin)
             continue;
         segment_index_drop(l->segments[i]);
         have--;

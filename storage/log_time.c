@@ -104,6 +104,12 @@ static bool is_older(const struct partition_log *log, unsigned i, time_ms timest
 int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
                         struct plog_timestamp *out, struct errmsg *msg)
 {
+    return plog_find_timestamp_from(log, timestamp, 0, bound, out, msg);
+}
+
+int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
+                             struct plog_timestamp *out, struct errmsg *msg)
+{
     *out = (struct plog_timestamp){-1, -1, -1};
     int rc = plog__need(log, msg);
     if (rc)
@@ -111,6 +117,8 @@ int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset
     struct log_loaded *l = log->loaded;
     struct wanted w = {
         .from = plog__load(&log->start), .bound = bound, .timestamp = timestamp, .largest = false};
+    if (from > w.from)
+        w.from = from < bound ? from : bound;
     for (unsigned i = l->count ? plog__segment_index(log, w.from) : 0;
          i < l->count && l->segments[i]->base < bound; i++) {
         if (is_older(log, i, timestamp))

@@ -87,8 +87,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
     while (s->index->offsets_count && s->index->offsets[s->index->offsets_count - 1].pos >= s->size)
         s->index->offsets_count--;
-    log_offset next;
-    return segment_scan_tail(s, at, &next, msg);
+    rc = segment_scan_tail(s, at, end, msg); // a log cannot end in a gap: a restart would find another end
+    return rc == 0 && *end < plog__load(&log->start) ? ERR_RANGE : rc;
 }
 
 static int load_aborted(struct partition_log *log, struct segment *s, const struct segment_place *at,
@@ -148,7 +148,10 @@ int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg
     log_offset start = plog__load(&log->start);
     if (l->count == 0 || offset <= start)
         return plog_truncate_fully(log, offset, msg);
+    l->compaction_canceled = true;
     rc = plog__cut_back(log, offset, msg);
+    if (rc == 0)
+        rc = plog__gaps_end_at(log, plog__load(&log->end), msg);
     if (rc == ERR_RANGE)
         return plog_truncate_fully(log, start, msg);
     if (rc == ERR_NOSPACE || rc == ERR_BUSY)
@@ -168,6 +171,7 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
     l->generation++;
     plog__hints_clear(log);
     plog__store(&log->first_base, -1);
+    l->compaction_canceled = true;
     bool had = l->count > 0;
     time_ms created = had ? plog__active(log)->created : 0;
     while (rc == 0 && l->count > 0) // newest first: what a crash leaves is a beginning of the old log
@@ -180,6 +184,8 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }
+    if (rc == 0)
+        rc = plog__gaps_end_at(log, 0, msg);
     if (rc == ERR_NOSPACE || rc == ERR_BUSY)
         rc = ERR_IO; // half done, it cannot go on from here
     if (rc)

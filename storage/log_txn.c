@@ -60,6 +60,10 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
          i++) {
         if (!l->segments[i]->has_aborted)
             continue;
+        if (l->segments[i]->pin) {
+            more = search_index(&a, l->segments[i]->pin->aborted);
+            continue;
+        }
         struct txn_index t = {NULL, 0, 0, false};
         rc = txn_index_load(&t, log_dir_fs(log->dir), dir, l->segments[i]->base, msg);
         if (rc == 0)

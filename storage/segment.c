@@ -48,6 +48,11 @@ void segment_index_drop(struct segment *s)
 int segment_open(struct segment *s, const struct segment_place *at, int flags, struct vfs_file **out,
                  struct errmsg *msg)
 {
+    if (s->pin) {
+        *out = s->pin->file;
+        vfs_file_ref(*out);
+        return 0;
+    }
     *out = file_cache_peek(at->files, &s->file);
     if (*out)
         return 0;
@@ -275,4 +280,20 @@ int segment_remove_files(log_offset base, const struct segment_place *at, enum l
             first = rc;
     }
     return first;
+}
+
+int segment_rename_file(log_offset base, const struct segment_place *at, enum layout_kind kind,
+                        enum layout_state from, enum layout_state to, struct errmsg *msg)
+{
+    char old_path[LAYOUT_PATH_BYTES], new_path[LAYOUT_PATH_BYTES];
+    if (!layout_path(old_path, at->dir, base, kind, from) || !layout_path(new_path, at->dir, base, kind, to))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
+    int rc = at->fs->ops->rename(at->fs, old_path, new_path);
+    return rc ? err_set(msg, rc, "cannot rename %s: %s", old_path, err_text(rc)) : 0;
+}
+
+int segment_sync_names(const struct segment_place *at, struct errmsg *msg)
+{
+    int rc = at->fs->ops->sync_dir(at->fs, at->dir);
+    return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", at->dir, err_text(rc)) : 0;
 }

@@ -15,6 +15,12 @@
 
 #define SEGMENT_TIME_UNKNOWN (-2) // not read from the disk yet
 
+// Stands in for a segment's files while compaction renames them. Its indexes stay in memory meanwhile.
+struct segment_pin {
+    struct vfs_file *file;           // the .log
+    const struct txn_index *aborted; // contents of the .txnindex
+};
+
 struct segment {
     log_offset base;         // first offset that it may hold
     uint64_t size;           // bytes of the .log that count
@@ -30,6 +36,8 @@ struct segment {
     bool cut_unsynced;          // was cut since the last sync
     bool index_unsynced;        // index files were written and not synced
     bool has_aborted;           // there is a .txnindex
+
+    const struct segment_pin *pin; // NULL except during a swap
 };
 
 // Where a segment lives: enough to open its files.
@@ -70,5 +78,9 @@ int segment_find(struct segment *s, struct vfs_file *file, log_offset offset, bo
                  log_offset *batch_base);
 int segment_remove_files(log_offset base, const struct segment_place *at, enum layout_state state,
                          bool snapshot);
+// Gives one file another state suffix. ERR_NOTFOUND: it does not exist.
+int segment_rename_file(log_offset base, const struct segment_place *at, enum layout_kind kind,
+                        enum layout_state from, enum layout_state to, struct errmsg *msg);
+int segment_sync_names(const struct segment_place *at, struct errmsg *msg); // syncs the directory
 
 #endif

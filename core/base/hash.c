@@ -20,6 +20,12 @@ uint64_t hash_bytes_seeded(const void *data, size_t len, uint64_t seed)
     return XXH3_64bits_withSeed(len ? data : "", len, seed);
 }
 
+struct hash128 hash128_seeded(const void *data, size_t len, uint64_t seed)
+{
+    XXH128_hash_t h = XXH3_128bits_withSeed(len ? data : "", len, seed);
+    return (struct hash128){h.low64, h.high64};
+}
+
 uint64_t hash_u64(uint64_t v)
 {
     // Xor-shifts and odd multiplications are bijections each.

@@ -7,6 +7,11 @@
 
 uint64_t hash_bytes(const void *data, size_t len); // xxHash3, seed 0: the same on every machine
 uint64_t hash_bytes_seeded(const void *data, size_t len, uint64_t seed);
+// Wide enough to stand for the bytes themselves.
+struct hash128 {
+    uint64_t low, high;
+};
+struct hash128 hash128_seeded(const void *data, size_t len, uint64_t seed);
 uint64_t hash_u64(uint64_t value); // a bijection: different values never collide
 
 // murmur2 as Kafka's Java client's default partitioner uses it, as a signed int.

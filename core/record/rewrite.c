@@ -51,18 +51,7 @@ static int copy_record(struct source *s, struct codec_writer *w, int32_t index)
     rc = codec_writer_write(w, out, n);
     s->p += head.offset_end;
     uint64_t left = (uint64_t)head.body - (head.offset_end - head.length_bytes);
-    while (!rc && left > 0) {
-        rc = source_need(s, 1);
-        size_t have = source_have(s);
-        if (rc || have == 0) {
-            return rc ? rc : ERR_CORRUPT;
-        }
-        size_t step = have < left ? have : (size_t)left;
-        rc = codec_writer_write(w, s->p, step);
-        s->p += step;
-        left -= step;
-    }
-    return rc;
+    return rc ? rc : source_copy(s, left, w);
 }
 
 int rewrite_batch(const uint8_t *batch, enum codec to, int level, size_t batch_bytes_max,

@@ -108,6 +108,23 @@ int source_skip(struct source *s, uint64_t len)
     }
 }
 
+int source_copy(struct source *s, uint64_t len, struct codec_writer *w)
+{
+    int rc = 0;
+    while (!rc && len > 0) {
+        rc = source_need(s, 1);
+        size_t have = source_have(s);
+        if (rc || have == 0) {
+            return rc ? rc : ERR_CORRUPT;
+        }
+        size_t step = have < len ? have : (size_t)len;
+        rc = codec_writer_write(w, s->p, step);
+        s->p += step;
+        len -= step;
+    }
+    return rc;
+}
+
 int source_expect_end(struct source *s)
 {
     int rc = source_need(s, 1);

@@ -29,6 +29,8 @@ static inline int source_need(struct source *s, size_t want)
 }
 // Steps over `len` bytes. ERR_CORRUPT where there are not so many.
 int source_skip(struct source *s, uint64_t len);
+// The same, passing the bytes to a writer.
+int source_copy(struct source *s, uint64_t len, struct codec_writer *w);
 // 0 when nothing is left, ERR_CORRUPT when there is.
 int source_expect_end(struct source *s);
 

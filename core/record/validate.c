@@ -204,6 +204,12 @@ static int walk_records(struct walk *w, struct source *s)
         if (rc) {
             return rc;
         }
+        if (s->reader && w->rules->record_bytes_max && (uint32_t)head.body > w->rules->record_bytes_max) {
+            return err_set(
+                &w->out->msg, ERR_INVALID,
+                "record %d has %d bytes when decompressed, max.decompressed.message.bytes allows %u", i,
+                head.body, w->rules->record_bytes_max);
+        }
         judge(w, i, &head);
         size_t size = (size_t)head.length_bytes + (size_t)head.body;
         rc = source_need(s, size < CODEC_WINDOW_BYTES ? size : CODEC_WINDOW_BYTES);
@@ -234,6 +240,8 @@ static bool check_records(const uint8_t *data, struct walk *w, struct codec_cach
     }
     if (rc == ERR_TOO_LARGE) {
         refuse(w->out, VALIDATE_TOO_LARGE, "the batch unpacks to more than the server takes");
+    } else if (rc == ERR_INVALID) {
+        w->out->verdict = VALIDATE_BAD_RECORD;
     } else if (rc) {
         refuse(w->out, VALIDATE_BAD_RECORD,
                "records of the batch are damaged, or their number is not what its header says");

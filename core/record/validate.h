@@ -42,8 +42,9 @@ struct validate_rules {
     uint32_t batch_bytes_max;      // max.message.bytes
     uint64_t
         unpacked_bytes_max; // most bytes to unpack from one batch; 0 = validate_unpacked_max(batch_bytes_max)
-    bool zstd_allowed;      // Produce v7 and later
-    time_ms now;            // wall clock
+    uint32_t record_bytes_max; // max.decompressed.message.bytes, per record of a compressed batch; 0 = none
+    bool zstd_allowed;         // Produce v7 and later
+    time_ms now;               // wall clock
 };
 
 // Most bytes that a batch may unpack to where nothing else is said: 128 times the batch limit, at least 128

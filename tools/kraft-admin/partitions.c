@@ -6,6 +6,7 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/topics.h"
 
 #define ELECT_PREFERRED 0
@@ -143,6 +144,23 @@ static int topics_trim(struct admin *a)
 
 // ---- log-dirs
 
+static json_t *uncleanable_of(const struct kp_describe_log_dirs_response_describe_log_dirs_result *d,
+                              node_id broker)
+{
+    json_t *found = json_array();
+    for (int32_t i = 0; i < d->topics_count; i++)
+        for (int32_t k = 0; k < d->topics[i].partitions_count; k++) {
+            const struct kp_describe_log_dirs_response_describe_log_dirs_partition *p =
+                &d->topics[i].partitions[k];
+            struct slice reason = kp_tag_get(&p->unknown_tags, KP_TAG_UNCLEANABLE_REASON);
+            if (reason.data)
+                json_array_append_new(found, json_pack("{s:i, s:o, s:i, s:o}", "broker", broker, "topic",
+                                                       admin_text(d->topics[i].name), "partition",
+                                                       p->partition_index, "reason", admin_text(reason)));
+        }
+    return found;
+}
+
 static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs_result *d, node_id broker,
                     json_t *rows)
 {
@@ -153,11 +171,12 @@ static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs
         for (int32_t k = 0; k < d->topics[i].partitions_count; k++, replicas++)
             bytes += d->topics[i].partitions[k].partition_size;
     json_array_append_new(rows,
-                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s}", "broker", broker, "directory",
-                                    admin_text(d->log_dir), "state", state, "replicas", replicas, "bytes",
-                                    (json_int_t)bytes, "total_bytes", (json_int_t)d->total_bytes,
+                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s, s:o}", "broker", broker,
+                                    "directory", admin_text(d->log_dir), "state", state, "replicas", replicas,
+                                    "bytes", (json_int_t)bytes, "total_bytes", (json_int_t)d->total_bytes,
                                     "usable_bytes", (json_int_t)d->usable_bytes, "status",
-                                    d->is_cordoned && !d->error_code ? "cordoned" : state));
+                                    d->is_cordoned && !d->error_code ? "cordoned" : state, "uncleanable",
+                                    uncleanable_of(d, broker)));
 }
 
 static int log_dirs(struct admin *a)
@@ -194,7 +213,12 @@ static int log_dirs(struct admin *a)
     }
     if (!found && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
-    (void)admin_print(a, rows, &view);
+    (void)admin_print(a, json_incref(rows), &view);
+    static const struct view uncleanable = {
+        .line = "broker {broker} cannot compact {topic}-{partition}: {reason}"};
+    for (size_t i = 0; !a->json && i < json_array_size(rows); i++)
+        view_print(&uncleanable, json_object_get(json_array_get(rows, i), "uncleanable"), stdout);
+    json_decref(rows);
     return status;
 }
 

@@ -15,7 +15,7 @@
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
-#include "core/server/api/config_view.h"
+#include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
 
 #define ANSWER_BYTES_MAX (512u << 20) // in memory: the configs of some fifty thousand topics
@@ -129,14 +129,13 @@ static void describe_set_keys(struct describing *d, const asked_resource *r, con
 
 static void describe_broker(struct describing *d, const asked_resource *r, described_resource *out)
 {
-    struct config_view view;
     struct config_chain chain;
     char *own = arena_printf(&d->rq->arena, "%d", d->config->id);
-    config_view_chain(&view, d->image, &d->config->values, d->config->id, CONFIG_RESOURCE_BROKER,
-                      r->resource_name, &chain);
+    chain =
+        image_configs(d->image, &d->config->values, d->config->id, CONFIG_RESOURCE_BROKER, r->resource_name);
     if (r->resource_name.len == 0) {
         chain.broker = (struct config_layer){NULL, NULL};
-        describe_set_keys(d, r, &chain, view.cluster, out);
+        describe_set_keys(d, r, &chain, image_config(d->image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")), out);
     } else if (!slice_equal_str(r->resource_name, own)) {
         refuse(out, KE_INVALID_REQUEST,
                arena_printf(&d->rq->arena,
@@ -164,7 +163,6 @@ static enum kafka_error judge(struct describing *d, const asked_resource *r)
 
 static void describe(struct describing *d, const asked_resource *r, described_resource *out)
 {
-    struct config_view view;
     struct config_chain chain;
     kp_describe_configs_response_describe_configs_result_init(out);
     out->resource_type = r->resource_type;
@@ -199,8 +197,7 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         refuse(out, KE_INVALID_REQUEST, "Unsupported resource type");
         return;
     }
-    config_view_chain(&view, d->image, &d->config->values, d->config->id, r->resource_type, r->resource_name,
-                      &chain);
+    chain = image_configs(d->image, &d->config->values, d->config->id, r->resource_type, r->resource_name);
     describe_all_keys(d, r, &chain, out);
 }
 

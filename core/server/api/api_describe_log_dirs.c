@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/replica_manager.h"
+#include "storage/compaction.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_topic topic_answer;
@@ -14,10 +16,11 @@ typedef struct kp_describe_log_dirs_response_describe_log_dirs_partition partiti
 
 // A partition as it is now.
 struct found {
-    const struct log_dir *dir; // where it is
-    struct slice topic;        // in the arena
-    partition_id index;        // which
-    int64_t size;              // bytes
+    const struct log_dir *dir;   // where it is
+    struct slice topic;          // in the arena
+    partition_id index;          // which
+    int64_t size;                // bytes
+    struct kp_unknown_tags tags; // Kraft's own fields
 };
 
 // A partition that is asked for.
@@ -89,6 +92,11 @@ static void look_at(void *data, struct partition *p)
                                               .topic = arena_dup_slice(&f->rq->arena, topic),
                                               .index = p->index,
                                               .size = (int64_t)plog_size(p->log)};
+        const char *uncleanable = compaction_failure(p->log);
+        if (uncleanable != NULL) {
+            kp_tag_add(&f->found[f->count - 1].tags, KP_TAG_UNCLEANABLE_REASON, slice_str(uncleanable),
+                       &f->rq->arena);
+        }
     }
     mutex_unlock(&p->lock);
 }
@@ -132,6 +140,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         kp_describe_log_dirs_response_describe_log_dirs_partition_init(parts);
         parts->partition_index = f->found[i].index;
         parts->partition_size = f->found[i].size;
+        parts->unknown_tags = f->found[i].tags;
         parts++;
         t->partitions_count++;
     }

@@ -5,8 +5,10 @@
 // the answer follows.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/base/bytes.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/request/error_map.h"
@@ -32,6 +34,7 @@ struct search {
     time_ms timestamp;           // wanted, or TIME_MAX_TIMESTAMP
     leader_epoch current_epoch;  // check
     partition_answer *answer;    // its place
+    log_offset from;             // KP_TAG_SEARCH_FROM_OFFSET, or 0
 };
 
 // A partition that the request names.
@@ -124,7 +127,7 @@ static void run_search(const struct list_op *op, const struct search *s)
         int16_t unknown_end = view_end(op, p, &end);
         int err = s->timestamp == TIME_MAX_TIMESTAMP
                       ? plog_find_max_timestamp(p->log, end, &found, NULL)
-                      : plog_find_timestamp(p->log, s->timestamp, end, &found, NULL);
+                      : plog_find_timestamp_from(p->log, s->timestamp, s->from, end, &found, NULL);
         // Below the known end the answer is sure; else it is as unknown as the end.
         a->error_code = err != 0 ? (int16_t)error_map(err) : found.offset < 0 ? unknown_end : KE_NONE;
     }
@@ -166,7 +169,10 @@ static void take(struct list_op *op, struct slice topic,
         return;
     }
     if (in->timestamp >= 0 || in->timestamp == TIME_MAX_TIMESTAMP) {
-        op->searches[op->searches_count++] = (struct search){p, in->timestamp, in->current_leader_epoch, a};
+        struct slice tag = kp_tag_get(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET);
+        log_offset from = tag.len == sizeof from ? (log_offset)bytes_load_be64(tag.data) : 0;
+        op->searches[op->searches_count++] =
+            (struct search){p, in->timestamp, in->current_leader_epoch, a, from};
         return;
     }
     answer_end(op, p, in->timestamp, in->current_leader_epoch, a);

@@ -1,50 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Chains of configuration layers over an image, and the decider's validator made from core/config.
+// The decider's validator made from core/config.
 #include "core/server/api/config_view.h"
 
 #include <stdio.h>
 
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
-
-static struct slice get_entry(const void *data, struct slice key)
-{
-    const struct image_config *c = data;
-    int32_t low = 0, high = c->entries_count;
-    while (low < high) {
-        int32_t mid = low + (high - low) / 2;
-        int cmp = slice_compare(c->entries[mid].key, key);
-        if (cmp == 0)
-            return c->entries[mid].value;
-        if (cmp < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return SLICE_NULL;
-}
-
-static struct config_layer layer_of(const struct image_config *c)
-{
-    return c ? (struct config_layer){get_entry, c} : (struct config_layer){NULL, NULL};
-}
-
-void config_view_chain(struct config_view *v, const struct image *image, const struct config_values *file,
-                       node_id id, int8_t type, struct slice name, struct config_chain *out)
-{
-    *v = (struct config_view){.image = image};
-    (void)snprintf(v->broker_name, sizeof v->broker_name, "%d", id);
-    if (image) {
-        v->broker = image_config(image, CONFIG_RESOURCE_BROKER, slice_str(v->broker_name));
-        v->cluster = image_config(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""));
-        if (type != CONFIG_RESOURCE_BROKER)
-            v->self = image_config(image, type, name);
-    }
-    *out = (struct config_chain){.resource = layer_of(v->self),
-                                 .broker = layer_of(v->broker),
-                                 .cluster = layer_of(v->cluster),
-                                 .file = file};
-}
+#include "core/server/partition/image_configs.h"
 
 // ---- the decider's validator ----------------------------------------------------------------------------
 static bool has_kind(int8_t type)
@@ -61,12 +23,11 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     *out = (struct controller_config_info){.known = k != NULL, .source = CONFIG_SOURCE_DEFAULT};
     if (!k)
         return;
-    struct config_view view;
     struct config_chain chain;
     struct config_answer answer;
     // As the controllers see it: no broker of its own, so the cluster's defaults, the file and what is built
     // in.
-    config_view_chain(&view, img, &config->values, -1, type, SLICE_NULL, &chain);
+    chain = image_configs(img, &config->values, -1, type, SLICE_NULL);
     chain.broker = chain.resource = (struct config_layer){NULL, NULL};
     config_resolve(&chain, k, key, &answer);
     out->list = k->type == CONFIG_LIST;

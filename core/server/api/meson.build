@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'api_acls.c',
   'api_add_raft_voter.c',
   'api_allocate_producer_ids.c',
   'api_alter_configs.c',

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'broker.c',
+  'cleaner.c',
   'commit.c',
   'data_plane.c',
   'fetch_session.c',
   'image_applier.c',
+  'image_configs.c',
   'partition.c',
   'partition_append.c',
   'partition_cache.c',

@@ -84,6 +84,7 @@ struct replica_manager {
     struct doomed *doomed;                  // to be removed later
     bool stopping;                          // no more upkeep
     struct upkeep_job upkeep[UPKEEP_COUNT]; // timers
+    struct cleaner *cleaner;                // compaction; NULL until upkeep starts
     atomic_bool timed_flush;                // some topic has flush.ms: look every second
     unsigned flush_looks;                   // times that the flush upkeep ran
     struct mutex flush_lock;                // guards the two below

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_internal.h"
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
@@ -129,6 +130,7 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
 
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
+    cleaner_destroy(m->cleaner);
     int first_error = 0;
     size_t at = 0;
     const struct hmap_slot *slot;

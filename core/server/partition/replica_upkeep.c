@@ -6,6 +6,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/request/error_map.h"
+#include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_internal.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
@@ -220,6 +221,7 @@ static void upkeep_due(struct node_timer *t)
 void replica_manager_start_upkeep(struct replica_manager *m)
 {
     const struct broker_settings *s = &m->broker->settings;
+    m->cleaner = cleaner_start(m);
     // Recovery points and log starts are written together, as often as the more frequent of the two asks.
     int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
                                 ? s->log_start_checkpoint_ms
@@ -255,6 +257,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
 void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
+    cleaner_stop(m->cleaner);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);
     }

@@ -7,45 +7,19 @@
 #include "core/config/topic_config.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/image_configs.h"
 
 _Static_assert(TOPIC_CODEC_NONE == (int)CODEC_NONE && TOPIC_CODEC_GZIP == (int)CODEC_GZIP &&
                    TOPIC_CODEC_SNAPPY == (int)CODEC_SNAPPY && TOPIC_CODEC_LZ4 == (int)CODEC_LZ4 &&
                    TOPIC_CODEC_ZSTD == (int)CODEC_ZSTD,
                "both lists have the numbers of the batch attributes");
 
-// Dynamic configuration of one resource of an image.
-struct image_layer {
-    const struct image *image; // where
-    int8_t type;               // enum config_resource_type
-    struct slice name;         // resource
-};
-
-static struct slice get_from_image(const void *data, struct slice key)
-{
-    const struct image_layer *l = data;
-    return image_config_value(l->image, l->type, l->name, key);
-}
-
-static void resolve(const struct image *image, const struct broker_settings *s, struct slice topic,
-                    struct topic_config *out)
-{
-    char id[16];
-    int id_len = snprintf(id, sizeof id, "%d", s->id);
-    struct image_layer mine = {image, CONFIG_RESOURCE_TOPIC, topic};
-    struct image_layer broker = {image, CONFIG_RESOURCE_BROKER, slice_of(id, (size_t)id_len)};
-    struct image_layer cluster = {image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")};
-    struct config_chain chain = {.resource = {get_from_image, &mine},
-                                 .broker = {get_from_image, &broker},
-                                 .cluster = {get_from_image, &cluster},
-                                 .file = s->config};
-    topic_config_resolve(&chain, out);
-}
-
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,
                                      struct slice topic)
 {
     struct topic_config c;
-    resolve(image, s, topic, &c);
+    struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_TOPIC, topic);
+    topic_config_resolve(&chain, &c);
     struct log_config log;
     log_config_defaults(&log);
     log.segment_bytes = c.segment_bytes;
@@ -62,6 +36,13 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     log.preallocate = c.preallocate;
     log.cleanup_delete = c.cleanup_delete;
     log.cleanup_compact = c.cleanup_compact;
+    log.delete_retention_ms = c.delete_retention_ms;
+    log.min_compaction_lag_ms = c.min_compaction_lag_ms;
+    log.max_compaction_lag_ms = c.max_compaction_lag_ms;
+    log.min_cleanable_ratio = c.min_cleanable_ratio;
+    if (c.cleanup_compact && c.max_compaction_lag_ms < c.segment_ms) {
+        log.segment_ms = c.max_compaction_lag_ms; // only closed segments are compacted
+    }
     struct topic_rules *r = mem_zalloc(sizeof *r);
     atomic_init(&r->refs, 1);
     r->log = log_config_new(&log);
@@ -75,7 +56,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
                                 .after_ms_max = c.timestamp_after_ms,
                                 .compacted = c.cleanup_compact,
                                 .batch_bytes_max = (uint32_t)c.message_bytes_max,
-                                .unpacked_bytes_max = (uint64_t)c.unpacked_bytes_max};
+                                .record_bytes_max = (uint32_t)c.unpacked_bytes_max};
     return r;
 }
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-storage_fixture_lib = static_library('storage_fixture', files('fixture.c', 'model.c'),
+storage_fixture_lib = static_library('storage_fixture', files('compaction_fixture.c', 'fixture.c', 'model.c'),
   include_directories: root_inc, dependencies: [faulty_disk_dep, cmocka_dep])
 foreach t : [
+    'compaction',
+    'compaction_pairs',
     'epoch_cache',
     'formats',
     'kafka_dirs',

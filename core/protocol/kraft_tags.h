@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tagged fields that Kraft adds to Kafka's messages. Other clients and brokers skip them.
+#ifndef KRAFT_PROTOCOL_KRAFT_TAGS_H
+#define KRAFT_PROTOCOL_KRAFT_TAGS_H
+
+#include "core/protocol/codec.h"
+
+// DescribeLogDirs response, per partition: why its last compaction failed, as UTF-8.
+#define KP_TAG_UNCLEANABLE_REASON 10000
+// ListOffsets request, per partition: a search by time ignores records below this offset (int64).
+#define KP_TAG_SEARCH_FROM_OFFSET 10000
+
+// The value of a tag; null if it is absent.
+static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)
+{
+    for (const struct kp_unknown_tag *t = tags->first; t; t = t->next)
+        if (t->tag == tag)
+            return t->bytes;
+    return SLICE_NULL;
+}
+
+// Copies `value` into the arena. Add the tags of a struct in descending order.
+static inline void kp_tag_add(struct kp_unknown_tags *tags, uint32_t tag, struct slice value,
+                              struct arena *arena)
+{
+    struct kp_unknown_tag added = {tags->first, tag, arena_dup_slice(arena, value)};
+    tags->first = arena_dup(arena, &added, sizeof added);
+}
+
+#endif

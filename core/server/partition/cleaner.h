@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// The log cleaner: compacts this broker's replicas, dirtiest first, on a pool of its own.
+#ifndef KRAFT_SERVER_CLEANER_H
+#define KRAFT_SERVER_CLEANER_H
+
+struct cleaner;
+struct replica_manager;
+
+// Start and stop run on the first data loop. No thread starts until a compacted partition has records.
+struct cleaner *cleaner_start(struct replica_manager *m);
+void cleaner_stop(struct cleaner *c); // NULL allowed
+// Abandons unfinished passes. After the loops and pools have ended, before the logs close. NULL allowed.
+void cleaner_destroy(struct cleaner *c);
+
+#endif

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds configuration chains over an image.
+#include "core/server/partition/image_configs.h"
+
+#include <stdio.h>
+
+static struct slice get_entry(const void *data, struct slice key)
+{
+    const struct image_config *c = data;
+    int32_t low = 0, high = c->entries_count;
+    while (low < high) {
+        int32_t mid = low + (high - low) / 2;
+        int cmp = slice_compare(c->entries[mid].key, key);
+        if (cmp == 0)
+            return c->entries[mid].value;
+        if (cmp < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return SLICE_NULL;
+}
+
+static struct config_layer layer_of(const struct image_config *c)
+{
+    return c ? (struct config_layer){get_entry, c} : (struct config_layer){NULL, NULL};
+}
+
+struct config_chain image_configs(const struct image *image, const struct config_values *file, node_id id,
+                                  int8_t type, struct slice name)
+{
+    struct config_chain chain = {.file = file};
+    if (!image)
+        return chain;
+    char broker[16];
+    (void)snprintf(broker, sizeof broker, "%d", id);
+    chain.broker = layer_of(image_config(image, CONFIG_RESOURCE_BROKER, slice_str(broker)));
+    chain.cluster = layer_of(image_config(image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")));
+    if (type != CONFIG_RESOURCE_BROKER)
+        chain.resource = layer_of(image_config(image, type, name));
+    return chain;
+}
