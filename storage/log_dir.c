@@ -147,9 +147,10 @@ bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
 
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg)
 {
-    int rc = d->fs->ops->sync_fs(d->fs, d->path);
-    if (rc == 0)
-        return 0;
+    const struct vfs_ops *ops = d->fs->ops;
+    int rc = ops->sync_fs_since ? ops->sync_fs_since(d->lock) : ops->sync_fs(d->fs, d->path);
+    if (rc == 0 || rc == ERR_UNSUPPORTED)
+        return rc;
     if (rc != ERR_BUSY) { // no descriptor left: nothing is wrong with the disk
         atomic_store(&d->fs_lost, true);
         log_dir_offline(d, "cannot sync the file system of %s: %s", d->path, err_text(rc));
@@ -188,6 +189,8 @@ int log_dir_reserve_restore(struct log_dir *d, struct errmsg *msg)
         return 0;
     uint64_t available = 0, total = 0;
     int rc = log_dir_space(d, &available, &total);
+    if (rc == ERR_UNSUPPORTED) // a file system without a size needs no reserve
+        return 0;
     if (rc == 0 && available < 2 * d->reserve_bytes) // not the last that others need
         rc = ERR_NOSPACE;
     if (rc)
@@ -423,6 +426,7 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
     if (atomic_load(&log->on_disk)) { // what the checkpoints have of one that failed must stay in them
         struct log_dir_saved *s = log_dir__obtain(&d->closed, name, strlen(log->topic), log->partition);
         s->manifest = good;
+        s->changed |= log->changed;
         s->topic_id = log->topic_id;
         s->start = plog__load(&log->start);
         s->first_base = plog__load(&log->first_base);
@@ -468,6 +472,8 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
 static int sync_closed(struct log_dir *d, struct errmsg *msg)
 {
     int rc = log_dir_sync_all(d, msg);
+    if (rc == ERR_UNSUPPORTED)
+        rc = log_dir__sync_each_closed(d, msg);
     size_t at = 0;
     const struct hmap_slot *slot;
     while (rc == 0 && (slot = hmap_next(&d->closed, &at)) != NULL) {

@@ -24,6 +24,7 @@ struct log_dir_saved {
     log_offset recovery, watermark, start; // -1: not in that file
     log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
     bool manifest;                         // the rest is known as well
+    bool changed;                          // written to since the directory was opened
     struct uuid topic_id;                  // zero: not known
     log_offset end;
     log_offset first_base; // -1 not known
@@ -79,7 +80,8 @@ struct file_cache *log_dir__files(const struct log_dir *d);
 void log_dir__attach(struct log_dir *d, struct partition_log *log);
 void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
-                          bool good); // for the checkpoints and the manifest
+                          bool good);                                 // for the checkpoints and the manifest
+int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
 void log_dir__note_full(struct log_dir *d, bool full);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);

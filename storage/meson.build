@@ -13,6 +13,7 @@ storage_lib = static_library('storage', files(
     'log_append.c',
     'log_config.c',
     'log_dir.c',
+    'log_dir_sync.c',
     'log_dir_checkpoint.c',
     'log_dir_list.c',
     'log_files.c',

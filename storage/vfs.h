@@ -53,7 +53,12 @@ struct vfs_ops {
     int (*readahead)(struct vfs_file *f, uint64_t pos, uint64_t len); // brings them in; may block
     int (*sync_dir)(struct vfs *fs, const char *path); // makes creates, renames and unlinks in it durable
     int (*sync_fs)(struct vfs *fs, const char *path);  // everything dirty on that file system (syncfs)
-    int (*mkdir)(struct vfs *fs, const char *path);    // ERR_EXISTS is an error
+    // The same through a file that was opened before the writes: only then does the kernel report every
+    // failed
+    // writeback. ERR_UNSUPPORTED where it would not; sync each file instead. NULL if sync_fs is that
+    // reliable.
+    int (*sync_fs_since)(struct vfs_file *held);
+    int (*mkdir)(struct vfs *fs, const char *path);                  // ERR_EXISTS is an error
     int (*rename)(struct vfs *fs, const char *from, const char *to); // replaces `to`; also directories
     int (*unlink)(struct vfs *fs, const char *path);
     int (*rmdir)(struct vfs *fs, const char *path);
@@ -64,7 +69,7 @@ struct vfs_ops {
     int (*lock)(struct vfs *fs, const char *path,
                 struct vfs_file **out); // creates and flocks; ERR_LOCKED; unlocked by vfs_file_unref
     int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes,
-                 uint64_t *total_bytes); // for this process
+                 uint64_t *total_bytes); // for this process; ERR_UNSUPPORTED if unknown
 };
 
 struct vfs {

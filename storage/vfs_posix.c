@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,12 +13,13 @@
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/vfs.h"
 
-#define PAGE_BYTES 4096u
 #define SYS_CACHESTAT 451 // cachestat(2), Linux 6.5; the same number on every architecture
 #define IOV_CALL_MAX 1024 // IOV_MAX of Linux
 
@@ -187,7 +189,7 @@ static int posix_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
     while (rc != 0 && errno == EINTR); // an interrupted one has done nothing yet
     if (rc == 0)
         return 0;
-    return errno == EOPNOTSUPP || errno == ENOSYS ? ERR_UNSUPPORTED : err_from_errno(errno);
+    return errno == EOPNOTSUPP || errno == ENOSYS || errno == EFBIG ? ERR_UNSUPPORTED : err_from_errno(errno);
 }
 
 static int posix_sync(struct vfs_file *f)
@@ -216,8 +218,11 @@ static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
         struct cachestat_range range = {pos, len};
         struct cachestat_result res;
         if (syscall(SYS_CACHESTAT, f->rope.fd, &range, &res, 0) == 0) {
-            uint64_t pages = (pos + len - 1) / PAGE_BYTES - pos / PAGE_BYTES + 1;
-            return res.nr_cache >= pages;
+            uint64_t page = (uint64_t)getpagesize(), pages = (pos + len - 1) / page - pos / page + 1;
+            if (res.nr_cache < pages)
+                return 0;
+            // The count includes pages that are still being read. Not every file system has RWF_NOWAIT.
+            return res.nr_dirty >= pages || byte_is_cached(f->rope.fd, pos + len - 1) || errno == EOPNOTSUPP;
         }
         atomic_store_explicit(&p->no_cachestat, true, memory_order_relaxed);
     }
@@ -269,6 +274,25 @@ static int posix_sync_fs(struct vfs *fs, const char *path)
     int rc = syncfs(fd) == 0 ? 0 : err_from_errno(errno);
     (void)close(fd);
     return rc;
+}
+
+// Overlay file systems and kernels before 5.8 drop writeback errors, and FUSE may not sync at all.
+static bool syncfs_is_reliable(int fd)
+{
+    struct utsname kernel;
+    struct statfs st;
+    if (uname(&kernel) != 0 || strverscmp(kernel.release, "5.8") < 0 || fstatfs(fd, &st) != 0)
+        return false;
+    uint32_t type = (uint32_t)st.f_type;
+    return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC ||
+           type == TMPFS_MAGIC;
+}
+
+static int posix_sync_fs_since(struct vfs_file *held)
+{
+    if (!syncfs_is_reliable(held->rope.fd))
+        return ERR_UNSUPPORTED;
+    return syncfs(held->rope.fd) == 0 ? 0 : err_from_errno(errno);
 }
 
 static int posix_mkdir(struct vfs *fs, const char *path)
@@ -362,6 +386,8 @@ static int posix_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     struct statvfs st;
     if (statvfs(path, &st) != 0)
         return err_from_errno(errno);
+    if (st.f_blocks == 0) // ramfs and some FUSE file systems report no size
+        return ERR_UNSUPPORTED;
     *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
     *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
     return 0;
@@ -381,6 +407,7 @@ static const struct vfs_ops posix_ops = {
     .readahead = posix_readahead,
     .sync_dir = posix_sync_dir,
     .sync_fs = posix_sync_fs,
+    .sync_fs_since = posix_sync_fs_since,
     .mkdir = posix_mkdir,
     .rename = posix_rename,
     .unlink = posix_unlink,

@@ -55,6 +55,7 @@ int err_from_errno(int errno_value)
         return ERR_OK;
     case ENOSPC:
     case EDQUOT:
+    case EFBIG: // a file size limit
         return ERR_NOSPACE;
     case ENOENT:
         return ERR_NOTFOUND;
@@ -63,7 +64,6 @@ int err_from_errno(int errno_value)
         return ERR_EXISTS;
     case EINVAL:
         return ERR_INVALID;
-    case EFBIG:
     case EMSGSIZE:
         return ERR_TOO_LARGE;
     case EBUSY:

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""File systems and limits that hide write errors, report no size or refuse large files."""
+
+import contextlib
+import os
+import subprocess
+
+import pytest
+
+import kraft
+import wire
+
+
+@pytest.fixture
+def mount(cluster, tmp_path):
+    mounted = []
+
+    def mount_at(name, *args):
+        path = tmp_path / name
+        path.mkdir()
+        done = subprocess.run(["mount", *args, path], capture_output=True, text=True)
+        if done.returncode:
+            pytest.skip(f"cannot mount here: {done.stderr.strip()}")
+        mounted.append(path)
+        return path
+
+    yield mount_at
+    for node in cluster.nodes:
+        node.kill()
+    for path in reversed(mounted):
+        subprocess.run(["umount", "-l", path], check=True)
+
+
+def produce(node, text):
+    kraft.admin(node.address, "produce", "--topic", "t", "--quiet", input=text)
+
+
+@pytest.mark.parametrize("lose", [False, True])
+@pytest.mark.parametrize("kind", ["ext4", "overlay"])
+def test_a_shutdown_is_clean_only_if_no_write_was_lost(cluster, mount, kind, lose):
+    """The disk is a sparse image. While its backing store is full, writes to new blocks fail."""
+    backing = mount("backing", "-t", "tmpfs", "-o", "size=64m", "tmpfs")
+    subprocess.run(["mkfs.ext4", "-q", "-b", "4096", "-N", "256", "-O", "^has_journal", backing / "image", "512M"], check=True, capture_output=True)
+    disk = top = mount("disk", "-o", "loop,errors=continue", backing / "image")
+    if kind == "overlay":
+        for name in "lower", "upper", "work":
+            (disk / name).mkdir()
+        top = mount("overlay", "-t", "overlay", "-o", f"lowerdir={disk}/lower,upperdir={disk}/upper,workdir={disk}/work", "overlay")
+    node = cluster.single(extra={"log.dirs": top / "data", "metadata.log.dir": f"{cluster.root}/metadata"})
+    kraft.admin(node.address, "topics", "create", "--topic", "t")
+    produce(node, "first\n")
+    subprocess.run(["sync", "-f", disk], check=True)
+    with contextlib.suppress(OSError):
+        (backing / "ballast").write_bytes(bytes(64 << 20 if lose else 0))
+    produce(node, ("x" * 1000 + "\n") * 200)
+    other_process = subprocess.run(["sync", "-f", disk], capture_output=True)  # consumes the error
+    assert (other_process.returncode != 0) == lose
+    os.remove(backing / "ballast")
+    node.process.terminate()
+    node.process.wait(60)
+    assert (top / "data" / ".kafka_cleanshutdown").exists() != lose, node.log_tail()
+
+
+def test_a_file_system_without_a_size_is_not_full(cluster, mount):
+    node = cluster.single(extra={"log.dirs": mount("ram", "-t", "ramfs", "ramfs")})
+    kraft.admin(node.address, "topics", "create", "--topic", "t")
+    produce(node, "a\n")
+    assert kraft.admin(node.address, "consume", "--topic", "t", "--from-beginning", "--exit-eof").stdout == "a\n"
+    node.stop()
+
+
+def test_a_file_size_limit_refuses_the_append(cluster):
+    node = cluster.add(1)
+    node.format(cluster.cluster_id, "--standalone")
+    node.start(prefix=["prlimit", "--fsize=250000"])
+    kraft.admin(node.address, "topics", "create", "--topic", "t")
+    batch = wire.batch([bytes(100000)])
+    with wire.Client(node.port) as client:
+        assert [client.produce("t", batch)[0] for _ in range(3)] == [0, 0, wire.STORAGE_ERROR]
+        assert client.end_offset("t") == 2
+    node.stop()
