@@ -1,20 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Dialling: resolve off the loop, then try each address until one connects.
 //
-// 1. The name is resolved: at once where it is a number, else on the resolver pool. A loop has few
-// questions for one name out: where no name server answers, dials that are repeated would take all threads.
-// 2. Addresses are tried in the resolver's order. Refused by all = ERR_REFUSED; any other failure outranks
-// it, since only
-//    "nobody listens there" may be taken as a sign that the process is gone.
-// 3. `done` is called from a task, so never from inside node_dial.
-// A timer bounds the whole. A dial that times out while its name is being resolved answers at once and is
-// freed when the resolver comes back.
+// 1. A numeric address is used directly. For a name the dial takes the first lookup of it that completes,
+//    even one that an earlier dial started, so a name server that is slower than the timeout still works.
+// 2. Each address gets a share of the remaining time. Addresses that recently timed out are tried last.
+//    The result is ERR_REFUSED only if all of them refused, because callers take that for a dead process.
+// 3. `done` is called from a task, never from inside node_dial.
 #include "net/world.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -25,38 +19,26 @@
 
 struct net_dial {
     struct list_node link;      // in loop.dials until answered
-    struct list_node name_link; // in loop.resolving while the job is out, or in loop.awaiting
     struct node_loop *loop;     // where it runs
     struct node_dial d;         // what was asked; host is a copy
     char *host;                 // the copy
     struct node_timer timer;    // the whole time
     struct node_task task;      // answers, or begins
-    struct node_job job;        // resolves
+    struct node_timer attempt;  // the current address's share of it
+    mono_us deadline;           // when `timer` fires; UINT64_MAX if never
     bool queued;                // `task` is posted
-    bool resolving;             // the job is out
+    bool resolving;             // waits for dial_resolved
     bool answered;              // `done` was called
-    int gai;                    // result of resolving
-    struct addrinfo *addresses; // of the name
-    struct addrinfo *next;      // to be tried
+    struct addresses addresses; // of the name
+    unsigned next;              // index of the next one to try
     int fd;                     // connecting socket; -1: none
     uv_poll_t *poll;            // watches it; freed by its own close callback
     int err;                    // worst failure so far
     bool no_way;                // `err` only says that this host cannot reach addresses of that kind
 };
 
-int resolve(const char *host, uint16_t port, bool passive, bool numeric_only, struct addrinfo **out)
-{
-    char service[8];
-    (void)snprintf(service, sizeof service, "%u", port);
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    hints.ai_flags = AI_NUMERICSERV | (passive ? AI_PASSIVE : 0) | (numeric_only ? AI_NUMERICHOST : 0);
-    return getaddrinfo(host, service, &hints, out);
-}
-
 static void dial_free(struct net_dial *d)
 {
-    if (d->addresses)
-        freeaddrinfo(d->addresses);
     mem_free(d->host);
     mem_free(d);
 }
@@ -74,7 +56,7 @@ static void stop_polling(struct net_dial *d)
     d->poll = NULL;
 }
 
-// Calls `done`. Afterwards the dial is gone, or goes when the resolver comes back.
+// Calls `done`. Afterwards the dial is gone, or goes when its posted task runs.
 static void answer(struct net_dial *d, int err)
 {
     struct node_loop *l = d->loop;
@@ -84,8 +66,7 @@ static void answer(struct net_dial *d, int err)
     d->answered = true;
     node_timer_stop(l, &d->timer);
     list_remove(&d->link);
-    if (!d->resolving)
-        list_remove(&d->name_link);
+    node_timer_stop(l, &d->attempt);
     stop_polling(d);
     struct node_conn *c = NULL;
     if (!err) {
@@ -110,7 +91,7 @@ static void answer(struct net_dial *d, int err)
     d->d.done(c, err, d->d.data);
     if (c)
         conn_start(c);
-    if (!d->resolving && !d->queued)
+    if (!d->queued)
         dial_free(d);
 }
 
@@ -131,6 +112,43 @@ static void note_failure(struct net_dial *d, int errno_value)
 
 static void try_next(struct net_dial *d);
 
+static union address *find_silent(struct node_loop *l, const union address *a)
+{
+    for (unsigned i = 0; i < NET_SILENT_ADDRESSES; i++)
+        if (address_equal(&l->silent[i], a))
+            return &l->silent[i];
+    return NULL;
+}
+
+static void attempt_failed(struct net_dial *d, int errno_value)
+{
+    node_timer_stop(d->loop, &d->attempt);
+    stop_polling(d);
+    (void)close(d->fd);
+    d->fd = -1;
+    note_failure(d, errno_value);
+    try_next(d);
+}
+
+static void on_attempt_timeout(struct node_timer *t)
+{
+    struct net_dial *d = LIST_ENTRY(t, struct net_dial, attempt);
+    const union address *a = &d->addresses.items[d->next - 1];
+    if (!find_silent(d->loop, a))
+        d->loop->silent[d->loop->silent_next++ % NET_SILENT_ADDRESSES] = *a;
+    attempt_failed(d, ETIMEDOUT);
+}
+
+static void limit_attempt(struct net_dial *d)
+{
+    unsigned untried = d->addresses.count - d->next;
+    mono_us now = node_now(d->loop);
+    if (untried == 0 || now >= d->deadline)
+        return;
+    uint64_t share_ms = (d->deadline - now) / 1000 / (untried + 1);
+    node_timer_start(d->loop, &d->attempt, share_ms < NET_CONNECT_MS_MAX ? share_ms : NET_CONNECT_MS_MAX);
+}
+
 static void on_connected(uv_poll_t *h, int status, int events)
 {
     struct net_dial *d = h->data;
@@ -140,29 +158,27 @@ static void on_connected(uv_poll_t *h, int status, int events)
         err = errno;
     if (!err && status < 0)
         err = ECONNRESET;
-    if (!err) {
-        answer(d, 0);
+    if (err) {
+        attempt_failed(d, err);
         return;
     }
-    stop_polling(d);
-    (void)close(d->fd);
-    d->fd = -1;
-    note_failure(d, err);
-    try_next(d);
+    union address *silent = find_silent(d->loop, &d->addresses.items[d->next - 1]);
+    if (silent)
+        *silent = (union address){0};
+    answer(d, 0);
 }
 
 static void try_next(struct net_dial *d)
 {
-    while (d->next) {
-        struct addrinfo *ai = d->next;
-        d->next = ai->ai_next;
-        d->fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    while (d->next < d->addresses.count) {
+        const union address *a = &d->addresses.items[d->next++];
+        d->fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (d->fd < 0) {
             note_failure(d, errno);
             continue;
         }
         socket_tune(d->loop->node, d->fd, true);
-        if (connect(d->fd, ai->ai_addr, ai->ai_addrlen) == 0) {
+        if (connect(d->fd, &a->any, sizeof *a) == 0) {
             answer(d, 0);
             return;
         }
@@ -171,6 +187,7 @@ static void try_next(struct net_dial *d)
             MUST(uv_poll_init(&d->loop->uv, d->poll, d->fd) == 0);
             d->poll->data = d;
             MUST(uv_poll_start(d->poll, UV_WRITABLE, on_connected) == 0);
+            limit_attempt(d);
             return;
         }
         note_failure(d, errno);
@@ -180,85 +197,29 @@ static void try_next(struct net_dial *d)
     answer(d, d->err ? d->err : ERR_RESOLVE);
 }
 
-static void resolve_work(struct node_job *j)
+static void connect_to(struct net_dial *d, const struct addresses *found)
 {
-    struct net_dial *d = LIST_ENTRY(j, struct net_dial, job);
-    d->gai = resolve(d->host, d->d.port, false, false, &d->addresses);
-}
-
-static struct net_dial *awaiting(const struct node_loop *l, const char *host) // NULL: none
-{
-    LIST_FOR_EACH(it, &l->awaiting)
-    {
-        struct net_dial *d = LIST_ENTRY(it, struct net_dial, name_link);
-        if (strcmp(d->host, host) == 0)
-            return d;
-    }
-    return NULL;
-}
-
-static unsigned lookups(const struct node_loop *l, const char *host)
-{
-    unsigned n = 0;
-    LIST_FOR_EACH(it, &l->resolving)
-    {
-        n += strcmp(LIST_ENTRY(it, struct net_dial, name_link)->host, host) == 0;
-    }
-    return n;
-}
-
-static void look_up(struct net_dial *d);
-
-static void resolve_done(struct node_job *j)
-{
-    struct net_dial *d = LIST_ENTRY(j, struct net_dial, job), *other;
     d->resolving = false;
-    list_remove(&d->name_link);
-    while ((other = awaiting(d->loop, d->host)) != NULL) {
-        list_remove(&other->name_link);
-        if (d->gai)
-            answer(other, ERR_RESOLVE);
-        else
-            look_up(other); // it wants addresses of its own, and will get them soon
-    }
-    if (d->gai)
-        d->addresses = NULL;
-    if (d->answered) {
-        dial_free(d);
-        return;
-    }
-    if (d->gai) {
-        answer(d, ERR_RESOLVE);
-        return;
-    }
-    d->next = d->addresses;
+    for (int silent = 0; silent <= 1; silent++)
+        for (unsigned i = 0; i < found->count; i++) {
+            union address a = found->items[i];
+            address_set_port(&a, d->d.port);
+            if ((find_silent(d->loop, &a) != NULL) == silent)
+                d->addresses.items[d->addresses.count++] = a;
+        }
     try_next(d);
 }
 
-static struct node_pool *resolver(struct node *n)
+void dial_resolved(struct node_loop *l, const char *host, const struct addresses *found)
 {
-    pthread_mutex_lock(&n->mutex);
-    bool make = !n->resolver;
-    pthread_mutex_unlock(&n->mutex);
-    if (make) {
-        struct node_pool *p = node_pool_create(n, "resolver", NET_RESOLVER_THREADS);
-        pthread_mutex_lock(&n->mutex);
-        if (!n->resolver)
-            n->resolver = p; // a second one, made at the same moment, just stays unused
-        pthread_mutex_unlock(&n->mutex);
+    LIST_FOR_EACH_SAFE(it, &l->dials) // a callback may add dials but never removes one
+    {
+        struct net_dial *d = LIST_ENTRY(it, struct net_dial, link);
+        if (d->resolving && strcmp(d->host, host) == 0)
+            connect_to(d, found);
+        else if (d->resolving)
+            resolver_start(l, d->host, 1); // it may have found all threads busy
     }
-    pthread_mutex_lock(&n->mutex);
-    struct node_pool *pool = n->resolver;
-    pthread_mutex_unlock(&n->mutex);
-    return pool;
-}
-
-static void look_up(struct net_dial *d)
-{
-    d->resolving = true;
-    list_add_tail(&d->loop->resolving, &d->name_link);
-    d->job = (struct node_job){.work = resolve_work, .done = resolve_done, .loop = d->loop};
-    node_pool_run(resolver(d->loop->node), &d->job);
 }
 
 static void begin(struct node_task *t)
@@ -273,21 +234,20 @@ static void begin(struct node_task *t)
         answer(d, ERR_CANCELED);
         return;
     }
-    if (resolve(d->host, d->d.port, false, true, &d->addresses) == 0) {
-        d->next = d->addresses;
-        try_next(d);
-        return;
-    }
-    d->addresses = NULL;
-    if (lookups(d->loop, d->host) >= NET_LOOKUPS_OF_NAME)
-        list_add_tail(&d->loop->awaiting, &d->name_link);
+    struct addresses found;
+    d->resolving = !resolve(d->host, true, &found);
+    if (d->resolving)
+        resolver_start(d->loop, d->host, NET_LOOKUPS_OF_NAME);
     else
-        look_up(d);
+        connect_to(d, &found);
 }
 
 static void on_timeout(struct node_timer *t)
 {
-    answer(LIST_ENTRY(t, struct net_dial, timer), ERR_TIMEOUT);
+    struct net_dial *d = LIST_ENTRY(t, struct net_dial, timer);
+    if (d->resolving)
+        resolver_warn(d->loop->node, d->host, "no answer from the name server yet");
+    answer(d, ERR_TIMEOUT);
 }
 
 void node_dial(struct node_loop *l, const struct node_dial *ask)
@@ -301,6 +261,8 @@ void node_dial(struct node_loop *l, const struct node_dial *ask)
     d->d.host = d->host;
     d->fd = -1;
     d->timer.fire = on_timeout;
+    d->attempt.fire = on_attempt_timeout;
+    d->deadline = ask->timeout_ms ? node_now(l) + ask->timeout_ms * 1000ull : UINT64_MAX;
     d->task.run = begin;
     list_add_tail(&l->dials, &d->link);
     if (ask->timeout_ms)
@@ -312,6 +274,7 @@ void node_dial(struct node_loop *l, const struct node_dial *ask)
 void dial_cancel_all(struct node_loop *l)
 {
     struct list_node *n;
+    resolver_abandon(l);
     while ((n = list_first(&l->dials)) != NULL) {
         struct net_dial *d = LIST_ENTRY(n, struct net_dial, link);
         MUST(!d->answered);

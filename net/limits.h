@@ -38,8 +38,13 @@
 #define NET_TIDY_ROUNDS 4         // quiet rounds until nothing ticks any more
 #define NET_SHUTDOWN_MS_MAX 10000 // posted tasks and jobs get this long at the end
 #define NET_LOOKUPS_OF_NAME 2     // by one loop at once: a lost packet must not hold up the next dial
-#define NET_RESOLVER_THREADS 16   // some names may hang at once, for several loops; threads start when needed
-#define NET_LOG_LINES 5           // of one kind in a period ...
+#define NET_LOOKUPS_MAX 32        // by one loop at once; each has a thread
+#define NET_ADDRESSES_MAX 16      // used of one name
+#define NET_CONNECT_MS_MAX 2000   // for one address while others are untried; covers one lost SYN
+#define NET_SILENT_ADDRESSES 16   // remembered by a loop and tried last
+#define NET_WARNED_NAMES 32       // unresolved names that are logged in one period ...
+#define NET_NAME_WARN_US 30000000ull  // ... of this length
+#define NET_LOG_LINES 5               // of one kind in a period ...
 #define NET_LOG_PERIOD_US 10000000ull // ... of this length
 
 _Static_assert(NET_RECV_BYTES_MAX <= NET_RECV_SHARED_BYTES, "one receive fits");

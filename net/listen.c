@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Listeners: one socket each, accepted on the first of its loops and handed to the others in turn.
+// Listeners: one socket per address, accepted on the first of its loops and handed to the others in turn.
 //
 // SO_REUSEPORT is not used: with it a second server on the same port would start without an error and take
 // half of the connections.
@@ -144,16 +144,18 @@ static void stop_listener(struct node_task *t)
     l->fd = -1;
 }
 
-static int open_socket(const struct addrinfo *ai, int backlog)
+static int open_socket(struct node *n, union address a, uint16_t port, int backlog)
 {
-    int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    address_set_port(&a, port);
+    int fd = socket(a.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
     int one = 1, zero = 0;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-    if (ai->ai_family == AF_INET6)
+    if (a.any.sa_family == AF_INET6)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
-    if (bind(fd, ai->ai_addr, ai->ai_addrlen) != 0 || listen(fd, backlog > 0 ? backlog : 128) != 0) {
+    socket_tune(n, fd, false); // the receive buffer must be set before the handshake fixes the window scale
+    if (bind(fd, &a.any, sizeof a) != 0 || listen(fd, backlog > 0 ? backlog : 128) != 0) {
         int err = errno;
         (void)close(fd);
         return -err;
@@ -162,18 +164,12 @@ static int open_socket(const struct addrinfo *ai, int backlog)
 }
 
 // Every address: one IPv6 socket that takes IPv4, too; where there is no IPv6, IPv4 alone.
-static int open_any(uint16_t port, int backlog)
+static int open_any(struct node *n, uint16_t port, int backlog)
 {
-    struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = in6addr_any};
-    struct addrinfo ai = {
-        .ai_family = AF_INET6, .ai_addr = (struct sockaddr *)&six, .ai_addrlen = sizeof six};
-    int fd = open_socket(&ai, backlog);
+    int fd = open_socket(n, (union address){.six.sin6_family = AF_INET6}, port, backlog);
     if (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)
         return fd;
-    struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(port)};
-    ai = (struct addrinfo){
-        .ai_family = AF_INET, .ai_addr = (struct sockaddr *)&four, .ai_addrlen = sizeof four};
-    return open_socket(&ai, backlog);
+    return open_socket(n, (union address){.four.sin_family = AF_INET}, port, backlog);
 }
 
 static uint16_t bound_port(int fd)
@@ -187,34 +183,26 @@ static uint16_t bound_port(int fd)
     return ntohs(((const struct sockaddr_in *)(const void *)&a)->sin_port);
 }
 
-int node_listen(struct node *n, const struct node_listen_opts *o, struct node_listener **out,
-                struct errmsg *msg)
+// Binds those of the addresses that this machine has. Returns the number of sockets, or -errno.
+static int open_each(struct node *n, const struct addresses *found, const struct node_listen_opts *o,
+                     int *fds)
 {
-    MUST(o->loops_count > 0 && o->accept && (!o->magic || o->accept_magic));
-    const char *host = o->host && o->host[0] ? o->host : NULL;
-    int fd = -EADDRNOTAVAIL;
-    if (!host) {
-        fd = open_any(o->port, o->backlog);
-        host = "";
-    } else {
-        struct addrinfo *list;
-        int err = resolve(host, o->port, true, false, &list);
-        if (err)
-            return err_set(msg, ERR_RESOLVE, "listener address %s does not resolve: %s", host,
-                           gai_strerror(err));
-        for (struct addrinfo *ai = list; ai && fd < 0 && fd != -EADDRINUSE; ai = ai->ai_next)
-            fd = open_socket(ai, o->backlog);
-        freeaddrinfo(list);
+    int count = 0, err = -EADDRNOTAVAIL;
+    for (unsigned i = 0; i < found->count && err != -EADDRINUSE; i++) {
+        int fd = open_socket(n, found->items[i], count ? bound_port(fds[0]) : o->port, o->backlog);
+        if (fd >= 0)
+            fds[count++] = fd;
+        else if (err != -EACCES)
+            err = fd;
     }
-    if (fd == -EADDRINUSE)
-        return err_set(msg, ERR_EXISTS,
-                       "port %u of %s is in use: stop what listens there or choose another port", o->port,
-                       host[0] ? host : "this host");
-    if (fd == -EACCES)
-        return err_set(msg, ERR_IO, "port %u may not be opened by this user: choose a port above 1023",
-                       o->port);
-    if (fd < 0)
-        return err_set(msg, ERR_IO, "cannot listen on %s:%u: %s", host, o->port, strerror(-fd));
+    while (err == -EADDRINUSE && count > 0) // some clients of this name would reach the other process
+        (void)close(fds[--count]);
+    return count ? count : err;
+}
+
+static struct node_listener *listener_start(struct node *n, const struct node_listen_opts *o,
+                                            const char *host, int fd, struct node_listener *sibling)
+{
     struct node_listener *l = mem_zalloc(sizeof *l);
     l->node = n;
     l->opts = *o;
@@ -222,6 +210,7 @@ int node_listen(struct node *n, const struct node_listen_opts *o, struct node_li
     l->host = mem_strdup(host);
     l->opts.host = l->host;
     l->fd = fd;
+    l->sibling = sibling;
     l->port = bound_port(fd);
     l->start.run = start_listener;
     l->stop.run = stop_listener;
@@ -229,7 +218,37 @@ int node_listen(struct node *n, const struct node_listen_opts *o, struct node_li
     list_add_tail(&n->listeners, &l->link);
     pthread_mutex_unlock(&n->mutex);
     node_loop_post(l->opts.loops[0], &l->start);
-    *out = l;
+    return l;
+}
+
+int node_listen(struct node *n, const struct node_listen_opts *o, struct node_listener **out,
+                struct errmsg *msg)
+{
+    MUST(o->loops_count > 0 && o->accept && (!o->magic || o->accept_magic));
+    const char *host = o->host ? o->host : "";
+    struct addresses found;
+    int fds[NET_ADDRESSES_MAX], count;
+    if (!host[0] || strcmp(host, "0.0.0.0") == 0) { // both families, as in Java
+        fds[0] = open_any(n, o->port, o->backlog);
+        count = fds[0] < 0 ? fds[0] : 1;
+    } else if (resolve(host, false, &found)) {
+        count = open_each(n, &found, o, fds);
+    } else {
+        return err_set(msg, ERR_RESOLVE, "listener address %s does not resolve: %s", host,
+                       gai_strerror(found.error));
+    }
+    if (count == -EADDRINUSE)
+        return err_set(msg, ERR_EXISTS,
+                       "port %u of %s is in use: stop what listens there or choose another port", o->port,
+                       host[0] ? host : "this host");
+    if (count == -EACCES)
+        return err_set(msg, ERR_IO, "port %u may not be opened by this user: choose a port above 1023",
+                       o->port);
+    if (count < 0)
+        return err_set(msg, ERR_IO, "cannot listen on %s:%u: %s", host, o->port, strerror(-count));
+    *out = NULL;
+    for (int i = 0; i < count; i++)
+        *out = listener_start(n, o, host, fds[i], *out);
     return 0;
 }
 
@@ -240,10 +259,10 @@ uint16_t node_listener_port(const struct node_listener *l)
 
 void node_listener_close(struct node_listener *l)
 {
-    if (atomic_exchange(&l->closing, true))
-        return;
-    (void)shutdown(l->fd, SHUT_RDWR); // from now on dials are refused
-    node_loop_post(l->opts.loops[0], &l->stop);
+    for (; l && !atomic_exchange(&l->closing, true); l = l->sibling) {
+        (void)shutdown(l->fd, SHUT_RDWR); // from now on dials are refused
+        node_loop_post(l->opts.loops[0], &l->stop);
+    }
 }
 
 void listener_free(struct node_listener *l)

@@ -281,8 +281,7 @@ struct node_loop *node_loop_create(struct node *n, const char *name)
     list_init(&l->partial);
     list_init(&l->dying);
     list_init(&l->dials);
-    list_init(&l->resolving);
-    list_init(&l->awaiting);
+    list_init(&l->lookups);
     l->timer_ms = UINT64_MAX;
     l->tidy.fire = on_tidy;
     l->pressure.fire = on_pressure;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 net_lib = static_library('net', files(
+    'cgroup.c',
     'conn.c',
     'conn_read.c',
     'conn_write.c',
@@ -8,6 +9,7 @@ net_lib = static_library('net', files(
     'loop.c',
     'node.c',
     'pool.c',
+    'resolver.c',
     'transport_plain.c',
     'wheel.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: [base_dep, uv_dep, threads_dep])

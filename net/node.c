@@ -25,6 +25,7 @@
 #include "core/base/assert.h"
 #include "core/base/chunk.h"
 #include "core/base/mem.h"
+#include "net/cgroup.h"
 
 static const struct metric_def metric_defs[NET_METRICS] = {
     [NET_ACCEPTED] = {"net_connections_accepted_total", METRIC_COUNTER, "Connections accepted by listeners."},
@@ -119,30 +120,13 @@ void node_stop(struct node *n, const char *fmt, ...)
 // ---- making
 // ------------------------------------------------------------------------------------------------------
 
-static uint64_t read_number(const char *path)
-{
-    FILE *f = fopen(path, "re");
-    if (!f)
-        return 0;
-    unsigned long long v = 0;
-    if (fscanf(f, "%llu", &v) != 1)
-        v = 0;
-    (void)fclose(f);
-    return v;
-}
-
 // Memory of the machine or of the container, whichever is less.
 static uint64_t memory_bytes(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
     uint64_t all = pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 1ull << 30;
-    const char *limits[] = {"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"};
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
-        uint64_t v = read_number(limits[i]);
-        if (v && v < all)
-            all = v;
-    }
-    return all;
+    uint64_t limit = cgroup_memory_limit("/proc/self/cgroup", "/sys/fs/cgroup");
+    return limit < all ? limit : all;
 }
 
 unsigned net_descriptors_max(void)
@@ -207,6 +191,7 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
                        ? descriptors - n->opts.descriptors_kept
                        : NET_CONNS_MIN;
     (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGXFSZ, SIG_IGN); // the write fails with EFBIG instead
     if (make_descriptors(n) != 0) {
         int err = err_set(msg, ERR_IO, "cannot make the node's descriptors: %s", strerror(errno));
         close_descriptors(n);

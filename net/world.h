@@ -19,6 +19,7 @@
 #include "core/base/node.h"
 #include "net/limits.h"
 #include "net/net.h"
+#include "net/resolver.h"
 #include "net/wheel.h"
 
 enum net_metric {
@@ -52,6 +53,11 @@ struct signal_hook {
 };
 #define SIGNAL_HOOKS_MAX 8
 
+struct warned_name {
+    uint64_t hash;       // of a name that did not resolve
+    mono_us quiet_until; // no further warning before this
+};
+
 struct node {
     uint32_t magic;                               // NODE_MAGIC
     struct net_options opts;                      // with defaults filled in
@@ -62,7 +68,7 @@ struct node {
     struct list loops;                            // node_loop
     struct list pools;                            // node_pool
     struct list listeners;                        // node_listener
-    struct node_pool *resolver;                   // for names; made at the first dial that needs it
+    struct warned_name warned[NET_WARNED_NAMES];  // see resolver_warn
     _Atomic uint64_t frame_bytes;                 // memory in received frames
     _Atomic int64_t pending;                      // posted tasks and pool jobs that are not finished
     struct signal_hook signals[SIGNAL_HOOKS_MAX]; // hooks in use
@@ -104,19 +110,20 @@ struct node_loop {
     struct list partial;                  // with undelivered bytes, oldest first (node_conn.in_link)
     struct list dying;                    // `closed` is to be called (node_conn.dirty_link)
     struct list dials;                    // in progress (net_dial.link)
-    struct list resolving;                // dials whose name is looked up (net_dial.name_link)
-    struct list awaiting;                 // dials that wait for the same name (net_dial.name_link)
-    size_t conns_count;                   // of conns
-    struct node_timer pressure;           // looks at `starved`
-    struct node_timer tidy;               // gives memory back
-    struct chunk *recv;                   // shared receive buffer; NULL while idle
-    size_t recv_used;                     // bytes of it that this turn's frames lie in
-    size_t turn_bytes;                    // received in this turn
-    size_t tidy_bytes;                    // received since the last tidying
-    unsigned tidy_rounds;                 // quiet ones in a row
-    struct chunk **held;                  // chunks to be released at the end of the turn
-    size_t held_count, held_cap;          // in use, room
-    struct chunk *scratch;                // file bytes on their way out
+    struct list lookups;                  // running (resolver.c)
+    union address silent[NET_SILENT_ADDRESSES]; // addresses that recently timed out
+    unsigned silent_next;                       // the entry to replace next
+    size_t conns_count;                         // of conns
+    struct node_timer pressure;                 // looks at `starved`
+    struct node_timer tidy;                     // gives memory back
+    struct chunk *recv;                         // shared receive buffer; NULL while idle
+    size_t recv_used;                           // bytes of it that this turn's frames lie in
+    size_t turn_bytes;                          // received in this turn
+    size_t tidy_bytes;                          // received since the last tidying
+    unsigned tidy_rounds;                       // quiet ones in a row
+    struct chunk **held;                        // chunks to be released at the end of the turn
+    size_t held_count, held_cap;                // in use, room
+    struct chunk *scratch;                      // file bytes on their way out
 };
 
 struct node_pool {
@@ -195,17 +202,18 @@ struct node_conn {
 };
 
 struct node_listener {
-    struct list_node link;        // in node.listeners
-    struct node *node;            // owner
-    struct node_listen_opts opts; // loops are a copy
-    char *host;                   // copy
-    int fd;                       // listening socket
-    uint16_t port;                // bound
-    unsigned next_loop;           // for the next connection
-    atomic_bool closing;          // node_listener_close was called
-    bool watching;                // `poll` is initialised
-    struct node_task start, stop; // run on loops[0]
-    uv_poll_t poll;               // watches it
+    struct list_node link;         // in node.listeners
+    struct node *node;             // owner
+    struct node_listen_opts opts;  // loops are a copy
+    char *host;                    // copy
+    struct node_listener *sibling; // listens on the next address of the same name; may be NULL
+    int fd;                        // listening socket
+    uint16_t port;                 // bound
+    unsigned next_loop;            // for the next connection
+    atomic_bool closing;           // node_listener_close was called
+    bool watching;                 // `poll` is initialised
+    struct node_task start, stop;  // run on loops[0]
+    uv_poll_t poll;                // watches it
 };
 
 // ---- node.c
@@ -253,6 +261,5 @@ void conn_flush(struct node_conn *c); // writes what the socket takes
 // ---- listen.c, dial.c
 void listener_free(struct node_listener *l); // main thread, after the loops
 void dial_cancel_all(struct node_loop *l);
-int resolve(const char *host, uint16_t port, bool passive, bool numeric_only, struct addrinfo **out);
 
 #endif

@@ -10,9 +10,15 @@ int getaddrinfo(const char *host, const char *service, const struct addrinfo *hi
 {
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
     *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
-    bool silent = strncmp(host, "silent", 6) == 0 && !(hints->ai_flags & AI_NUMERICHOST);
+    if (hints->ai_flags & AI_NUMERICHOST)
+        return real(host, service, hints, out);
+    if (strcmp(host, "two") == 0) // a name with two addresses
+        return real("127.0.0.10", service, hints, out) || real(HOST, service, hints, &(*out)->ai_next);
+    bool silent = strncmp(host, "silent", 6) == 0;
     while (silent && atomic_load(&silence))
         nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    if (strstr(host, ".invalid"))
+        return EAI_NONAME;
     return silent ? EAI_AGAIN : real(host, service, hints, out);
 }
 
@@ -199,6 +205,24 @@ static void a_name_that_hangs_does_not_hold_up_others(void **state)
     assert_int_equal(dial(&x, "silent-1", port, 2000, 0), ERR_RESOLVE);
 }
 
+static void a_silent_first_address_is_passed_over_and_then_tried_last(void **state)
+{
+    struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(port)};
+    int full = socket(AF_INET, SOCK_STREAM, 0), filler = socket(AF_INET, SOCK_STREAM, 0);
+    inet_pton(AF_INET, "127.0.0.10", &a.sin_addr);
+    assert_int_equal(bind(full, (struct sockaddr *)&a, sizeof a), 0);
+    assert_int_equal(listen(full, 0), 0);
+    assert_int_equal(connect(filler, (struct sockaddr *)&a, sizeof a), 0);
+    static struct dialling first, second;
+    assert_int_equal(dial(&first, "two", port, 9000, 0), 0);
+    wait_sem(&first.got_frame);
+    assert_int_equal(listen(full, 8), 0); // it would connect now, but never echo
+    assert_int_equal(dial(&second, "two", port, 9000, 0), 0);
+    wait_sem(&second.got_frame);
+    close(filler);
+    close(full);
+}
+
 static void nobody_listening_is_refused(void **state)
 {
     struct dialling x;
@@ -325,6 +349,7 @@ int main(void)
                                         setup_impatient, teardown),
         T(a_name_is_resolved),
         T(a_name_that_hangs_does_not_hold_up_others),
+        T(a_silent_first_address_is_passed_over_and_then_tried_last),
         T(nobody_listening_is_refused),
         T(an_unknown_name_does_not_resolve),
         T(silence_times_out),
