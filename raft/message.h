@@ -25,7 +25,7 @@
 #include "raft/voter_set.h"
 
 #define WIRE_PROTOCOL 1
-#define WIRE_CLUSTER_BYTES 64 // longest cluster id, with its NUL
+#define WIRE_CLUSTER_BYTES 128 // longest cluster id, with its NUL
 
 enum wire_kind {
     WIRE_HELLO = 1,

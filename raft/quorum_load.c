@@ -166,6 +166,35 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
+static void add_node_ids(struct strbuf *b, const char *before, const struct voter_set *set)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        strbuf_printf(b, "%s%d", i ? "," : before, (int)set->servers[i].voter.id);
+}
+
+// New voters could form a majority of their own and overwrite the log, so the list must stay what the
+// snapshot records or, before the first snapshot, quorum-state.
+static int check_unchanged(struct quorum *q, const struct voter_set *configured, struct errmsg *msg)
+{
+    struct voter_set *stored = q->current_set ? voter_set_ref(q->current_set) : NULL;
+    int err = stored ? 0 : quorum_state_read_voters(q->opts.fs, q->dir, &stored, msg);
+    bool same = !stored || stored->count == configured->count;
+    for (uint32_t i = 0; stored && same && i < configured->count; i++)
+        same = voter_set_find_node(stored, configured->servers[i].voter.id) != NULL;
+    if (!same) {
+        struct strbuf lists;
+        strbuf_init(&lists);
+        add_node_ids(&lists, "controller.quorum.voters lists the nodes ", configured);
+        add_node_ids(&lists, ", but this metadata log was written by the voters ", stored);
+        err = err_set(msg, ERR_INVALID,
+                      "%s: a static quorum never changes. Restore the old list on every node (%s)",
+                      strbuf_text(&lists), q->dir);
+        strbuf_fini(&lists);
+    }
+    voter_set_unref(stored);
+    return err;
+}
+
 // Static quorum: the configuration comes from the options, and never changes.
 static int static_base(struct quorum *q, struct errmsg *msg)
 {
@@ -188,19 +217,13 @@ static int static_base(struct quorum *q, struct errmsg *msg)
         voter_set_unref(set);
         return err_set(msg, ERR_INVALID, "node %d is not in controller.quorum.voters", (int)q->opts.id);
     }
+    int err = check_unchanged(q, set, msg);
+    if (err) {
+        voter_set_unref(set);
+        return err;
+    }
     if (q->current_set) { // the log knows the members; the options know where they are
         struct voter_set *known = q->current_set;
-        bool same = known->count == set->count;
-        for (uint32_t i = 0; same && i < set->count; i++)
-            same = voter_set_find(known, set->servers[i].id) != NULL;
-        if (!same) {
-            voter_set_unref(set);
-            return err_set(
-                msg, ERR_INVALID,
-                "controller.quorum.voters names other voters than %s was begun with: a static quorum never "
-                "changes. Put the old list back",
-                q->dir);
-        }
         q->current_set = voter_set_with_endpoints(known, set);
         voter_set_unref(known);
         voter_set_unref(set);

@@ -223,6 +223,25 @@ int quorum_state_read(struct vfs *fs, const char *dir, bool dynamic, struct quor
     return err;
 }
 
+int quorum_state_read_voters(struct vfs *fs, const char *dir, struct voter_set **out, struct errmsg *msg)
+{
+    char *text = NULL;
+    uint32_t count = 0;
+    *out = NULL;
+    int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, msg);
+    if (err)
+        return err == ERR_NOTFOUND ? 0 : err;
+    for (const char *at = text; (at = find_value(at, "voterId"));)
+        count++;
+    if (count > 0)
+        *out = voter_set_new(count);
+    const char *at = text;
+    for (uint32_t i = 0; i < count; i++, at = find_value(at, "voterId"))
+        (void)find_int(at, "voterId", &(*out)->servers[i].voter.id);
+    mem_free(text);
+    return 0;
+}
+
 int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
                        const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg)
 {
@@ -234,10 +253,13 @@ int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char
         strbuf_printf(&b, "{\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%s\"",
                       (int)state->term, (int)state->voted, directory);
     } else {
+        strbuf_add_str(&b, "{\"clusterId\":\"");
+        for (const unsigned char *c = (const unsigned char *)cluster_id; *c; c++)
+            strbuf_printf(&b, *c < ' ' || *c == '"' || *c == '\\' ? "\\u%04x" : "%c", *c);
         strbuf_printf(&b,
-                      "{\"clusterId\":\"%s\",\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":%d,"
+                      "\",\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":%d,"
                       "\"appliedOffset\":0,\"currentVoters\":[",
-                      cluster_id, (int)state->term, (int)state->voted);
+                      (int)state->term, (int)state->voted);
         for (uint32_t i = 0; voters && i < voters->count; i++)
             strbuf_printf(&b, "%s{\"voterId\":%d}", i ? "," : "", (int)voters->servers[i].voter.id);
         strbuf_add_str(&b, "]");

@@ -277,6 +277,10 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
         return refuse(l, REFUSE_IDENTITY,
                       "another controller answers at this address than the voter set says"),
                false;
+    if (!q->dynamic && !voter_set_find(quorum__voters(q), h->id)) // its term and log are of another quorum
+        return refuse(l, REFUSE_IDENTITY,
+                      "the connecting node is not in this node's controller.quorum.voters"),
+               false;
     int err = voter_memory_check(q, h->node, h->directory, h->replaced, &msg);
     if (err == ERR_FENCED)
         return refuse(l, REFUSE_DIRECTORY, msg.text), false;

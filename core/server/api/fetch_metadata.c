@@ -172,7 +172,8 @@ static void serve(struct metadata_fetch *f)
             if (at < 0 && quorum_latest_snapshot(q, &snapshot))
                 answer(f, KE_NONE, NULL, &snapshot, -1, -1);
             else
-                answer(f, KE_NONE, NULL, NULL, at < 0 ? 0 : at, epoch);
+                answer(f, KE_NONE, NULL, NULL, at < 0 ? 0 : at,
+                       at < 0 ? 0 : epoch); // -1 would mean "not diverged"
             return;
         }
     }

@@ -157,6 +157,8 @@ static void visit(struct cluster *c, unsigned to)
 {
     struct wire_hello h;
     enum refuse_reason wrong = draw_hello(c, to, &h);
+    if (!wrong && !c->opts.dynamic) // a static quorum admits only its voters
+        wrong = REFUSE_IDENTITY;
     world_host_disk_heals_at(c->servers[to].host, world_now(c->w) + 1000000); // it is waited for
     if (!c->stranger_host)
         c->stranger_host = world_host_new(c->w, "stranger");

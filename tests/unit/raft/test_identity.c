@@ -162,7 +162,6 @@ static void a_refusal_by_a_stranger_stops_nobody(void **state)
         h.id = quorum_raft_id(h.node, h.directory, false);
         if (known) {
             raw_peer_send_hello(p, &h);
-            assert_true(raw_peer_hear(p, WIRE_WELCOME, 1000, NULL));
         }
         rope_init(&frame);
         wire_put_refused(&frame, REFUSE_DIRECTORY, "so says a stranger");
@@ -174,7 +173,7 @@ static void a_refusal_by_a_stranger_stops_nobody(void **state)
     cluster_free(c);
 }
 
-// Whoever is no voter is let in, as he may become one; however many come, little is kept of them.
+// A dynamic quorum admits non-voters and a static one refuses them. Neither keeps much state about them.
 static void strangers_leave_little_behind(void **state)
 {
     (void)state;
@@ -188,7 +187,7 @@ static void strangers_leave_little_behind(void **state)
             h.id = quorum_raft_id(h.node, h.directory, dynamic);
             assert_non_null(p);
             raw_peer_send_hello(p, &h);
-            assert_true(raw_peer_hear(p, WIRE_WELCOME, 1000, NULL));
+            assert_true(raw_peer_hear(p, dynamic ? WIRE_WELCOME : WIRE_REFUSED, 1000, NULL));
             world_crash(host, false);
             raw_peer_free(p);
         }
