@@ -2,12 +2,12 @@
 # The programs, each in its folder; declared here so that they lie side by side in the build folder.
 subdir('lint')
 
-cli_lib = static_library('cli', files('cli/args.c', 'cli/help.c'),
+cli_lib = static_library('cli', files('cli/args.c', 'cli/config_providers.c', 'cli/help.c', 'cli/load_config.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [base_dep])
-cli_dep = declare_dependency(link_with: cli_lib, dependencies: [base_dep])
+  dependencies: [config_dep, base_dep])
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: [config_dep, base_dep])
 
 executable('kraft-dump',
   files('kraft-dump/decode.c', 'kraft-dump/file.c', 'kraft-dump/indexes.c', 'kraft-dump/log.c', 'kraft-dump/main.c',
@@ -59,7 +59,7 @@ executable('kraft-admin',
   install: true)
 
 kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
+  files('kraft-server/health.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -206,12 +206,6 @@ static int check_list(const struct config_key *key, struct slice value, struct e
         if (key->valid && key->valid[0] == '[' && !is_word(key->valid, one)) {
             return refuse(key, value, "each element must be one of ", key->valid, msg);
         }
-        struct slice later = rest, other;
-        while (config_list_next(&later, &other)) {
-            if (slice_equal(one, other)) {
-                return refuse(key, value, "an element appears twice", "", msg);
-            }
-        }
     }
     return 0;
 }

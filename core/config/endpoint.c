@@ -161,3 +161,8 @@ int endpoint_parse_voters(struct slice text, bool with_directory, struct arena *
     *count = n;
     return 0;
 }
+
+bool endpoint_is_wildcard(struct slice host)
+{
+    return host.len == 0 || slice_equal_str(host, "0.0.0.0") || slice_equal_str(host, "::");
+}

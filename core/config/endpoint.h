@@ -26,6 +26,7 @@ struct config_endpoint {
     enum security_protocol security; // by listener.security.protocol.map
 };
 
+bool endpoint_is_wildcard(struct slice host); // "", 0.0.0.0 or ::
 // Splits "host:port", "[v6]:port" or ":port". ERR_INVALID.
 int endpoint_parse_host_port(struct slice text, struct slice *host, uint16_t *port, struct errmsg *msg);
 // Reads "NAME://host:port" into name, host and port (bytes of `arena`); the security protocol is the caller's

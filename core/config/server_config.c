@@ -7,6 +7,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
+#include "core/config/normalize.h"
 #include "core/config/server_internal.h"
 
 struct slice config__text(const struct server_config *c, const char *name)
@@ -90,19 +91,48 @@ static void warn_unknown(const struct config_warn *w, const struct config_entry 
     strbuf_fini(&text);
 }
 
-// Is a part of the value to come from one of config.providers, as "${file:/run/secrets:password}"?
-static bool asks_provider(const struct server_config *c, struct slice value)
+static void drop_repeats(struct server_config *c, const struct config_warn *w, const struct config_entry *e)
 {
-    struct slice providers = config__text(c, "config.providers"), one;
-    while (config_list_next(&providers, &one)) {
-        for (size_t i = 0; i + one.len + 3 <= value.len; i++) {
-            if (memcmp(value.data + i, "${", 2) == 0 && memcmp(value.data + i + 2, one.data, one.len) == 0 &&
-                value.data[i + 2 + one.len] == ':') {
-                return true;
-            }
+    struct slice repeated, unique = config_list_unique(e->value, &repeated, &c->arena);
+    if (slice_is_null(repeated)) {
+        return;
+    }
+    struct strbuf text;
+    strbuf_init(&text);
+    strbuf_printf(&text, SLICE_FMT " lists " SLICE_FMT " more than once; repeats are ignored",
+                  SLICE_ARG(e->key), SLICE_ARG(repeated));
+    name_origin(&text, e);
+    warn(w, &text);
+    strbuf_fini(&text);
+    config_values_set(&c->values, e->key, unique, e->origin, e->line);
+}
+
+static bool names_key(const char *text, const struct config_entry *e)
+{
+    size_t n = e->key.len;
+    return strncmp(text, (const char *)e->key.data, n) == 0 && strlen(text) > n && strchr(": ", text[n]);
+}
+
+static void prefix_origin(struct errmsg *msg, const struct config_entry *e)
+{
+    if (e->origin == CONFIG_FROM_FILE) {
+        err_prefix(msg, "line %u", e->line);
+    } else if (e->origin == CONFIG_FROM_OVERRIDE) {
+        err_prefix(msg, "--override");
+    } else if (e->variable) {
+        err_prefix(msg, "environment variable %s", e->variable);
+    }
+}
+
+// Errors of the checks across keys begin with a key. This adds where that key was set.
+static void locate_error(const struct server_config *c, struct errmsg *msg)
+{
+    for (size_t i = 0; msg && i < c->values.count; i++) {
+        if (names_key(msg->text, c->values.items[i])) {
+            prefix_origin(msg, c->values.items[i]);
+            return;
         }
     }
-    return false;
 }
 
 // Who changes the first of two lines must learn why nothing happens.
@@ -116,7 +146,7 @@ static void warn_twice(const struct config_warn *w, const struct config_entry *e
     strbuf_fini(&text);
 }
 
-static int check_keys(const struct server_config *c, const struct config_warn *w, struct errmsg *msg)
+static int check_keys(struct server_config *c, const struct config_warn *w, struct errmsg *msg)
 {
     struct strbuf idle;
     strbuf_init(&idle);
@@ -128,17 +158,16 @@ static int check_keys(const struct server_config *c, const struct config_warn *w
             warn_twice(w, e);
         }
         if (!key) {
-            warn_unknown(w, e);
+            if (!config_is_provider_setting(e->key)) {
+                warn_unknown(w, e);
+            }
             continue;
         }
-        rc = asks_provider(c, e->value)
-                 ? err_set(msg, ERR_INVALID,
-                           "%s takes its value from one of config.providers, which this release does not "
-                           "have: write the value itself, or set it by the environment",
-                           key->name)
-                 : config_check(key, e->value, msg);
-        if (rc && e->origin == CONFIG_FROM_FILE) {
-            err_prefix(msg, "line %u", e->line);
+        rc = config_check(key, e->value, msg);
+        if (rc) {
+            prefix_origin(msg, e);
+        } else if (key->type == CONFIG_LIST) {
+            drop_repeats(c, w, e);
         }
         if (!(key->flags & CONFIG_OBEYED)) {
             strbuf_printf(&idle, "%s" SLICE_FMT,
@@ -277,6 +306,9 @@ static int make_quorum(struct server_config *c, struct errmsg *msg)
     bool listed = false;
     for (uint32_t i = 0; i < c->voters_count; i++) {
         listed = listed || c->voters[i].id == c->id;
+        if (c->is_controller && c->voters[i].id == c->id && c->controller_advertised.host.len == 0) {
+            c->controller_advertised.host = c->voters[i].host;
+        }
     }
     if (c->voters_count > 0 && c->is_controller && !listed) {
         return err_set(
@@ -453,6 +485,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     }
     rc = rc ? rc : check_security(c, msg);
     if (rc) {
+        locate_error(c, msg);
         server_config_free(c);
         return rc;
     }

@@ -130,18 +130,14 @@ static int parse_endpoints(struct server_config *c, const char *key, struct conf
     return 0;
 }
 
-static bool is_any(struct slice host)
-{
-    return host.len == 0 || slice_equal_str(host, "0.0.0.0") || slice_equal_str(host, "::");
-}
-
 static int check_ports(const struct server_config *c, struct errmsg *msg)
 {
     for (uint32_t i = 0; i < c->listeners_count; i++) {
         for (uint32_t k = 0; k < i; k++) {
             const struct config_endpoint *a = &c->listeners[k], *b = &c->listeners[i];
             if (a->port == b->port && a->port != 0 &&
-                (is_any(a->host) || is_any(b->host) || slice_equal(a->host, b->host))) {
+                (endpoint_is_wildcard(a->host) || endpoint_is_wildcard(b->host) ||
+                 slice_equal(a->host, b->host))) {
                 return err_set(msg, ERR_INVALID,
                                "listeners: %s and %s have the same port %u; give each its own", TEXT(a->name),
                                TEXT(b->name), a->port);
@@ -215,7 +211,7 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
             return err_set(msg, ERR_INVALID, "advertised.listeners names %s, which is not in listeners",
                            TEXT(all[i].name));
         }
-        if (given && is_any(all[i].host) && all[i].host.len > 0) {
+        if (given && endpoint_is_wildcard(all[i].host) && all[i].host.len > 0) {
             return err_set(msg, ERR_INVALID,
                            "advertised.listeners: %s is not an address that others can reach; name one",
                            TEXT(all[i].host));
@@ -226,7 +222,7 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
             }
             continue;
         }
-        if (is_any(all[i].host) && all[i].host.len > 0) {
+        if (endpoint_is_wildcard(all[i].host) && all[i].host.len > 0) {
             return err_set(msg, ERR_INVALID,
                            "listener %s is bound to %s, which clients cannot use as an address: add "
                            "advertised.listeners=%s://HOST:%u with the name or address of this machine",
@@ -234,7 +230,7 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
         }
         c->advertised[c->advertised_count++] = all[i];
     }
-    if (c->is_controller && is_any(c->controller_advertised.host)) {
+    if (c->is_controller && endpoint_is_wildcard(c->controller_advertised.host)) {
         c->controller_advertised.host = SLICE_LIT(""); // the machine's own name
     }
     if (c->is_broker && c->advertised_count == 0) {

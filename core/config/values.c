@@ -56,6 +56,9 @@ void config_values_set(struct config_values *v, struct slice key, struct slice v
 
 int config_values_add_file(struct config_values *v, struct slice text, struct errmsg *msg)
 {
+    if (text.len > 0 && memchr(text.data, 0, text.len < 8 ? text.len : 8)) {
+        return err_set(msg, ERR_INVALID, "the file is UTF-16 or binary: save it as UTF-8 or ASCII text");
+    }
     struct properties p;
     properties_init(&p);
     int rc = properties_parse(&p, text, msg);
@@ -106,6 +109,19 @@ static void key_of_variable(const char *name, size_t len, struct strbuf *out)
     }
 }
 
+bool config_is_provider_setting(struct slice key)
+{
+    struct slice prefix = SLICE_LIT("config.providers.");
+    return key.len > prefix.len && memcmp(key.data, prefix.data, prefix.len) == 0;
+}
+
+static void set_from_variable(struct config_values *v, struct slice key, const char *name, const char *equals)
+{
+    config_values_set(v, key, slice_str(equals + 1), CONFIG_FROM_ENVIRONMENT, 0);
+    struct config_entry *e = hmap_get(&v->by_key, key);
+    e->variable = arena_printf(&v->arena, "%.*s", (int)(equals - name), name);
+}
+
 void config_values_add_environment(struct config_values *v, char *const *environment)
 {
     struct strbuf key;
@@ -127,16 +143,15 @@ void config_values_add_environment(struct config_values *v, char *const *environ
                 strbuf_init(&own);
                 strbuf_printf(&own, "kraft.%s", strbuf_text(&key));
                 if (config_find(CONFIG_KIND_BROKER, strbuf_slice(&own))) {
-                    config_values_set(v, strbuf_slice(&own), slice_str(equals + 1), CONFIG_FROM_ENVIRONMENT,
-                                      0);
+                    set_from_variable(v, strbuf_slice(&own), name, equals);
                     strbuf_fini(&own);
                     continue;
                 }
                 strbuf_fini(&own);
             }
-            if (config_find(CONFIG_KIND_BROKER, k) || config_removed(k) ||
+            if (config_find(CONFIG_KIND_BROKER, k) || config_removed(k) || config_is_provider_setting(k) ||
                 config_nearest(CONFIG_KIND_BROKER, k)) {
-                config_values_set(v, k, slice_str(equals + 1), CONFIG_FROM_ENVIRONMENT, 0);
+                set_from_variable(v, k, name, equals);
             }
         }
     }

@@ -19,6 +19,7 @@ struct config_entry {
     struct slice value;        // as given; NUL-terminated
     enum config_origin origin; // where from
     uint32_t line;             // line in the file; 0 elsewhere
+    const char *variable;      // name of the environment variable, if that is the origin
     uint32_t replaced_line;    // the one before it in the file that says the same key; 0: none
 };
 
@@ -29,6 +30,8 @@ struct config_values {
     struct config_entry **items; // in order of appearance
     size_t count, cap;           // entries, room
 };
+
+bool config_is_provider_setting(struct slice key); // config.providers.ALIAS...
 
 void config_values_init(struct config_values *v);
 void config_values_fini(struct config_values *v);

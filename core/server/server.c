@@ -159,14 +159,21 @@ static void add_place(struct server *s, node_id id, struct slice host, uint16_t 
     struct controller_endpoint *p = &s->places[s->places_count];
     if (s->places_count == SERVER_ENDPOINTS_MAX || host.len == 0 || host.len >= sizeof p->host || port == 0)
         return;
-    *p = (struct controller_endpoint){.id = id, .port = port};
+    *p =
+        (struct controller_endpoint){.id = id, .port = port, .fixed = id >= 0 && s->config->voters_count > 0};
     memcpy(p->host, host.data, host.len);
     s->places_count++;
 }
 
 static void gather_places(struct server *s)
 {
-    if (s->config->is_controller)
+    // A static voter reaches itself through the list too, provided that it listens at that address.
+    for (uint32_t i = 0; i < s->config->voters_count; i++)
+        if (s->config->voters[i].id == s->config->id &&
+            s->config->voters[i].port == s->controller_endpoint.port &&
+            endpoint_is_wildcard(s->config->controller_listener->host))
+            add_place(s, s->config->id, s->config->voters[i].host, s->config->voters[i].port);
+    if (s->config->is_controller && s->places_count == 0)
         add_place(s, s->config->id, s->controller_endpoint.host, s->controller_endpoint.port);
     for (uint32_t i = 0; i < s->config->voters_count; i++)
         if (!s->config->is_controller || s->config->voters[i].id != s->config->id)

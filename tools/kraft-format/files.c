@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // System calls of kraft-format: the configuration file, directories, random bytes.
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -11,11 +10,8 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/uuid.h"
+#include "tools/cli/load_config.h"
 #include "tools/kraft-format/format.h"
-
-extern char **environ;
-
-#define CONFIG_BYTES_MAX (16U << 20) // a larger file is no server.properties
 
 void format_random(void *out, size_t len)
 {
@@ -38,32 +34,6 @@ struct uuid format_random_uuid(void *data)
         format_random(bytes, sizeof bytes);
     } while (!uuid_from_random(bytes, &id));
     return id;
-}
-
-char *format_read_file(const char *path, size_t *len)
-{
-    FILE *f = fopen(path, "rb");
-    if (!f) {
-        return NULL;
-    }
-    char *text = NULL;
-    size_t cap = 0, n;
-    *len = 0;
-    do {
-        cap = cap ? cap * 2 : 4096;
-        text = mem_realloc(text, cap);
-        n = fread(text + *len, 1, cap - *len - 1, f);
-        *len += n;
-    } while (n > 0 && *len < CONFIG_BYTES_MAX);
-    bool bad = ferror(f) != 0;
-    (void)fclose(f);
-    if (bad) {
-        mem_free(text);
-        errno = EIO;
-        return NULL;
-    }
-    text[*len] = '\0';
-    return text;
 }
 
 static int make_one(const char *path, struct errmsg *msg)
@@ -118,32 +88,11 @@ static void print_warning(void *data, const char *text)
 enum format_exit format_load_config(const struct format_options *o, struct server_config **out)
 {
     struct errmsg msg = {""};
-    size_t len;
-    char *text = format_read_file(o->config_path, &len);
-    *out = NULL;
-    if (!text) {
-        fprintf(stderr, "kraft-format: %s cannot be read (%s): --config names the node's server.properties\n",
-                o->config_path, strerror(errno));
-        return FORMAT_FAILED;
-    }
-    struct config_values values;
-    config_values_init(&values);
-    int rc = config_values_add_file(&values, slice_of(text, len), &msg);
-    mem_free(text);
-    config_values_add_environment(&values, environ);
-    for (unsigned i = 0; rc == 0 && i < o->overrides_count; i++) {
-        rc = config_values_add_override(&values, o->overrides[i], &msg);
-    }
     struct config_warn warn = {print_warning, NULL};
-    rc = rc ? rc : server_config_make(&values, &warn, out, &msg);
-    config_values_fini(&values);
+    *out = NULL;
+    int rc = load_config(o->config_path, o->overrides, o->overrides_count, &warn, out, &msg);
     if (rc) {
-        fprintf(stderr, "kraft-format: %s: %s\n", o->config_path, msg.text);
-        return FORMAT_REFUSED;
+        fprintf(stderr, "kraft-format: %s\n", msg.text);
     }
-    char host[HOST_NAME_MAX + 1];
-    if (gethostname(host, sizeof host) == 0) {
-        server_config_set_host(*out, host);
-    }
-    return FORMAT_OK;
+    return rc == 0 ? FORMAT_OK : rc == ERR_IO ? FORMAT_FAILED : FORMAT_REFUSED;
 }

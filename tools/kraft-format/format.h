@@ -43,8 +43,6 @@ struct uuid format_random_uuid(void *data); // data is not used
 // Reads the configuration; warnings go to stderr. Answers an exit code and NULL, having said why, where it
 // cannot be used.
 enum format_exit format_load_config(const struct format_options *o, struct server_config **out);
-// Reads a whole file by mem_alloc, NUL behind it; NULL with the reason in errno.
-char *format_read_file(const char *path, size_t *len);
 int format_make_directory(const char *path, struct errmsg *msg); // with its parents; not yet synced
 
 // The initial metadata records: feature levels and SCRAM users. ERR_INVALID.

@@ -15,7 +15,6 @@
 #include "tools/kraft-format/format.h"
 
 #define METADATA_DIR "__cluster_metadata-0"
-#define CLUSTER_ID_CHARS 22
 
 struct work {
     const struct format_options *o; // command line
@@ -36,19 +35,14 @@ struct work {
 
 static int check_cluster_id(const char *id, struct errmsg *msg)
 {
-    struct uuid u;
-    if (!id) {
+    if (!id || !*id) {
         return err_set(msg, ERR_INVALID,
                        "--cluster-id is missing: make one with kraft-format random-uuid and use it on every "
                        "node of the cluster");
     }
-    size_t len = strlen(id);
-    if (len != CLUSTER_ID_CHARS || !uuid_parse(slice_str(id), &u) || uuid_is_zero(u)) {
-        return err_set(msg, ERR_INVALID,
-                       "--cluster-id %s is no id: it has %zu characters, an id has 22 (letters, digits, - "
-                       "and _); kraft-format "
-                       "random-uuid makes one",
-                       id, len);
+    if (strlen(id) >= META_CLUSTER_ID_BYTES || !slice_is_utf8(slice_str(id))) {
+        return err_set(msg, ERR_INVALID, "--cluster-id must be UTF-8 text of at most %d bytes",
+                       META_CLUSTER_ID_BYTES - 1);
     }
     return 0;
 }

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <limits.h>
 #include <unistd.h>
 
 #include "core/base/hmap.h"
@@ -19,7 +18,9 @@
 #include "net/net.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
+#include "tools/cli/load_config.h"
 #include "tools/kraft-server/health.h"
+#include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
 #include "tools/kraft-server/options.h"
 
@@ -30,7 +31,6 @@
 // A connection to another node whose bytes nobody takes for this long is closed and dialled again: left to
 // the kernel, a link stays dead for as long again as a cut lasted.
 #define LINK_DEAD_MS 3000
-#define PROPERTIES_BYTES_MAX (8u << 20)
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
@@ -63,31 +63,9 @@ static void warn(void *data, const char *text)
 
 static int read_config(struct program *p, struct errmsg *msg)
 {
-    struct config_values values;
-    struct config_warn w = {warn, p};
-    config_values_init(&values);
-    FILE *f = fopen(p->options.properties, "rb");
-    if (!f)
-        return err_set(msg, ERR_NOTFOUND, "%s cannot be opened: %s", p->options.properties, strerror(errno));
-    char *text = mem_alloc(PROPERTIES_BYTES_MAX);
-    size_t len = fread(text, 1, PROPERTIES_BYTES_MAX, f);
-    int err = ferror(f) ? err_set(msg, ERR_IO, "cannot be read: %s", strerror(errno))
-                        : config_values_add_file(&values, slice_of(text, len), msg);
-    (void)fclose(f);
-    if (err != 0)
-        err_prefix(msg, "%s", p->options.properties);
-    mem_free(text);
-    if (err == 0)
-        config_values_add_environment(&values, environ);
-    for (unsigned i = 0; err == 0 && i < p->options.overrides_count; i++)
-        err = config_values_add_override(&values, p->options.overrides[i], msg);
-    if (err == 0)
-        err = server_config_make(&values, &w, &p->config, msg);
-    config_values_fini(&values);
-    char host[HOST_NAME_MAX + 1];
-    if (err == 0 && gethostname(host, sizeof host) == 0)
-        server_config_set_host(p->config, host);
-    return err;
+    const struct options *o = &p->options;
+    return load_config(o->properties, o->overrides, o->overrides_count, &(struct config_warn){warn, p},
+                       &p->config, msg);
 }
 
 // ---- directories
@@ -241,6 +219,7 @@ int main(int argc, char **argv)
         return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
     if (check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
+    listener_names_await(p->config, &p->log.sink);
     int status = run(p);
     server_config_free(p->config);
     mem_free(p->dirs);

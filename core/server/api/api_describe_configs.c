@@ -6,6 +6,7 @@
 // with an empty name it is the default of all brokers, of which only what is set is listed.
 #include <stdio.h>
 
+#include "core/config/normalize.h"
 #include "core/config/server_config.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
@@ -89,7 +90,7 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     kp_describe_configs_response_describe_configs_resource_result_init(out);
     bool sensitive = config_is_sensitive(k);
     out->name = arena_dup_slice(&d->rq->arena, name);
-    out->value = sensitive ? SLICE_NULL : arena_dup_slice(&d->rq->arena, a.value);
+    out->value = sensitive ? SLICE_NULL : config_normalize(k, a.value, &d->rq->arena);
     out->read_only = config_is_read_only(k);
     out->config_source = (int8_t)a.source;
     out->is_sensitive = sensitive;

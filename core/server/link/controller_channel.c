@@ -202,6 +202,9 @@ static bool take_probe(struct controller_channel *ch, struct kp_reader *r, struc
         if (a.brokers[i].host.len == 0 || a.brokers[i].host.len >= sizeof e.host)
             continue;
         memcpy(e.host, a.brokers[i].host.data, a.brokers[i].host.len);
+        for (unsigned k = 0; k < ch->known_count; k++)
+            if (ch->known[k].fixed && ch->known[k].id == e.id)
+                e = ch->known[k];
         controller_channel_learn(ch, &e);
         if (e.id == a.controller_id)
             *active = e;
@@ -398,7 +401,8 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
         struct controller_endpoint *k = &ch->known[i];
         bool same_place = k->port == at->port && strcmp(k->host, at->host) == 0;
         if ((at->id >= 0 && k->id == at->id) || same_place) {
-            *k = *at;
+            if (!k->fixed)
+                *k = *at;
             return;
         }
     }

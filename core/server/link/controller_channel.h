@@ -22,6 +22,7 @@ struct controller_endpoint {
     node_id id;     // -1: not known yet (controller.quorum.bootstrap.servers)
     char host[256]; // name or address, resolved at every dial
     uint16_t port;  // of its controller listener
+    bool fixed;     // from controller.quorum.voters: holds whatever the controller advertises
 };
 
 enum channel_verdict {

@@ -107,10 +107,10 @@ class Format(unittest.TestCase):
         self.assertTrue((self.dir / "a" / CHECKPOINT).exists())
 
     def test_bad_cluster_ids_are_refused(self):
-        for bad in ("abc", "x" * 21, "x" * 23, "AAAAAAAAAAAAAAAAAAAAAA", "5L6g3nShT-eMCtK+/X86sw"):
+        for bad in ("", "x" * 128, "\udcff"):
             done = self.run_it("format", "-c", self.file, "-s", "-t", bad)
             self.assertEqual(done.returncode, 1)
-            self.assertIn("is no id", done.stderr)
+            self.assertIn("--cluster-id", done.stderr)
         done = self.run_it("format", "-c", self.file, "-s")
         self.assertIn("random-uuid", done.stderr)
 

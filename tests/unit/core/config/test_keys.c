@@ -119,7 +119,7 @@ static void words_and_lists_are_judged(void **state)
     assert_int_equal(check(CONFIG_KIND_TOPIC, "cleanup.policy", "compact, delete"), 0);
     assert_int_equal(check(CONFIG_KIND_TOPIC, "cleanup.policy", ""), 0);
     assert_int_equal(check(CONFIG_KIND_TOPIC, "cleanup.policy", "compact,shred"), ERR_INVALID);
-    assert_int_equal(check(CONFIG_KIND_TOPIC, "cleanup.policy", "compact,compact"), ERR_INVALID);
+    assert_int_equal(check(CONFIG_KIND_TOPIC, "cleanup.policy", "compact,compact"), 0);
     assert_int_equal(check(CONFIG_KIND_TOPIC, "leader.replication.throttled.replicas", "0:1,1:2"), 0);
     assert_int_equal(check(CONFIG_KIND_TOPIC, "leader.replication.throttled.replicas", "*"), 0);
     assert_int_equal(check(CONFIG_KIND_TOPIC, "leader.replication.throttled.replicas", "0-1"), ERR_INVALID);

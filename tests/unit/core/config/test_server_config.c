@@ -101,7 +101,7 @@ static void a_broker_and_a_controller_apart(void **state)
         NULL, NULL);
     assert_non_null(c);
     assert_int_equal(c->advertised_count, 0);
-    assert_int_equal(c->controller_advertised.host.len, 0);
+    assert_true(slice_equal_str(c->controller_advertised.host, "c1.example"));
     server_config_free(c);
 }
 
@@ -215,16 +215,6 @@ static void spaces_in_the_map_of_protocols_mean_nothing(void **state)
     server_config_free(c);
 }
 
-// "${env:DATA}" must not become the name of a directory.
-static void values_of_config_providers_are_refused(void **state)
-{
-    refused(COMBINED "config.providers=file,env\nlog.dirs=/data/${env:DATA}\n", "config.providers");
-    struct server_config *c = make(COMBINED "broker.rack=${env:RACK}\n", NULL, NULL); // without: plain text
-    assert_non_null(c);
-    assert_string_equal(c->rack, "${env:RACK}");
-    server_config_free(c);
-}
-
 static void roles_and_listeners_must_fit(void **state)
 {
     refused(
@@ -294,7 +284,6 @@ int main(void)
         cmocka_unit_test(an_empty_list_of_directories_is_refused),
         cmocka_unit_test(the_metadata_directory_is_found_among_the_others),
         cmocka_unit_test(spaces_in_the_map_of_protocols_mean_nothing),
-        cmocka_unit_test(values_of_config_providers_are_refused),
         cmocka_unit_test(roles_and_listeners_must_fit),
         cmocka_unit_test(voters_must_fit),
         cmocka_unit_test(doors_are_not_left_open),

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// The system calls behind a node's configuration: files, environment and host name.
+#include "tools/cli/load_config.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (8u << 20)
+
+int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg)
+{
+    FILE *f = fopen(path, "rbe");
+    if (!f)
+        return err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(errno));
+    char piece[4096];
+    while (!feof(f) && !ferror(f) && out->len <= FILE_BYTES_MAX)
+        strbuf_add(out, piece, fread(piece, 1, sizeof piece, f));
+    int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
+    (void)fclose(f);
+    return error ? err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(error)) : 0;
+}
+
+static bool needs_host_name(const struct server_config *c)
+{
+    bool needed = c->is_controller && c->controller_advertised.host.len == 0;
+    for (uint32_t i = 0; i < c->advertised_count; i++)
+        needed |= c->advertised[i].host.len == 0;
+    return needed;
+}
+
+// Listeners without a host advertise the machine's fully qualified name, as in Kafka.
+static void set_host_name(struct server_config *c, const struct config_warn *w)
+{
+    char name[HOST_NAME_MAX + 1];
+    struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM}, *found;
+    if (gethostname(name, sizeof name) != 0)
+        return;
+    int error = getaddrinfo(name, NULL, &hints, &found);
+    if (error) {
+        struct errmsg text;
+        (void)err_set(
+            &text, ERR_RESOLVE,
+            "this machine's name %s is advertised but does not resolve (%s): set advertised.listeners", name,
+            gai_strerror(error));
+        w->warn(w->data, text.text);
+        server_config_set_host(c, name);
+        return;
+    }
+    // An /etc/hosts line such as "127.0.0.1 localhost node1" makes localhost the canonical name.
+    bool usable = found->ai_canonname && strncmp(found->ai_canonname, "localhost", strlen("localhost")) != 0;
+    server_config_set_host(c, usable ? found->ai_canonname : name);
+    freeaddrinfo(found);
+}
+
+int load_config(const char *path, const char *const *overrides, unsigned overrides_count,
+                const struct config_warn *warn, struct server_config **out, struct errmsg *msg)
+{
+    struct config_values values;
+    struct strbuf text;
+    config_values_init(&values);
+    strbuf_init(&text);
+    int rc = load_text_file(path, &text, msg);
+    if (rc == 0 && (rc = config_values_add_file(&values, strbuf_slice(&text), msg)))
+        err_prefix(msg, "%s", path);
+    strbuf_fini(&text);
+    config_values_add_environment(&values, environ);
+    for (unsigned i = 0; rc == 0 && i < overrides_count; i++)
+        rc = config_values_add_override(&values, overrides[i], msg);
+    rc = rc ? rc : config_providers_resolve(&values, msg);
+    rc = rc ? rc : server_config_make(&values, warn, out, msg);
+    config_values_fini(&values);
+    if (rc == 0 && needs_host_name(*out))
+        set_host_name(*out, warn);
+    return rc;
+}
