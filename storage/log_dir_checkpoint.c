@@ -241,9 +241,10 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
         d->rewritten = true;
     }
     mutex_unlock(&d->mutex);
+    if (rc)
+        log_dir__touch(d, false);
     mutex_unlock(&d->writer);
     if (rc) {
-        log_dir__touch(d, false);
         if (rc == ERR_NOSPACE)
             log_dir__note_full(d, true);
         else if (rc != ERR_BUSY) // no descriptor left: the next round writes them
@@ -268,7 +269,10 @@ int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg)
 int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg)
 {
     struct manifest_sums sums;
-    return write_checkpoints(d, false, true, &sums, msg);
+    mutex_lock(&d->writer); // waits for a write under way, which may cover the caller's change
+    bool due = atomic_load(&d->touched) || log_dir_is_offline(d);
+    mutex_unlock(&d->writer);
+    return due ? write_checkpoints(d, false, true, &sums, msg) : 0;
 }
 
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
