@@ -150,7 +150,8 @@ static void conn_open(struct produce_run *r, struct pconn *c, int index)
     const struct bench_opts *o = r->o;
     struct epoll_event e = {.events = EPOLLIN, .data.ptr = c};
     c->fd = bench_connect(o->host, o->port);
-    uint32_t count = (uint32_t)o->window;
+    int all = o->partitions / o->per_request / o->conns; // frames that reach every partition
+    uint32_t count = (uint32_t)(o->window > all ? o->window : all);
     for (uint32_t i = 0; i < count; i++) {
         struct produce_frame f;
         uint32_t first =

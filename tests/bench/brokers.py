@@ -279,3 +279,6 @@ class NullTrio(Trio):
         for node in self.nodes:
             node.role = ['--followers', '2'] if node.id == 1 else ['--leader', str(self.port)]
             node.start()
+
+    def wait_in_sync(self, topic):
+        """The followers hold every partition from the start."""

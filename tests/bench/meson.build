@@ -3,6 +3,6 @@
 bench_common = files('bench_bytes.c', 'bench_wire.c')
 executable('load', files('load.c', 'bench_produce.c', 'bench_fetch.c'), bench_common,
   include_directories: root_inc, dependencies: [isal_dep])
-executable('null_broker', files('null_broker.c'), bench_common,
+executable('null_broker', files('null_broker.c', 'null_followers.c'), bench_common,
   include_directories: root_inc, dependencies: [isal_dep])
 executable('bench_quorum', 'bench_quorum.c', include_directories: root_inc, dependencies: [raft_room_dep, net_dep])

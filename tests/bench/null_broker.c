@@ -5,6 +5,7 @@
 // answers in one send. Fetch: header bytes and sendfile of one batch-aligned range. ApiVersions,
 // CreateTopics, Metadata and ListOffsets are answered so that the load generator runs unchanged. One thread,
 // epoll, one topic at a time; every batch of a partition must have the size and record count of its first.
+// With --followers it holds back produce answers until its followers (--leader) have written the batches.
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -20,15 +21,17 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
-#include "tests/bench/bench.h"
+#include "tests/bench/null_followers.h"
 
 #define PARTITIONS 1024
 #define IN_BYTES (4u << 20)
-#define RUN 1024 // iovecs of a partition run
+#define RUN 1024       // iovecs of a partition run
+#define HELD_MAX 65536 // answers that wait for the followers
 
 struct part {
     int fd;             // -1 until first use
     uint64_t bytes;     // written
+    uint64_t queued;    // written or in `iov`
     int64_t end;        // next offset
     size_t batch_bytes; // of every batch
     uint32_t batch_records;
@@ -42,12 +45,20 @@ struct conn {
     size_t in_len;
     struct out out; // answers not sent
     size_t out_at;
-    int file_fd; // sendfile in progress
+    size_t out_held; // bytes at the end of `out` that wait for the followers
+    int file_fd;     // sendfile in progress
     off_t file_at;
     size_t file_left;
     bool want_write;
 };
+struct held {
+    struct conn *conn; // NULL once it is closed
+    size_t len;        // of the answer
+    uint64_t batch;    // what the followers must have
+};
 
+static struct held held[HELD_MAX];
+static uint64_t held_first, held_end;
 static struct part parts[PARTITIONS];
 static struct part *dirty[PARTITIONS];
 static int dirty_count;
@@ -95,6 +106,34 @@ static void flush_all(void)
     dirty_count = 0;
 }
 
+// Checks a batch and adds it to its partition's run. Returns its number.
+static uint64_t append(uint32_t index, uint8_t *batch, size_t len)
+{
+    struct part *part = part_of(index);
+    if (get_u32(batch + 17) != batch_crc(batch, len))
+        bench_die("bad CRC");
+    put_u64(batch, (uint64_t)part->end);
+    put_u32(batch + 12, 0);
+    if (part->batch_bytes == 0)
+        part->batch_bytes = len, part->batch_records = get_u32(batch + 57);
+    if (!part->listed)
+        dirty[dirty_count++] = part, part->listed = true;
+    if (part->iov_count == RUN)
+        flush_part(part), part->listed = true;
+    part->iov[part->iov_count++] = (struct iovec){batch, len};
+    part->end += get_u32(batch + 57);
+    part->queued += len;
+    return followers_add(index, batch, len, part->fd, part->queued - len);
+}
+
+static void hold(struct conn *c, size_t len, uint64_t batch)
+{
+    if (held_end - held_first == HELD_MAX)
+        bench_die("more than %d answers wait for the followers", HELD_MAX);
+    held[held_end++ % HELD_MAX] = (struct held){c, len, batch};
+    c->out_held += len;
+}
+
 static void produce(struct conn *c, const uint8_t *p, const uint8_t *end, uint32_t correlation)
 {
     uint32_t txn = get_uvarint(&p, end);
@@ -115,35 +154,26 @@ static void produce(struct conn *c, const uint8_t *p, const uint8_t *end, uint32
     p += name;
     uint32_t count = get_uvarint(&p, end) - 1;
     out_uvarint(o, count + 1);
+    uint64_t last = 0;
     for (uint32_t i = 0; i < count; i++) {
-        struct part *part = part_of(get_u32(p));
-        out_i32(o, get_u32(p));
+        uint32_t index = get_u32(p);
         p += 4;
         uint32_t len = get_uvarint(&p, end) - 1;
-        uint8_t *batch = (uint8_t *)(uintptr_t)p;
-        if (get_u32(batch + 17) != batch_crc(batch, len))
-            bench_die("bad CRC from the generator");
-        put_u64(batch, (uint64_t)part->end);
-        put_u32(batch + 12, 0);
-        if (part->batch_bytes == 0)
-            part->batch_bytes = len, part->batch_records = get_u32(batch + 57);
-        if (!part->listed)
-            dirty[dirty_count++] = part, part->listed = true;
-        if (part->iov_count == RUN)
-            flush_part(part), part->listed = true;
-        part->iov[part->iov_count++] = (struct iovec){batch, len};
+        out_i32(o, index);
         out_i16(o, 0);
-        out_i64(o, part->end);
+        out_i64(o, part_of(index)->end);
         out_i64(o, -1), out_i64(o, 0);
         out_uvarint(o, 1), out_uvarint(o, 0);
         out_i8(o, 0);
-        part->end += get_u32(batch + 57);
+        last = append(index, (uint8_t *)(uintptr_t)p, len);
         p += len + 1;
     }
     out_i8(o, 0);
     out_i32(o, 0);
     out_i8(o, 0);
     put_u32(o->data + at, (uint32_t)(o->len - at - 4));
+    if (last > followers_committed())
+        hold(c, o->len - at, last);
 }
 
 static void fetch(struct conn *c, const uint8_t *p, const uint8_t *end, uint32_t correlation)
@@ -189,11 +219,12 @@ static void fetch(struct conn *c, const uint8_t *p, const uint8_t *end, uint32_t
 
 static void forget_all(void)
 {
+    followers_forget();
     for (int i = 0; i < PARTITIONS; i++) {
         struct part *p = &parts[i];
         if (p->fd > 0 && ftruncate(p->fd, 0) != 0)
             bench_die("ftruncate: %s", strerror(errno));
-        p->bytes = 0, p->end = 0, p->batch_bytes = 0, p->batch_records = 0;
+        p->bytes = p->queued = 0, p->end = 0, p->batch_bytes = 0, p->batch_records = 0;
     }
 }
 
@@ -245,16 +276,18 @@ static void arm(struct conn *c, bool write)
 // Sends what there is; true when all has left.
 static bool push(struct conn *c)
 {
-    while (c->out_at < c->out.len) {
-        ssize_t n = send(c->fd, c->out.data + c->out_at, c->out.len - c->out_at,
+    while (c->out_at < c->out.len - c->out_held) {
+        ssize_t n = send(c->fd, c->out.data + c->out_at, c->out.len - c->out_held - c->out_at,
                          MSG_NOSIGNAL | MSG_DONTWAIT | (c->file_left ? MSG_MORE : 0));
         if (n < 0 && errno == EAGAIN)
             return arm(c, true), false;
         if (n <= 0)
-            return c->out_at = c->out.len = 0, c->file_left = 0, true; // the peer's close is seen by recv
+            return c->file_left = 0, true; // the peer's close is seen by recv
         c->out_at += (size_t)n;
     }
-    c->out_at = c->out.len = 0;
+    if (c->out_at > 0)
+        memmove(c->out.data, c->out.data + c->out_at, c->out_held);
+    c->out_at = 0, c->out.len = c->out_held;
     while (c->file_left > 0) {
         ssize_t n = sendfile(c->fd, c->file_fd, &c->file_at, c->file_left);
         if (n < 0 && errno == EAGAIN)
@@ -264,6 +297,24 @@ static bool push(struct conn *c)
         c->file_left -= (size_t)n;
     }
     return arm(c, false), true;
+}
+
+// Sends the answers whose batches are committed.
+static void release(void)
+{
+    struct conn *last = NULL;
+    for (uint64_t committed = followers_committed(); held_first < held_end; held_first++) {
+        const struct held *h = &held[held_first % HELD_MAX];
+        if (h->batch > committed)
+            break;
+        if (last != NULL && last != h->conn)
+            push(last);
+        last = h->conn;
+        if (last != NULL)
+            last->out_held -= h->len;
+    }
+    if (last != NULL)
+        push(last);
 }
 
 static bool serve(struct conn *c)
@@ -290,21 +341,63 @@ static bool serve(struct conn *c)
             produce(c, p + 1, end, correlation);
         else if (api == API_FETCH)
             fetch(c, p + 1, end, correlation);
+        else if (api == API_NULL_PULL)
+            followers_pull(c->fd);
+        else if (api == API_NULL_BATCH)
+            (void)append(correlation, (uint8_t *)(uintptr_t)p, (size_t)(end - p));
+        else if (api == API_NULL_END)
+            null_frame(&c->out, API_NULL_PULL, 0, 0);
+        else if (api == API_NULL_FORGET)
+            forget_all();
         else
             other(c, api, p, correlation);
         at += len + 4;
     }
     flush_all();
     push(c);
-    memmove(c->in, c->in + at, c->in_len - at);
+    if (at > 0)
+        memmove(c->in, c->in + at, c->in_len - at);
     c->in_len -= at;
     return true;
 }
 
+static struct conn *conn_open(int fd)
+{
+    struct conn *c = calloc(1, sizeof *c);
+    c->fd = fd;
+    c->in = aligned_alloc(2u << 20, IN_BYTES);
+    madvise(c->in, IN_BYTES, MADV_HUGEPAGE);
+    struct epoll_event e = {.events = EPOLLIN, .data.ptr = c};
+    epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &e);
+    return c;
+}
+
+static void conn_close(struct conn *c)
+{
+    for (uint64_t i = held_first; i < held_end; i++)
+        if (held[i % HELD_MAX].conn == c)
+            held[i % HELD_MAX].conn = NULL;
+    close(c->fd);
+    free(c->in), free(c->out.data), free(c);
+}
+
+static void take_role(const char *option, int value)
+{
+    if (strcmp(option, "--followers") == 0) {
+        followers_expect(value);
+    } else if (strcmp(option, "--leader") == 0) {
+        struct conn *c = conn_open(bench_connect("127.0.0.1", value));
+        null_frame(&c->out, API_NULL_PULL, 0, 0);
+        push(c);
+    } else {
+        bench_die("unknown option %s", option);
+    }
+}
+
 int main(int argc, char **argv)
 {
-    if (argc != 3)
-        bench_die("usage: null_broker PORT DIRECTORY");
+    if (argc != 3 && argc != 5)
+        bench_die("usage: null_broker PORT DIRECTORY [--followers COUNT | --leader PORT]");
     port = (int)strtol(argv[1], NULL, 10);
     dir = argv[2];
     signal(SIGPIPE, SIG_IGN);
@@ -317,7 +410,11 @@ int main(int argc, char **argv)
     epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event e = {.events = EPOLLIN, .data.ptr = NULL};
     epoll_ctl(epoll_fd, EPOLL_CTL_ADD, l, &e);
+    if (argc == 5)
+        take_role(argv[3], (int)strtol(argv[4], NULL, 10));
     for (;;) {
+        release();
+        followers_send();
         struct epoll_event ev[128];
         int n = epoll_wait(epoll_fd, ev, 128, -1);
         for (int i = 0; i < n; i++) {
@@ -327,12 +424,7 @@ int main(int argc, char **argv)
                 if (fd < 0)
                     continue;
                 setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-                c = calloc(1, sizeof *c);
-                c->fd = fd;
-                c->in = aligned_alloc(2u << 20, IN_BYTES);
-                madvise(c->in, IN_BYTES, MADV_HUGEPAGE);
-                e = (struct epoll_event){.events = EPOLLIN, .data.ptr = c};
-                epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &e);
+                (void)conn_open(fd);
                 continue;
             }
             bool alive = true;
@@ -340,10 +432,8 @@ int main(int argc, char **argv)
                 push(c);
             if (ev[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))
                 alive = serve(c);
-            if (!alive) {
-                close(c->fd);
-                free(c->in), free(c->out.data), free(c);
-            }
+            if (!alive)
+                conn_close(c);
         }
     }
 }
