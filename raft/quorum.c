@@ -103,7 +103,6 @@ static void check_leadership(struct quorum *q)
                  raft_state_name(q->raft.state), q->raft.current_term);
         q->active = false;
         q->barrier_term = 0;
-        quorum__take_over_stop(q);
         transport_forget_offers(q);
     }
     q->seen_state = q->raft.state;

@@ -116,9 +116,11 @@ void quorum_destroy(struct quorum *q); // after `stopped` (or right after a fail
 
 // ---- state
 // ---------------------------------------------------------------------------------------------------
-struct image *quorum_image(struct quorum *q);     // newest committed image, a new reference of the caller's
-bool quorum_is_active(const struct quorum *q);    // leads, and its barrier was applied
-node_id quorum_leader(const struct quorum *q);    // -1 none known
+struct image *quorum_image(struct quorum *q);  // newest committed image, a new reference of the caller's
+bool quorum_is_active(const struct quorum *q); // leads, and its barrier was applied
+node_id quorum_leader(const struct quorum *q); // -1 none known
+enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
+enum quorum_link quorum_link_to(struct quorum *q, node_id node);
 leader_epoch quorum_term(const struct quorum *q); // current term
 log_offset quorum_high_watermark(
     const struct quorum *q); // end offset of what is committed and synced here; never goes back

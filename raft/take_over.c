@@ -5,7 +5,8 @@
 // The leader's connection broke and the dial that followed was refused: nobody listens there any more. Then
 // the library is given a TIMEOUT_NOW message as if from that leader, which skips the pre-vote. Ranks among
 // the living wait 50 ms each; it is tried each 5 ms while the log is still being stored. A new term ends all
-// of it: somebody stands already. Only the time of an election changes, never its outcome.
+// of it, unless this member denied the candidate its vote for having a shorter log: then it stands next. Only
+// the time of an election changes, never its outcome.
 #include "raft/quorum_impl.h"
 
 static bool may_stand(const struct quorum *q)
@@ -13,19 +14,29 @@ static bool may_stand(const struct quorum *q)
     return !q->closing && q->raft.state == RAFT_FOLLOWER;
 }
 
+// Whether `gone` leads this term, or led the one before and no successor is in sight. The library goes on
+// naming the old leader until a new one is heard.
+static bool is_vacant(const struct quorum *q, raft_id gone)
+{
+    return q->seen_leader == gone ||
+           (q->seen_leader == 0 && q->raft.voted_for == 0 && q->heard_term + 1 == q->raft.current_term &&
+            q->raft.follower_state.current_leader.id == gone);
+}
+
 static void take_over_fire(struct node_timer *t)
 {
     struct quorum *q = LIST_ENTRY(t, struct quorum, takeover_timer);
     const struct peer *p = transport_peer(q, q->takeover_leader);
-    if (!may_stand(q) || (p && transport_connected(p)))
+    if (!may_stand(q) || !is_vacant(q, q->takeover_leader) || q->takeover_tries++ >= RAFT_TAKE_OVER_TRIES)
         return;
+    node_timer_start(q->opts.loop, &q->takeover_timer, RAFT_TAKE_OVER_RETRY_MS);
+    if (p && transport_connected(p))
+        return; // its own connection may close a moment later
     struct raft_message m = {.type = RAFT_TIMEOUT_NOW};
     m.timeout_now.term = q->raft.current_term;
     m.timeout_now.last_log_index = raft_last_index(&q->raft);
     m.timeout_now.last_log_term = (raft_term)mlog_epoch_of_index(q->log_store, m.timeout_now.last_log_index);
     quorum__deliver(q, &m, q->takeover_leader);
-    if (may_stand(q) && ++q->takeover_tries < RAFT_TAKE_OVER_TRIES)
-        node_timer_start(q->opts.loop, &q->takeover_timer, RAFT_TAKE_OVER_RETRY_MS);
 }
 
 // Members with a lower id that are connected stand before us.
@@ -44,9 +55,7 @@ static uint64_t own_delay_ms(struct quorum *q, raft_id leader)
 
 void quorum__leader_process_gone(struct quorum *q, raft_id gone)
 {
-    // Not whom the library names: that may be the leader of an older term, while the one of this term lives.
-    bool led = q->seen_leader == gone;
-    if (!led || !may_stand(q))
+    if (!may_stand(q) || !is_vacant(q, gone))
         return;
     log_info(q->log, "raft", "the leader's process is gone", "leader=%016llx term=%llu", gone,
              q->raft.current_term);

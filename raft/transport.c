@@ -42,7 +42,8 @@ static void retry_fire(struct node_timer *t)
 
 static void retry_later(struct peer *p)
 {
-    p->retry_ms = p->retry_ms ? p->retry_ms * 2 : RAFT_DIAL_RETRY_MS_MIN;
+    uint32_t first_ms = p->gone_suspected ? 1 : RAFT_DIAL_RETRY_MS_MIN;
+    p->retry_ms = p->retry_ms ? p->retry_ms * 2 : first_ms;
     if (p->retry_ms > RAFT_DIAL_RETRY_MS_MAX)
         p->retry_ms = RAFT_DIAL_RETRY_MS_MAX;
     node_timer_start(p->q->opts.loop, &p->retry, p->retry_ms);
@@ -93,6 +94,17 @@ static struct peer *peer_get(struct quorum *q, raft_id id)
 bool transport_connected(const struct peer *p)
 {
     return (p->out && p->out->ready) || (p->in && p->in->ready);
+}
+
+enum quorum_link quorum_link_to(struct quorum *q, node_id node)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        const struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (p->member && p->node_id == node)
+            return transport_connected(p) ? QUORUM_LINK_UP : QUORUM_LINK_DOWN;
+    }
+    return QUORUM_LINK_NONE;
 }
 
 void transport_init(struct quorum *q)
@@ -387,7 +399,8 @@ static void dial_done(struct node_conn *c, int err, void *data)
     if (err) {
         if (err == ERR_REFUSED && p->gone_suspected)
             quorum__leader_process_gone(q, p->id);
-        p->gone_suspected = false;
+        if (err != ERR_RESET) // a dying process may still accept a dial, and then resets it
+            p->gone_suspected = false;
         if (p->member)
             retry_later(p);
         return;

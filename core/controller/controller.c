@@ -34,9 +34,7 @@ struct refusal controller__require_for_topic(struct controller *c, struct slice 
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    if (!b)
-        return KE_BROKER_ID_NOT_REGISTERED;
-    return b->epoch == epoch ? KE_NONE : KE_STALE_BROKER_EPOCH;
+    return b && b->epoch == epoch ? KE_NONE : KE_STALE_BROKER_EPOCH;
 }
 
 uint64_t controller__random(struct controller *c, uint64_t below)
@@ -63,15 +61,25 @@ static struct slice topic_setting(const struct image *img, const struct image_to
     return value;
 }
 
-bool controller__unclean_allowed(const struct controller *c, const struct image_topic *t)
+// Configs are stored as they were typed.
+static struct slice trimmed(struct slice text)
 {
-    struct slice value = topic_setting(c->image, t, "unclean.leader.election.enable");
-    return slice_is_null(value) ? c->opts->unclean_election : slice_equal_str(value, "true");
+    while (text.len > 0 && (text.data[0] <= ' ' || text.data[0] == '+'))
+        text = slice_of(text.data + 1, text.len - 1);
+    while (text.len > 0 && text.data[text.len - 1] <= ' ')
+        text.len--;
+    return text;
 }
 
-// Digits only; what was written has been judged before.
-static int32_t parse_positive(struct slice text, int32_t otherwise)
+bool controller__unclean_allowed(const struct controller *c, const struct image_topic *t)
 {
+    struct slice value = trimmed(topic_setting(c->image, t, "unclean.leader.election.enable"));
+    return value.len == 0 ? c->opts->unclean_election : value.data[0] == 't' || value.data[0] == 'T';
+}
+
+int32_t controller__parse_count(struct slice text, int32_t otherwise)
+{
+    text = trimmed(text);
     int64_t n = 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.data[i] < '0' || text.data[i] > '9' || n > INT32_MAX / 10)
@@ -84,7 +92,7 @@ static int32_t parse_positive(struct slice text, int32_t otherwise)
 int32_t controller__min_isr(const struct controller *c, const struct image_topic *t)
 {
     int32_t file = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
-    return parse_positive(topic_setting(c->image, t, "min.insync.replicas"), file);
+    return controller__parse_count(topic_setting(c->image, t, "min.insync.replicas"), file);
 }
 
 bool controller__seen(struct hmap *set, struct slice name)

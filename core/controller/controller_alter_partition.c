@@ -42,10 +42,12 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
     return leader;
 }
 
-static bool eligible(const struct controller *c, broker_id id, broker_epoch epoch)
+static bool eligible(const struct controller *c, const struct image_partition *p, broker_id id,
+                     broker_epoch epoch)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    return image_broker_active(b) && (epoch == -1 || epoch == b->epoch);
+    return image_broker_active(b) && (epoch == -1 || epoch == b->epoch) &&
+           image_broker_dir_online(b, partition_directory_of(p, id));
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -69,7 +71,7 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
         (isr->count > 1 || p->recovery == RECOVERY_RECOVERED))
         return KE_INVALID_REQUEST;
     for (int32_t i = 0; i < isr->count; i++)
-        if (!eligible(c, isr->ids[i], isr->epochs[i]))
+        if (!eligible(c, p, isr->ids[i], isr->epochs[i]))
             return KE_INELIGIBLE_REPLICA;
     return KE_NONE;
 }

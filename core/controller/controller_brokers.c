@@ -38,6 +38,13 @@
 
 static struct refusal check_features(struct controller *c, const struct kp_broker_registration_request *in)
 {
+    bool versioned = false;
+    for (int32_t i = 0; i < in->features_count; i++)
+        versioned = versioned || slice_equal_str(in->features[i].name, FEATURE_METADATA_VERSION);
+    if (!versioned)
+        return controller__refuse(c, KE_INVALID_REGISTRATION,
+                                  "Broker %d does not say which metadata versions it supports.",
+                                  in->broker_id);
     int32_t count;
     const struct image_feature *finalized = image_features(c->image, &count);
     for (int32_t i = 0; i <= count; i++) {
@@ -129,6 +136,10 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
     bool same_process = old && uuid_equal(old->incarnation, in->incarnation_id);
     if (!old || same_process || old->in_controlled_shutdown)
         return NO_REFUSAL;
+    if (uuid_equal(in->incarnation_id, c->opts->local_broker))
+        return NO_REFUSAL; // this process leads the quorum under that id
+    if (old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
+        return NO_REFUSAL;
     if (!controller_session_valid(c->sessions, old->id, old->epoch, c->now, c->opts->session_timeout_ms))
         return NO_REFUSAL;
     if (same_dirs(old, in) && same_endpoints(old, in))
@@ -193,6 +204,22 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
     }
 }
 
+// Takes away what an earlier process with this id held. One that knows its previous epoch has stopped
+// cleanly and kept all its records; without ELR that makes no difference.
+static void retire_predecessor(struct controller *c, const struct kp_broker_registration_request *in,
+                               const struct image_broker *old, struct record_list *records)
+{
+    bool clean = old && in->previous_broker_epoch == old->epoch;
+    struct stage stage;
+    controller__stage_begin(c, &stage, records);
+    controller__remove_from_isrs(c, in->broker_id, controller__elr_enabled(c->image) && !clean, records);
+    if (old && old->log_dirs_count > 0 && !same_dirs(old, in)) {
+        controller__staged(c, &stage, records);
+        controller__lose_unassigned(c, in->broker_id, records);
+    }
+    controller__stage_end(c, &stage);
+}
+
 void controller_register_broker(struct controller *c, const struct kp_broker_registration_request *in,
                                 int16_t version, struct kp_broker_registration_response *out,
                                 struct record_list *records)
@@ -205,11 +232,8 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
         c->why = no.text;
         return;
     }
-    bool new_process = old && !uuid_equal(old->incarnation, in->incarnation_id);
-    if (new_process) {
-        // A process that kept its epoch has kept its data. Without ELR it makes no difference.
-        bool unclean = controller__elr_enabled(c->image) && in->previous_broker_epoch != old->epoch;
-        controller__remove_from_isrs(c, in->broker_id, unclean, records);
+    if (!old || !uuid_equal(old->incarnation, in->incarnation_id)) {
+        retire_predecessor(c, in, old, records);
         if (records->count + 1 >=
             CONTROLLER_RECORDS_MAX) { // more are left: asked again, the next ones follow
             out->error_code = KE_REQUEST_TIMED_OUT;
@@ -220,6 +244,7 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
+    session->contacted = true;
 }
 
 void controller_unregister_broker(struct controller *c, const struct kp_unregister_broker_request *in,

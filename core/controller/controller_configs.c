@@ -260,10 +260,8 @@ static struct refusal check_min_isr(struct controller *c, int8_t type, struct sl
         return controller__refuse(c, KE_INVALID_CONFIG,
                                   "With eligible.leader.replicas.version 1, the cluster's " MIN_ISR
                                   " can be changed but not deleted.");
-    if (type == CONFIG_RESOURCE_BROKER || type == CONFIG_RESOURCE_TOPIC) {
-        struct kp_clear_elr_record *clear = &record_list_add(records, METADATA_CLEAR_ELR, 0)->body.clear_elr;
-        clear->topic_name = type == CONFIG_RESOURCE_TOPIC ? name : SLICE_LIT("");
-    }
+    if (type == CONFIG_RESOURCE_BROKER || type == CONFIG_RESOURCE_TOPIC)
+        return controller__clear_elr(c, type == CONFIG_RESOURCE_TOPIC ? name : SLICE_LIT(""), records);
     return NO_REFUSAL;
 }
 

@@ -1,8 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 // AssignReplicasToDirs: a broker tells in which of its directories a replica lies.
 #include "core/controller/controller_priv.h"
+#include "core/controller/lost_logs.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
+
+static void lose_log(struct partition_change *change, broker_id id, struct record_list *records)
+{
+    change->unclean = id;
+    partition_change__remove_from_isr(change, id);
+    if (change->p->leader != LEADER_NONE)
+        return;
+    lost_log_mark(records, change->topic, change->index, id);
+    change->c->sessions->repair = true; // it may lead after all: uncleanly, or because every log is lost
+}
+
+void controller__lose_unassigned(struct controller *c, broker_id id, struct record_list *records)
+{
+    struct image_walk w = {0};
+    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
+           image_walk_next(c->image, IMAGE_SET_REPLICA, id, &w)) {
+        if (w.partition->replicas_count == 1 || !uuid_is_reserved(partition_directory_of(w.partition, id)))
+            continue;
+        struct partition_change change;
+        partition_change__init(&change, c, w.topic, w.index, w.partition);
+        partition_change__set_directory(&change, id, UUID_DIR_LOST);
+        (void)partition_change__finish(&change, records);
+    }
+}
 
 static enum kafka_error assign(struct controller *c, const struct image_broker *b, struct uuid dir,
                                const struct image_topic *t, partition_id index, struct record_list *records)
@@ -14,13 +39,17 @@ static enum kafka_error assign(struct controller *c, const struct image_broker *
         return KE_UNKNOWN_TOPIC_OR_PARTITION;
     if (!partition_has_replica(p, b->id))
         return KE_NOT_LEADER_OR_FOLLOWER;
-    if (records->count >= CONTROLLER_RECORDS_MAX)
+    if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
         return KE_REQUEST_TIMED_OUT; // the broker asks again
     struct partition_change change;
     partition_change__init(&change, c, t, index, p);
     partition_change__set_directory(&change, b->id, dir);
     if (!image_broker_dir_online(b, dir))
         partition_change__remove_from_isr(&change, b->id); // the directory is not usable: lead elsewhere
+    // A replica that moves from an unusable directory to a usable one starts with an empty log.
+    if (p->replicas_count > 1 && image_broker_dir_online(b, dir) &&
+        !image_broker_dir_online(b, partition_directory_of(p, b->id)))
+        lose_log(&change, b->id, records);
     (void)partition_change__finish(&change, records);
     return KE_NONE;
 }

@@ -4,6 +4,7 @@
 // What does not fit into one batch is left over: the caller's next call, or the next tick (sessions->repair),
 // goes on with it.
 #include "core/controller/controller_priv.h"
+#include "core/controller/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 
@@ -218,14 +219,20 @@ bool controller_balance_leaders(struct controller *c, struct record_list *record
 {
     const struct image_broker *broker = NULL;
     while ((broker = image_broker_next(c->image, broker)) != NULL) {
-        if (!image_broker_active(broker) || !out_of_balance(c, broker->id))
+        struct controller_session *session = controller_session_of(c->sessions, broker->id, broker->epoch);
+        bool due = session->rebalancing || out_of_balance(c, broker->id);
+        session->rebalancing = false;
+        if (!due || !image_broker_active(broker) ||
+            c->now < session->unfenced + (mono_us)c->opts->balance_grace_ms * 1000)
             continue;
         struct image_walk w = {0};
         while (image_walk_next(c->image, IMAGE_SET_NOT_PREFERRED, broker->id, &w)) {
             if (partition_reassigning(w.partition) || !partition_in_isr(w.partition, broker->id))
                 continue;
-            if (records->count >= CONTROLLER_ELECTIONS_MAX)
+            if (records->count >= CONTROLLER_ELECTIONS_MAX) {
+                session->rebalancing = true;
                 return true;
+            }
             struct partition_change b;
             partition_change__init(&b, c, w.topic, w.index, w.partition);
             b.election = ELECTION_PREFERRED;
@@ -248,5 +255,6 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
         partition_change__init(&b, c, w.topic, w.index, w.partition);
         (void)partition_change__finish(&b, records);
     }
-    return false;
+    lost_logs_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
+    return records->count >= CONTROLLER_ELECTIONS_MAX;
 }

@@ -154,44 +154,6 @@ static void write_level(struct record_list *records, struct slice name, int16_t 
     r->feature_level = level;
 }
 
-#define MIN_ISR "min.insync.replicas"
-
-struct min_isr {
-    struct controller *c;        // context
-    struct record_list *records; // take the changes
-};
-
-static int drop_broker_min_isr(const struct image_config *config, void *data)
-{
-    struct min_isr *m = data;
-    if (config->type != CONFIG_RESOURCE_BROKER || config->name.len == 0 ||
-        slice_is_null(image_config_value(m->c->image, config->type, config->name, SLICE_LIT(MIN_ISR))))
-        return 0;
-    struct kp_config_record *r = &record_list_add(m->records, METADATA_CONFIG, 0)->body.config;
-    r->resource_type = CONFIG_RESOURCE_BROKER;
-    r->resource_name = config->name;
-    r->name = SLICE_LIT(MIN_ISR);
-    r->value = SLICE_NULL;
-    return 0;
-}
-
-// Once ELR is on, the minimum ISR must be one for the cluster: written down for all brokers, taken from
-// single ones.
-static void fix_min_isr(struct controller *c, struct record_list *records)
-{
-    struct min_isr m = {c, records};
-    if (slice_is_null(
-            image_config_value(c->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(MIN_ISR)))) {
-        struct kp_config_record *r = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
-        int32_t file = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
-        r->resource_type = CONFIG_RESOURCE_BROKER;
-        r->resource_name = SLICE_LIT("");
-        r->name = SLICE_LIT(MIN_ISR);
-        r->value = slice_str(arena_printf(c->arena, "%d", file));
-    }
-    (void)image_config_each(c->image, drop_broker_min_isr, &m);
-}
-
 static void write_levels(struct controller *c, const struct kp_update_features_request *in,
                          struct record_list *records)
 {
@@ -205,7 +167,7 @@ static void write_levels(struct controller *c, const struct kp_update_features_r
                 continue;
             write_level(records, name, level);
             if (slice_equal_str(name, FEATURE_ELR) && level > 0)
-                fix_min_isr(c, records);
+                controller__establish_min_isr(c, records);
         }
 }
 
@@ -263,5 +225,7 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
             (slice_equal_str(name, FEATURE_METADATA_VERSION) || slice_equal_str(name, FEATURE_KRAFT_VERSION)))
             continue;
         *record_list_add(records, boot[i].type, boot[i].version) = boot[i];
+        if (slice_equal_str(name, FEATURE_ELR) && boot[i].body.feature_level.feature_level > 0)
+            controller__establish_min_isr(c, records);
     }
 }

@@ -87,13 +87,25 @@ static bool fence(struct controller *c, const struct image_broker *b, struct rec
     return true;
 }
 
+// The broker's own min.insync.replicas takes effect before it leads anything.
+static void unfence(struct controller *c, const struct image_broker *b, struct record_list *records)
+{
+    struct stage stage;
+    controller__stage_begin(c, &stage, records);
+    controller_follow_min_isr(c, records);
+    controller__staged(c, &stage, records);
+    change_record(c, b, records)->fenced = -1;
+    controller__elect_leaderless(c, b->id, records);
+    controller__stage_end(c, &stage);
+}
+
 static enum state enter(struct controller *c, const struct image_broker *b, enum state next,
                         struct controller_session *session, struct record_list *records)
 {
     switch (next) {
     case UNFENCED:
-        change_record(c, b, records)->fenced = -1;
-        controller__elect_leaderless(c, b->id, records);
+        unfence(c, b, records);
+        session->unfenced = c->now;
         break;
     case CONTROLLED_SHUTDOWN:
         if (!b->in_controlled_shutdown)
@@ -171,6 +183,7 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
     session->heard = c->now;
     session->gone = false;
+    session->contacted = true;
     session->metadata_offset = in->current_metadata_offset;
     enum state now = state_of(b), next = next_state(c, b, in, session);
     if (next != now || now == CONTROLLED_SHUTDOWN)
@@ -178,10 +191,12 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     struct stage stage;
     controller__stage_begin(c, &stage, records);
     stage.replayed = 0; // what follows must see what was just decided
-    controller__staged(c, &stage, records);
-    offline_dirs(c, image_broker(c->image, in->broker_id), in, records);
-    controller__staged(c, &stage, records);
-    cordoned_dirs(c, image_broker(c->image, in->broker_id), in, records);
+    if (in->offline_log_dirs_count > 0) {
+        controller__staged(c, &stage, records);
+        offline_dirs(c, image_broker(c->image, in->broker_id), in, records);
+    }
+    if (records->count < CONTROLLER_RECORDS_MAX)
+        cordoned_dirs(c, b, in, records);
     out->is_caught_up = in->current_metadata_offset >= in->broker_epoch;
     controller__stage_end(c, &stage);
     out->is_fenced = next == FENCED || next == SHUTDOWN_NOW;

@@ -5,7 +5,8 @@
 // rack moves on by one and gives the leader; the other replicas come from the following racks, round and
 // round; within a rack the broker that begins moves on by one for each partition too. Unfenced brokers come
 // before fenced ones, and the leader is always an unfenced one. For partitions added to a topic the order
-// begins with the racks and brokers that lead the fewest of its partitions.
+// begins with the racks and brokers that lead the fewest of its partitions. Last, followers are exchanged
+// within each rack until its brokers have equal shares of the new replicas.
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
 
@@ -191,6 +192,48 @@ static void place_one(struct racks *racks, int32_t factor, broker_id *out)
     }
 }
 
+static int32_t position_of(const broker_id *ids, int32_t count, broker_id id)
+{
+    for (int32_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return i;
+    return -1;
+}
+
+// Hands one follower to the ring's least loaded broker, if that narrows the gap between the two.
+static bool relieve(const struct ring *ring, int32_t *load, broker_id *replicas, int32_t factor, int32_t slot)
+{
+    int32_t from = position_of(ring->ids, ring->count, replicas[slot]), to = from;
+    if (from < 0)
+        return false;
+    for (int32_t i = 0; i < ring->count; i++)
+        if (load[i] < load[to] && position_of(replicas, factor, ring->ids[i]) < 0)
+            to = i;
+    if (load[from] - load[to] < 2)
+        return false;
+    replicas[slot] = ring->ids[to];
+    load[from]--;
+    load[to]++;
+    return true;
+}
+
+static void even_out(struct controller *c, const struct ring *ring, struct placement *placed)
+{
+    int32_t *load = arena_zalloc(c->arena, (size_t)ring->count * sizeof *load + 1);
+    const broker_id *end = placed->brokers + (size_t)placed->count * (size_t)placed->factor;
+    for (const broker_id *id = placed->brokers; id < end; id++) {
+        int32_t at = position_of(ring->ids, ring->count, *id);
+        if (at >= 0)
+            load[at]++;
+    }
+    for (bool moved = true; moved;) { // ends: every move lowers the sum of squared loads
+        moved = false;
+        for (broker_id *replicas = placed->brokers; replicas < end; replicas += placed->factor)
+            for (int32_t slot = 1; slot < placed->factor; slot++)
+                moved |= relieve(ring, load, replicas, placed->factor, slot);
+    }
+}
+
 struct refusal controller__check_factor(struct controller *c, int32_t factor)
 {
     return factor > 1 ? controller__require(c, CAPABILITY_REPLICATION, KE_INVALID_REPLICATION_FACTOR)
@@ -221,6 +264,8 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
     out->factor = factor;
     for (int32_t i = 0; i < count; i++)
         place_one(&racks, factor, out->brokers + (size_t)i * (size_t)factor);
+    for (int32_t i = 0; i < racks.count; i++)
+        even_out(c, &racks.items[i].unfenced, out);
     return NO_REFUSAL;
 }
 

@@ -24,7 +24,7 @@ struct refusal controller__require(struct controller *c, enum capability what, e
 // The same for new partitions of the topic with this name.
 struct refusal controller__require_for_topic(struct controller *c, struct slice name);
 
-// BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH or KE_NONE.
+// STALE_BROKER_EPOCH (for an unknown broker too, as in Kafka) or KE_NONE.
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch);
 uint64_t controller__random(struct controller *c, uint64_t below); // evenly spread over [0, below); below > 0
 static inline const struct metadata_version *controller__mv(const struct controller *c)
@@ -35,6 +35,12 @@ bool controller__elr_enabled(const struct image *img);
 bool controller__unclean_allowed(const struct controller *c, const struct image_topic *t);
 int32_t controller__min_isr(const struct controller *c,
                             const struct image_topic *t); // configured, not yet bounded
+// A validated config value as a number; `otherwise` if it is null.
+int32_t controller__parse_count(struct slice text, int32_t otherwise);
+// Writes the cluster's min.insync.replicas and drops those of single brokers, when ELR is turned on.
+void controller__establish_min_isr(struct controller *c, struct record_list *records);
+// Clears the ELR of a topic (empty: of all), but leaves partitions without a leader a way to get one.
+struct refusal controller__clear_elr(struct controller *c, struct slice topic, struct record_list *records);
 // Whether a set of names (or ids) has this one already; adds it. `set` is an initialised HMAP_SLICE map.
 bool controller__seen(struct hmap *set, struct slice name);
 
@@ -110,6 +116,8 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
 void controller__remove_from_isrs(struct controller *c, broker_id id, bool unclean,
                                   struct record_list *records);
 void controller__elect_leaderless(struct controller *c, broker_id added, struct record_list *records);
+// The broker has none of its former directories: replicas whose directory was never reported are lost too.
+void controller__lose_unassigned(struct controller *c, broker_id id, struct record_list *records);
 // The broker's directories `dirs` are no longer usable: leave the ISRs of the partitions on them.
 void controller__leave_directories(struct controller *c, broker_id id, const struct uuid *dirs, int32_t count,
                                    struct record_list *records);

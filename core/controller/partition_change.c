@@ -6,8 +6,9 @@
 // in the ISR (in the ELR where the ISR is empty) and acceptable; else the last known leader where ELR is on;
 // else, unclean only, the first acceptable one, which then is the whole ISR and has to recover. Without ELR
 // the last member never leaves the ISR: the partition goes without a leader and waits for exactly that
-// broker.
+// broker. A replica that lost its log (lost_logs.h) comes last, and only in an unclean election.
 #include "core/controller/controller_priv.h"
+#include "core/controller/lost_logs.h"
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
 {
@@ -139,12 +140,24 @@ static void remember_leader(struct partition_change *b, broker_id leader)
 
 // ---- election
 // ------------------------------------------------------------------------------------------------
+// Whether the replica lost its log while another one may still hold records.
+static bool would_erase(const struct partition_change *b, broker_id id)
+{
+    return lost_log(b->c->image, b->topic, b->index, id) &&
+           lost_logs_count(b->c->image, b->topic, b->index) < b->p->replicas_count;
+}
+
+static bool may_lead(const struct partition_change *b, broker_id id)
+{
+    return partition_change__acceptable(b, id) && !would_erase(b, id);
+}
+
 static bool valid_leader(const struct partition_change *b, broker_id id)
 {
     bool eligible =
         contains(b->isr, b->isr_count, id) ||
         (controller__elr_enabled(b->c->image) && b->isr_count == 0 && contains(b->elr, b->elr_count, id));
-    return eligible && partition_change__acceptable(b, id);
+    return eligible && may_lead(b, id);
 }
 
 static broker_id first_valid(const struct partition_change *b)
@@ -161,7 +174,7 @@ static broker_id last_known_leader(const struct partition_change *b)
     if (!controller__elr_enabled(b->c->image) || b->isr_count > 0 || b->elr_count > 0 ||
         b->last_elr_count != 1)
         return LEADER_NONE;
-    return partition_change__acceptable(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
+    return may_lead(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
 }
 
 static broker_id elect(const struct partition_change *b, bool *unclean)
@@ -178,6 +191,9 @@ static broker_id elect(const struct partition_change *b, bool *unclean)
     leader = last_known_leader(b);
     if (leader != LEADER_NONE || b->election != ELECTION_UNCLEAN)
         return leader;
+    for (int32_t i = 0; i < b->replicas_count; i++)
+        if (may_lead(b, b->replicas[i]))
+            return b->replicas[i];
     for (int32_t i = 0; i < b->replicas_count; i++)
         if (partition_change__acceptable(b, b->replicas[i]))
             return b->replicas[i];
@@ -326,7 +342,8 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     r->partition_id = b->index;
     try_election(b, r);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
-    if (r->leader == LEADER_NO_CHANGE && bump)
+    // A new leader epoch would void the marks of lost logs.
+    if (r->leader == LEADER_NO_CHANGE && bump && lost_logs_count(b->c->image, b->topic, b->index) == 0)
         r->leader = b->p->leader;
     write_lists(b, r);
     bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||

@@ -16,6 +16,7 @@ void controller_sessions_reset(struct controller_sessions *s, mono_us now)
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_id, &at)) != NULL;)
         mem_free(slot->value);
     hmap_clear(&s->by_id);
+    s->repair = true; // the previous controller may have left elections undone
     s->started = now;
 }
 

@@ -17,6 +17,7 @@
 #include "core/metadata/image.h"
 
 #define FEATURE_RELEASE "kraft.release"
+#define FEATURE_MIN_ISR "kraft.min.insync.replicas" // another pseudo-feature: the value in the node's file
 #define FEATURE_ELR "eligible.leader.replicas.version"
 
 enum release_level {

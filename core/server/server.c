@@ -16,6 +16,8 @@
 #include "core/server/request/limits.h"
 #include "storage/log_dir.h"
 
+#define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
+
 #define FROM(ptr, field) ((struct server *)(void *)((char *)(ptr)-offsetof(struct server, field)))
 
 // ---- small things for the parts -------------------------------------------------------------------------
@@ -191,6 +193,7 @@ static void fill_broker(struct server *s)
     b->vfs = s->opts.fs;
     b->log = s->log;
     b->config = c;
+    b->suspects = &s->suspects;
     b->ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;
@@ -225,6 +228,8 @@ static void fill_broker(struct server *s)
 static void fill_controller(struct server *s)
 {
     const struct server_config *c = s->config;
+    uint32_t grace_seconds = c->rebalance_check_seconds < BALANCE_GRACE_SECONDS ? c->rebalance_check_seconds
+                                                                                : BALANCE_GRACE_SECONDS;
     s->validator = config_view_validator(c);
     s->controller_opts = (struct controller_opts){.id = c->id,
                                                   .cluster_id = slice_str(s->cluster_id),
@@ -234,7 +239,8 @@ static void fill_controller(struct server *s)
                                                   .unclean_election = c->unclean_election,
                                                   .delete_topics = c->delete_topics,
                                                   .session_timeout_ms = c->broker_session_ms,
-
+                                                  .balance_grace_ms = grace_seconds * 1000,
+                                                  .local_broker = s->incarnation,
                                                   .imbalance_limit = c->imbalance_percent / 100.0,
                                                   .configs = s->validator};
 }
@@ -279,6 +285,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     mutex_init(&s->mail_lock);
     // Threads start on demand. With several directories, jobs stuck on one must leave some for the others.
     s->pool_short = node_pool_create(s->node, "short", c->log_dirs_count > 1 ? 4 * c->log_dirs_count : 2);
+    suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
+    s->incarnation = c->is_broker ? uuid_random(s->node) : UUID_ZERO;
     int err = lock_metadata_dir(s, msg);
     if (err == 0 && c->is_broker) {
         s->pool_long = node_pool_create(s->node, "long", 1);
@@ -400,6 +408,7 @@ void server_free(struct server *s)
     image_unref(s->published);
     image_unref(s->mail);
     mutex_fini(&s->mail_lock);
+    suspects_fini(&s->suspects);
     mem_free(s->listeners);
     mem_free(s->data_loops);
     mem_free(s->validator);

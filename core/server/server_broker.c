@@ -7,6 +7,8 @@
 // missed.
 #include "core/server/server_priv.h"
 
+#include <stdlib.h>
+
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
@@ -109,7 +111,17 @@ void server_broker_follow(struct server *s, node_id active)
 // One line has found the active controller: those that wait for a hung predecessor go there too.
 static void on_found(void *data, node_id active)
 {
-    server_broker_follow(data, active);
+    if (active >= 0)
+        server_broker_follow(data, active);
+}
+
+// A broken heartbeat connection is replaced at once: the controller takes its absence as a sign of death.
+static void on_heartbeat_line(void *data, node_id active)
+{
+    struct server *s = data;
+    on_found(s, active);
+    if (active < 0 && s->lifecycle)
+        broker_lifecycle_hurry(s->lifecycle);
 }
 
 // ---- images ---------------------------------------------------------------------------------------------
@@ -119,13 +131,48 @@ static bool holds_own_registration(struct server *s, const struct image *image)
     return b && s->lifecycle && uuid_equal(b->incarnation, broker_lifecycle_incarnation(s->lifecycle));
 }
 
-static bool somebody_stops(const struct image_delta *delta, broker_id self)
+static bool somebody_stops(const struct image *image, broker_id self)
 {
-    for (int64_t i = 0; i < delta->brokers_count; i++)
-        if (delta->brokers[i].id != self && delta->brokers[i].after &&
-            delta->brokers[i].after->in_controlled_shutdown)
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (b->id != self && b->in_controlled_shutdown && !b->fenced)
             return true;
     return false;
+}
+
+// Any earlier, clients would be shown a cluster without this broker.
+static void accept_once_unfenced(struct server *s, const struct image *image)
+{
+    if (s->leaving || atomic_load(&s->broker_accepts) || !holds_own_registration(s, image) ||
+        image_broker(image, s->config->id)->fenced)
+        return;
+    atomic_store(&s->broker_accepts, true);
+    if (s->opts.running)
+        s->opts.running(s->opts.data);
+}
+
+static void warn_of_lower_min_isr(struct server *s, const struct image *image)
+{
+    char *text = slice_dup_str(
+        image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT("min.insync.replicas")));
+    int64_t value = text ? strtol(text, NULL, 10) : 0;
+    mem_free(text);
+    if (value != s->min_isr_seen && value > 0 && value < s->config->min_insync_replicas)
+        log_warn(s->log, "config",
+                 "the cluster's dynamic min.insync.replicas overrides the higher value in this broker's file",
+                 "cluster=%lld file=%d", (long long)value, s->config->min_insync_replicas);
+    s->min_isr_seen = value;
+}
+
+// The data path has this image now.
+static void react_to_image(struct server *s, const struct image *image)
+{
+    accept_once_unfenced(s, image);
+    if (atomic_load(&s->broker_accepts))
+        warn_of_lower_min_isr(s, image);
+    if (s->presence)
+        broker_presence_update(s->presence, image);
+    if (somebody_stops(image, s->config->id))
+        broker_lifecycle_hurry(s->lifecycle);
 }
 
 static void learn_controllers(struct server *s, const struct image *image)
@@ -155,8 +202,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     image_unref(s->published);
     s->published = image_ref(image);
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
-    if (somebody_stops(delta, s->config->id))
-        broker_lifecycle_hurry(s->lifecycle);
+    react_to_image(s, image);
 }
 
 void server_broker_image(struct server *s, struct image *newest)
@@ -247,15 +293,6 @@ static void on_registered(void *data, broker_epoch epoch)
     atomic_store(&s->broker.epoch, epoch);
 }
 
-// Clients come in from here on: before, this broker could lead nothing and would show them an empty cluster.
-static void on_running(void *data)
-{
-    struct server *s = data;
-    atomic_store(&s->broker_accepts, true);
-    if (s->opts.running)
-        s->opts.running(s->opts.data);
-}
-
 static void close_lines(struct server *s)
 {
     struct errmsg msg = {.text = ""};
@@ -268,6 +305,8 @@ static void close_lines(struct server *s)
                       msg.text);
         s->metadata_dir = NULL;
     }
+    broker_presence_free(s->presence);
+    s->presence = NULL;
     broker_lifecycle_free(s->lifecycle);
     s->lifecycle = NULL;
     if (s->metadata)
@@ -319,10 +358,22 @@ broker_epoch server_previous_epoch(struct server *s)
     return epoch;
 }
 
+static void watch_other_brokers(struct server *s)
+{
+    struct broker_presence_opts o = {.loop = s->broker_loop,
+                                     .self = s->config->id,
+                                     .cluster_id = slice_str(s->cluster_id),
+                                     .changed = suspects_note,
+                                     .data = &s->suspects};
+    if (s->config->failover_hold_ms > 0 || s->config->failover_linger_ms > 0)
+        s->presence = broker_presence_create(&o);
+}
+
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
-    s->heartbeats = server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_found);
+    s->heartbeats =
+        server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_heartbeat_line);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);
     s->forwarder = forwarder_create(s->broker_loop, s->forwards, REQUEST_TIMEOUT_MS, c->request_bytes_max);
     s->broker.forwarder = s->forwarder;
@@ -334,6 +385,7 @@ void server_broker_start(struct server *s)
     s->fetchers = replica_fetchers_start(&s->broker);
     if (!c->is_controller)
         start_follower(s);
+    watch_other_brokers(s);
     uint32_t dirs_count;
     struct uuid *dirs = online_dirs(s, &dirs_count);
     struct broker_lifecycle_opts o = {.node = s->node,
@@ -351,7 +403,9 @@ void server_broker_start(struct server *s)
                                       .heartbeat_ms = c->broker_heartbeat_ms,
                                       .registration_timeout_ms = c->registration_timeout_ms,
                                       .registered = on_registered,
-                                      .running = on_running,
+                                      .incarnation = s->incarnation,
+                                      .min_isr = c->min_insync_replicas,
+                                      .controlled_shutdown = c->controlled_shutdown,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle_dirs = dirs;

@@ -129,6 +129,7 @@ static void register_controller(struct server *s)
                                              .log = s->log,
                                              .channel = s->registrations,
                                              .id = s->config->id,
+                                             .min_isr = s->config->min_insync_replicas,
                                              .endpoint = &s->controller_endpoint};
     s->registration = controller_registration_create(&o);
     struct controller_membership_opts m = {.loop = s->controller_loop,

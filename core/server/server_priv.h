@@ -24,6 +24,7 @@
 #include "core/server/link/metadata_follower.h"
 #include "core/server/link/producer_ids.h"
 #include "core/server/link/replica_fetchers.h"
+#include "core/server/link/suspects.h"
 #include "core/server/server.h"
 #include "storage/file_cache.h"
 #include "storage/vfs.h"
@@ -81,6 +82,10 @@ struct server {
     struct image_applier *applier;      // applies images to the partitions
     struct image *published;            // by broker_publish; NULL before the first one
     struct uuid *lifecycle_dirs;        // ids of the directories that were online at the start
+    struct uuid incarnation;            // of this process's broker; zero without the role
+    struct broker_presence *presence;   // connections to the other brokers; NULL when turned off
+    struct suspects suspects;           // what they have shown
+    int64_t min_isr_seen;               // dynamic min.insync.replicas in the last image; 0 none
     bool leaving;                       // the controlled shutdown has begun
     struct uuid offline_dirs[64];       // that failed before the lifecycle began
     uint32_t offline_dirs_count;        // of them

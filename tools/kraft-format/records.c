@@ -183,17 +183,22 @@ static int split_feature(const char *text, struct slice *name, int16_t *level, s
     return 0;
 }
 
-int format_wanted_kraft_version(const struct format_options *o)
+// The level given with --feature; -1 if there is none.
+static int wanted_level(const struct format_options *o, const char *feature)
 {
     struct slice name;
     int16_t level;
     for (unsigned i = 0; i < o->features_count; i++) {
-        if (split_feature(o->features[i], &name, &level, NULL) == 0 &&
-            slice_equal_str(name, "kraft.version")) {
+        if (split_feature(o->features[i], &name, &level, NULL) == 0 && slice_equal_str(name, feature)) {
             return level;
         }
     }
     return -1;
+}
+
+int format_wanted_kraft_version(const struct format_options *o)
+{
+    return wanted_level(o, "kraft.version");
 }
 
 static void add_level(struct record_list *out, struct arena *arena, struct slice name, int16_t level)
@@ -238,6 +243,19 @@ static int pick_metadata_version(const struct format_options *o, int16_t *out, s
     return 0;
 }
 
+// Features that Kraft implements get Kafka's default for the metadata version, unless --feature names them.
+static void add_default_levels(const struct format_options *o, int16_t metadata_version,
+                               struct record_list *out)
+{
+    static const char *const default_features[] = {"eligible.leader.replicas.version"};
+    for (size_t i = 0; i < sizeof default_features / sizeof *default_features; i++) {
+        struct slice name = slice_str(default_features[i]);
+        int16_t level = feature_default(name, metadata_version);
+        if (level > 0 && wanted_level(o, default_features[i]) < 0)
+            add_level(out, out->arena, name, level);
+    }
+}
+
 int format_initial_records(const struct format_options *o, struct arena *arena, struct record_list *out,
                            struct errmsg *msg)
 {
@@ -267,6 +285,7 @@ int format_initial_records(const struct format_options *o, struct arena *arena, 
         }
         add_level(out, arena, name, level);
     }
+    add_default_levels(o, metadata_version, out);
     if (o->scram_count > 0 && metadata_version < METADATA_VERSION_SCRAM) {
         return err_set(msg, ERR_INVALID, "--add-scram needs metadata.version %d (3.5) or later",
                        METADATA_VERSION_SCRAM);

@@ -84,8 +84,10 @@ struct internal_op {
     struct arena arena;      // op.arena
     broker_id broker;        // fence: whom
     broker_epoch epoch;      // fence: which registration
-    bool more;               // balance, unclean: call again
+    bool more;               // balance, unclean, fence: call again
 };
+
+static const struct controller_op_type op_fence;
 
 static void internal_fail(struct controller_op *op, enum kafka_error error) {}
 
@@ -99,9 +101,11 @@ static void internal_reply(struct controller_op *op)
     if (op->type == &controller_op_activate && !committed)
         cn->activate_again = cn->state == CONTROLLER_ACTIVATING;
     if (op->type == &controller_op_balance && i->more && committed)
-        node_timer_start(cn->opts.loop, &cn->balance_timer, 1);
+        node_timer_start(cn->opts.loop, &cn->balance_timer, CONTROLLER_BALANCE_PAUSE_MS);
     if (op->type == &controller_op_unclean && i->more && committed)
         node_timer_start(cn->opts.loop, &cn->unclean_timer, 1);
+    if (op->type == &op_fence && i->more && committed)
+        controller_node_fence(cn, i->broker, i->epoch);
     arena_fini(&i->arena);
     mem_free(i);
 }
@@ -109,12 +113,15 @@ static void internal_reply(struct controller_op *op)
 static void decide_expire(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     controller_expire_sessions(c, records);
+    if (records->count == 0)
+        controller_follow_min_isr(c, records);
 }
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     struct internal_op *i = (struct internal_op *)op;
     controller_fence_gone_broker(c, i->broker, i->epoch, records);
+    i->more = records->count + 1 >= CONTROLLER_RECORDS_MAX;
 }
 
 static void decide_balance(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -272,6 +279,7 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
         list_add_tail(&cn->batches, &b->link);
         return true;
     }
+    cn->sessions.repair = true;                    // the batch may have held left-over elections
     if (err == ERR_BUSY || err == ERR_NOTLEADER) { // after the next commit, or failed by on_leadership
         batch_undo(cn, b);
         return false;
@@ -298,8 +306,13 @@ static void replay_own(struct controller_node *cn, const struct record_list *rec
         if (image_replay(builder, &records->items[i], offset + i, epoch, &msg) != 0)
             node_stop(cn->opts.node, "the active controller made a record that does not replay: %s",
                       msg.text);
+        if (records->items[i].type == METADATA_CONFIG &&
+            slice_equal_str(records->items[i].body.config.name, "unclean.leader.election.enable"))
+            cn->sessions.repair = true;
     }
-    set_latest(cn, image_builder_finish(builder));
+    struct image *next = image_builder_finish(builder);
+    controller_node_log_elections(cn, next, records);
+    set_latest(cn, next);
 }
 
 void controller_node_context(struct controller_node *cn, struct arena *arena, struct controller *out)
@@ -374,22 +387,17 @@ void controller_node_process(struct controller_node *cn)
             b = batch_create(cn);
         struct record_list records;
         decide(cn, op, b->base_offset + b->count, &records);
+        if (b->count > 0 && b->count + records.count > QUORUM_BATCH_RECORDS_MAX) {
+            // The operation stays queued and is decided again: if the batch is refused, its image is void.
+            cn->sessions.repair = true;
+            go = batch_propose(cn, b);
+            b = NULL;
+            continue;
+        }
         list_remove(&op->link);
         if (records.count == 0) {
             attach(cn, b, op);
             continue;
-        }
-        if (b->count > 0 && b->count + records.count > QUORUM_BATCH_RECORDS_MAX) {
-            // Offsets are dense: the next batch begins where this one ends, so what was decided holds.
-            log_offset next = b->base_offset + b->count;
-            go = batch_propose(cn, b);
-            b = NULL;
-            if (!go) {
-                list_add_tail(&cn->queue, &op->link);
-                break;
-            }
-            b = batch_create(cn);
-            MUST(b->base_offset == next);
         }
         replay_own(cn, &records, b->base_offset + b->count);
         batch_add_values(b, &records);

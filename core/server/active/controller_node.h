@@ -110,8 +110,7 @@ const struct server_config *controller_node_config(struct controller_node *cn);
 struct node_loop *controller_node_loop(struct controller_node *cn);
 bool controller_node_is_serving(
     const struct controller_node *cn); // active, and the first records of its term are committed
-// A valid heartbeat came over this request's connection: when the connection closes and the broker's listener
-// refuses a dial, it is fenced.
+// A heartbeat came over this request's connection: the broker is not taken for dead while that is open.
 void controller_node_watch_broker(struct controller_node *cn, struct request *rq, broker_id id,
                                   broker_epoch epoch);
 

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/link/broker_presence.h"
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))
@@ -61,7 +62,7 @@ void controller_node_activated(struct controller_node *cn)
     cn->state = CONTROLLER_SERVING;
     log_info(cn->opts.log, "controller", "this node is the active controller", "epoch=%d offset=%lld",
              quorum_term(cn->quorum), (long long)image_offset(cn->committed));
-    controller_node_probe_brokers(cn);
+    controller_node_fence_gone_brokers(cn);
 }
 
 static void resign(struct controller_node *cn)
@@ -122,6 +123,8 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
         cn->latest = image_ref(image);
     }
     controller_node_move_replicas(cn);
+    if (cn->presence)
+        broker_presence_update(cn->presence, image);
     if (cn->opts.on_image)
         cn->opts.on_image(cn->opts.data, image);
 }
@@ -261,6 +264,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
         node_timer_start(opts->loop, &cn->balance_timer, opts->balance_interval_ms);
     if (opts->unclean_interval_ms)
         node_timer_start(opts->loop, &cn->unclean_timer, opts->unclean_interval_ms);
+    controller_node_start_watching(cn);
     *out = cn;
     return 0;
 }
@@ -269,6 +273,7 @@ void controller_node_shutdown(struct controller_node *cn)
 {
     MUST(!cn->stopping);
     cn->stopping = true;
+    controller_node_stop_watching(cn);
     node_timer_stop(cn->opts.loop, &cn->tick);
     node_timer_stop(cn->opts.loop, &cn->noop_timer);
     node_timer_stop(cn->opts.loop, &cn->balance_timer);

@@ -7,8 +7,8 @@
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
-#define CONTROLLER_TICK_MS 250  // sessions are looked at this often: a fraction of the shortest timeout
-#define CONTROLLER_DIAL_MS 1000 // longest dial to a broker that may be gone
+#define CONTROLLER_TICK_MS 250 // sessions are looked at this often: a fraction of the shortest timeout
+#define CONTROLLER_BALANCE_PAUSE_MS 250 // between the batches of a balance run, for clients to follow
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
     300000 // an observer that has not fetched for so long is no longer listed
 
@@ -56,6 +56,8 @@ struct controller_node {
     bool mover_queued;                   // a step of the move plan is queued or in flight
     uint32_t mover_cursor;               // where the next one continues
     struct list watches;                 // heartbeat connections
+    struct broker_presence *presence;    // connections to the brokers; NULL once stopping
+    struct node_timer gone_timer;        // looks at refused brokers again
     struct list waiters;                 // parked fetches
     log_offset high_watermark;           // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
@@ -77,8 +79,13 @@ void controller_node_fence(struct controller_node *cn, broker_id id,
                            broker_epoch epoch);                 // queues the fencing of a gone broker
 void controller_node_move_replicas(struct controller_node *cn); // queues a step of the move plan, if any
 void controller_node_fail_list(struct list *ops, enum kafka_error error);
-void controller_node_activated(struct controller_node *cn);     // the first records of the term are committed
-void controller_node_probe_brokers(struct controller_node *cn); // is anybody gone? on becoming active
+void controller_node_activated(struct controller_node *cn); // the first records of the term are committed
+// Logs the unclean elections among records that lead from `latest` to `after`.
+void controller_node_log_elections(struct controller_node *cn, const struct image *after,
+                                   const struct record_list *records);
+void controller_node_start_watching(struct controller_node *cn);
+void controller_node_stop_watching(struct controller_node *cn);
+void controller_node_fence_gone_brokers(struct controller_node *cn);
 void controller_node_drop_watches(struct controller_node *cn);
 void controller_envelope_refuse(
     struct request *rq); // api_envelope.c: the embedded request met no active controller

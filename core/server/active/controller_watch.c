@@ -1,13 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Brokers whose process has gone: their heartbeat connection closes and a dial to their listener is refused.
+// Fences a broker whose process has died, without waiting for its session to expire.
 //
-// A mere disconnect means nothing (a network hiccup, a busy host): only a refused dial says that nobody
-// listens there any more, and then the broker is fenced at once instead of after its session timeout. A
-// broker that has connected anew meanwhile, registered anew or is fenced already is left alone.
+// All of these must hold:
+//  - an address at which this controller had reached the broker has just begun to refuse connections
+//    (broker_presence.h; standby controllers watch too, so that a newly active one can decide at once);
+//  - no heartbeat or quorum connection with that node is open;
+//  - a grace time has passed, in which a live broker would have connected again.
+// Anything else (a hang, a cut link, a firewall) is left to the session timeout.
 #include "core/server/active/controller_node_priv.h"
 
 #include "core/base/mem.h"
+#include "core/server/link/broker_presence.h"
 
+#define RECONNECT_GRACE_US 20000 // for a node that knows this controller to connect again
+#define SEARCH_GRACE_US 300000   // for a broker to find a newly active controller
+#define REFUSAL_LIFE_US 3000000  // outlasts an election; an older refusal is more likely a firewall's
+#define RECHECK_MS 2             // while a refusal is neither acted on nor too old
+
+// A connection that carries a broker's heartbeats.
 struct broker_watch {
     struct request_watch watch;   // first member; in the connection's list
     struct list_node link;        // node->watches
@@ -16,85 +26,121 @@ struct broker_watch {
     broker_epoch epoch;           // its registration
 };
 
-static struct broker_watch *find(struct controller_node *cn, broker_id id, const struct request_conn *conn)
+static bool is_connected(struct controller_node *cn, const struct image_broker *b)
 {
     LIST_FOR_EACH(n, &cn->watches)
     {
-        struct broker_watch *w = LIST_ENTRY(n, struct broker_watch, link);
-        if (conn ? w->watch.conn == conn : w->id == id)
-            return w;
+        const struct broker_watch *w = LIST_ENTRY(n, struct broker_watch, link);
+        if (w->id == b->id && w->epoch == b->epoch)
+            return true;
     }
-    return NULL;
+    return false;
 }
 
-static void dial_done(struct node_conn *c, int err, void *data)
+static bool is_gone(struct controller_node *cn, const struct image_broker *b,
+                    const struct controller_session *session, mono_us refused)
 {
-    struct broker_watch *w = data;
-    struct controller_node *cn = w->node;
-    if (c)
-        node_conn_close(c, false);
-    if (err == ERR_REFUSED && cn->state == CONTROLLER_SERVING && !find(cn, w->id, NULL)) {
+    mono_us now = node_now(cn->opts.loop);
+    enum quorum_link link = quorum_link_to(cn->quorum, b->id);
+    if (is_connected(cn, b) || link == QUORUM_LINK_UP)
+        return false;
+    if (session->heard > refused + SEARCH_GRACE_US && session->contacted)
+        return false; // it outlived the refusal
+    if (!session->contacted && link == QUORUM_LINK_NONE && now < cn->sessions.started + SEARCH_GRACE_US)
+        return false;
+    return now >= refused + RECONNECT_GRACE_US && now >= session->disconnected + RECONNECT_GRACE_US;
+}
+
+void controller_node_fence_gone_brokers(struct controller_node *cn)
+{
+    if (cn->state != CONTROLLER_SERVING || !cn->presence)
+        return;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
+        const struct presence *p = broker_presence_of(cn->presence, b->id);
+        if (b->fenced || !p || p->epoch != b->epoch || p->state != PRESENCE_REFUSED ||
+            node_now(cn->opts.loop) > p->since + REFUSAL_LIFE_US)
+            continue;
+        struct controller_session *session = controller_session_of(&cn->sessions, b->id, b->epoch);
+        if (session->gone)
+            continue;
+        if (!is_gone(cn, b, session, p->since)) {
+            node_timer_start(cn->opts.loop, &cn->gone_timer, RECHECK_MS);
+            continue;
+        }
         log_warn(cn->opts.log, "controller", "the broker's process is gone, fencing it",
-                 "broker=%d epoch=%lld", w->id, (long long)w->epoch);
-        controller_node_fence(cn, w->id, w->epoch);
+                 "broker=%d epoch=%lld", b->id, (long long)b->epoch);
+        session->gone = true;
+        controller_node_fence(cn, b->id, b->epoch);
     }
-    mem_free(w);
 }
 
-// Dials the broker's first listener; `w` is free afterwards.
-static void dial_broker(struct broker_watch *w, const struct image_broker *b)
+static void gone_timer_cb(struct node_timer *t)
 {
-    char *host = slice_dup_str(b->endpoints[0].host);
-    struct node_dial d = {.host = host,
-                          .port = b->endpoints[0].port,
-                          .timeout_ms = CONTROLLER_DIAL_MS,
-                          .limits = {.frame_bytes_max = 1024},
-                          .done = dial_done,
-                          .data = w};
-    node_dial(w->node->opts.loop, &d);
-    mem_free(host);
+    controller_node_fence_gone_brokers(LIST_ENTRY(t, struct controller_node, gone_timer));
 }
 
-static void gone(struct request_watch *watch)
+static void presence_cb(void *data, const struct presence *p)
+{
+    if (p->state == PRESENCE_REFUSED)
+        controller_node_fence_gone_brokers(data);
+}
+
+void controller_node_start_watching(struct controller_node *cn)
+{
+    cn->gone_timer.fire = gone_timer_cb;
+    cn->presence =
+        broker_presence_create(&(struct broker_presence_opts){.loop = cn->opts.loop,
+                                                              .self = cn->opts.controller->id,
+                                                              .cluster_id = cn->opts.controller->cluster_id,
+                                                              .changed = presence_cb,
+                                                              .data = cn});
+    broker_presence_update(cn->presence, cn->committed);
+}
+
+void controller_node_stop_watching(struct controller_node *cn)
+{
+    node_timer_stop(cn->opts.loop, &cn->gone_timer);
+    broker_presence_free(cn->presence);
+    cn->presence = NULL;
+}
+
+static void closed_cb(struct request_watch *watch)
 {
     struct broker_watch *w = (struct broker_watch *)watch;
     struct controller_node *cn = w->node;
     list_remove(&w->link);
-    const struct image_broker *b =
-        cn->state == CONTROLLER_SERVING ? image_broker(cn->committed, w->id) : NULL;
-    if (!b || b->epoch != w->epoch || b->fenced || b->endpoints_count == 0 || cn->stopping ||
-        find(cn, w->id, NULL)) {
-        mem_free(w);
-        return;
+    const struct image_broker *b = image_broker(cn->latest, w->id);
+    if (b && b->epoch == w->epoch && !is_connected(cn, b)) {
+        struct controller_session *session = controller_session_of(&cn->sessions, b->id, b->epoch);
+        session->disconnected = node_now(cn->opts.loop);
+        if (b->fenced) // it serves nobody, so its successor need not wait for the session
+            session->contacted = false;
     }
-    dial_broker(w, b);
+    mem_free(w);
 }
 
-void controller_node_probe_brokers(struct controller_node *cn)
+static struct broker_watch *watch_of(struct controller_node *cn, struct request *rq)
 {
-    for (const struct image_broker *b = image_broker_next(cn->committed, NULL); b;
-         b = image_broker_next(cn->committed, b)) {
-        if (b->fenced || b->endpoints_count == 0)
-            continue;
-        struct broker_watch *w = mem_zalloc(sizeof *w);
-        w->node = cn;
-        w->id = b->id;
-        w->epoch = b->epoch;
-        dial_broker(w, b);
+    LIST_FOR_EACH(n, &cn->watches)
+    {
+        struct broker_watch *w = LIST_ENTRY(n, struct broker_watch, link);
+        if (w->watch.conn == rq->conn)
+            return w;
     }
+    struct broker_watch *w = mem_zalloc(sizeof *w);
+    w->node = cn;
+    w->watch.gone = closed_cb;
+    request_watch_conn(rq, &w->watch);
+    list_add_tail(&cn->watches, &w->link);
+    return w;
 }
 
 void controller_node_watch_broker(struct controller_node *cn, struct request *rq, broker_id id,
                                   broker_epoch epoch)
 {
-    struct broker_watch *w = find(cn, id, rq->conn);
-    if (!w) {
-        w = mem_zalloc(sizeof *w);
-        w->node = cn;
-        w->watch.gone = gone;
-        request_watch_conn(rq, &w->watch);
-        list_add_tail(&cn->watches, &w->link);
-    }
+    if (cn->state == CONTROLLER_FOLLOWING || !rq->conn)
+        return;
+    struct broker_watch *w = watch_of(cn, rq);
     w->id = id;
     w->epoch = epoch;
 }

@@ -4,5 +4,6 @@ server_sources += files(
   'controller_node.c',
   'controller_node_life.c',
   'controller_watch.c',
+  'election_log.c',
   'quorum_change.c',
 )

@@ -9,14 +9,9 @@
 CONTROLLER_API_DECIDE(broker_heartbeat, controller_broker_heartbeat)
 CONTROLLER_API_FAIL(broker_heartbeat)
 
-// The connection that heartbeats come over is watched: its end may be the broker's.
 static void reply(struct controller_op *op)
 {
-    const struct kp_broker_heartbeat_request *in = op->in;
-    const struct kp_broker_heartbeat_response *out = op->out;
-    if (op->committed && out->error_code == KE_NONE && op->rq->conn)
-        controller_node_watch_broker(op->node, op->rq, in->broker_id, in->broker_epoch);
-    REQUEST_REPLY(op->rq, broker_heartbeat_response, out);
+    REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 
 // Most change nothing and come all the time: an old leader may answer one that its successor would refuse.
@@ -28,8 +23,10 @@ static void handle_on_controller(struct request *rq)
     struct kp_broker_heartbeat_request *in = REQUEST_DECODE(rq, broker_heartbeat_request);
     struct controller_node *cn = rq->listener->controller_node;
     // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
-    if (in && authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (in && authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
+        controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
+    }
     if (in)
         controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
 }

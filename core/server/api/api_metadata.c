@@ -2,13 +2,16 @@
 // Metadata: brokers, topics, leaders; creates missing topics where that is allowed.
 //
 // Null topics = all, empty = none (version 0: empty = all). A topic that is missing is asked of the
-// controller when both the client and the broker allow it; the answer then tells LEADER_NOT_AVAILABLE or what
-// the controller said, and the client asks again.
+// controller when both the client and the broker allow it; the answer is then UNKNOWN_TOPIC_OR_PARTITION or
+// the controller's refusal, and the client asks again. Just after a broker died, see suspects.h.
 #include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/controller/broker_list.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
+#include "core/server/link/suspects.h"
 #include "core/server/api/loopback_warning.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/metadata_request.h"
@@ -22,8 +25,13 @@ typedef struct kp_metadata_response_metadata_response_partition partition_answer
 #define IDS_FROM 10           // version with topic ids
 #define BY_ID_FROM 12         // version that finds topics by id
 #define AUTO_CREATE_FROM 4    // version that may forbid creation
+#define HOLD_POLL_MS 1        // a held request looks for a newer image this often
 
 struct metadata_op {
+    struct request *rq;              // whose
+    struct node_timer hold;          // runs while the answer is held
+    mono_us arrived;                 // bounds the hold
+    broker_id awaited;               // suspect that the answer would name as a leader
     struct kp_metadata_request *in;  // as asked
     struct kp_metadata_response out; // the answer
     struct slice *missing;           // names to create
@@ -32,13 +40,40 @@ struct metadata_op {
     const struct image *image; // what the answer names lies in it; a reference while it waits, else NULL
 };
 
+// Whether the answer names the broker as a leader, or else as any replica.
+static bool names_broker(const struct kp_metadata_response *out, broker_id id, bool as_leader)
+{
+    for (int32_t t = 0; t < out->topics_count; t++) {
+        for (int32_t i = 0; i < out->topics[t].partitions_count; i++) {
+            const partition_answer *p = &out->topics[t].partitions[i];
+            if (as_leader ? p->leader_id == id
+                          : broker_list_has(broker_list_of(p->replica_nodes, p->replica_nodes_count), id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static struct suspect suspect_of(struct request *rq, broker_id id)
+{
+    return suspects_find(request_broker(rq)->suspects, node_now(rq->loop->loop), id);
+}
+
+// Admin clients ask without topics and then contact every listed broker, so they never see a dead one.
+static bool lingers(struct request *rq, const struct kp_metadata_response *out, const struct image_broker *b)
+{
+    return !b->in_controlled_shutdown && suspect_of(rq, b->id).linger && names_broker(out, b->id, false);
+}
+
+// After the topics.
 static void answer_brokers(struct request *rq, struct kp_metadata_response *out, const struct image *image)
 {
     out->brokers = arena_alloc(&rq->arena, (size_t)image_broker_count(image) * sizeof *out->brokers);
     for (const struct image_broker *b = image_broker_next(image, NULL); b != NULL;
          b = image_broker_next(image, b)) {
         const struct image_endpoint *e = cluster_view_endpoint(b, rq->ctx->listener_name);
-        if (b->fenced || e == NULL) {
+        if (e == NULL || (b->fenced && !lingers(rq, out, b))) {
             continue;
         }
         struct kp_metadata_response_metadata_response_broker *to = &out->brokers[out->brokers_count++];
@@ -172,12 +207,7 @@ static void created(struct request *rq, const int16_t *errors, unsigned count)
         // Made, or made by somebody else meanwhile: the client asks again for its leader.
         bool there =
             errors[i] == KE_NONE || errors[i] == KE_TOPIC_ALREADY_EXISTS || errors[i] == KE_REQUEST_TIMED_OUT;
-        to->error_code =
-            there ? (rq->version == 0 ? KE_UNKNOWN_TOPIC_OR_PARTITION : KE_LEADER_NOT_AVAILABLE) : errors[i];
-        if (errors[i] == KE_POLICY_VIOLATION || errors[i] == KE_INVALID_REPLICATION_FACTOR ||
-            errors[i] == KE_INVALID_PARTITIONS) {
-            to->error_code = errors[i];
-        }
+        to->error_code = there ? KE_UNKNOWN_TOPIC_OR_PARTITION : errors[i];
     }
     const struct image *image = op->image;
     REQUEST_REPLY(rq, metadata_response, &op->out);
@@ -222,6 +252,76 @@ static void refuse(struct request *rq, const struct kp_metadata_request *in, int
     REQUEST_REPLY(rq, metadata_response, &out);
 }
 
+static bool must_wait_for(struct metadata_op *op, broker_id id)
+{
+    struct request *rq = op->rq;
+    return suspect_of(rq, id).hold && image_set_count(request_image(rq), IMAGE_SET_LEADER, id) > 0 &&
+           node_now(rq->loop->loop) - op->arrived < (mono_us)request_broker(rq)->suspects->hold_ms * 1000;
+}
+
+static void cancel_hold(struct request *rq)
+{
+    struct metadata_op *op = rq->state;
+    node_timer_stop(rq->loop->loop, &op->hold);
+    request_abandon(rq);
+}
+
+// True: the answer names a leader that may just have died, and will be made again.
+static bool hold(struct metadata_op *op)
+{
+    for (int32_t i = 0; i < op->out.brokers_count; i++) {
+        op->awaited = op->out.brokers[i].node_id;
+        if (must_wait_for(op, op->awaited) && names_broker(&op->out, op->awaited, true)) {
+            op->rq->cancel = cancel_hold;
+            node_timer_start(op->rq->loop->loop, &op->hold, HOLD_POLL_MS);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void answer(struct metadata_op *op)
+{
+    struct request *rq = op->rq;
+    const struct kp_metadata_request *in = op->in;
+    const struct image *image = request_image(rq);
+    op->missing_count = 0;
+    kp_metadata_response_init(&op->out);
+    op->out.throttle_time_ms = rq->throttle_ms;
+    op->out.cluster_id = slice_str(rq->listener->cluster_id);
+    op->out.controller_id = cluster_view_controller(rq, image);
+    if (in->include_cluster_authorized_operations) {
+        op->out.cluster_authorized_operations = cluster_view_cluster_operations();
+    }
+    if (in->topics_count < 0 || (rq->version == 0 && in->topics_count == 0)) {
+        answer_all(rq, op, image);
+    } else {
+        answer_named(rq, op, image);
+    }
+    answer_brokers(rq, &op->out, image);
+    if (hold(op)) {
+        return;
+    }
+    if (op->missing_count > 0) {
+        op->image = image_ref(image); // this loop may have a newer one by then
+        struct broker *b = request_broker(rq);
+        b->ops->auto_create_topics(b, rq, op->missing, op->missing_count, created);
+        return;
+    }
+    REQUEST_REPLY(rq, metadata_response, &op->out);
+}
+
+static void hold_cb(struct node_timer *t)
+{
+    struct metadata_op *op = LIST_ENTRY(t, struct metadata_op, hold);
+    if (must_wait_for(op, op->awaited)) {
+        node_timer_start(op->rq->loop->loop, &op->hold, HOLD_POLL_MS);
+        return;
+    }
+    op->rq->cancel = NULL;
+    answer(op);
+}
+
 static void handle(struct request *rq)
 {
     struct kp_metadata_request *in = REQUEST_DECODE(rq, metadata_request);
@@ -234,30 +334,10 @@ static void handle(struct request *rq)
     }
     loopback_warning_check(rq);
     prefer_ids(rq, in);
-    const struct image *image = request_image(rq);
-    struct metadata_op *op = arena_zalloc(&rq->arena, sizeof *op);
-    op->in = in;
-    kp_metadata_response_init(&op->out);
-    op->out.throttle_time_ms = rq->throttle_ms;
-    op->out.cluster_id = slice_str(rq->listener->cluster_id);
-    op->out.controller_id = cluster_view_controller(rq, image);
-    if (in->include_cluster_authorized_operations) {
-        op->out.cluster_authorized_operations = cluster_view_cluster_operations();
-    }
-    answer_brokers(rq, &op->out, image);
-    if (in->topics_count < 0 || (rq->version == 0 && in->topics_count == 0)) {
-        answer_all(rq, op, image);
-    } else {
-        answer_named(rq, op, image);
-    }
-    if (op->missing_count > 0) {
-        rq->state = op;
-        op->image = image_ref(image); // this loop may have a newer one by then
-        struct broker *b = request_broker(rq);
-        b->ops->auto_create_topics(b, rq, op->missing, op->missing_count, created);
-        return;
-    }
-    REQUEST_REPLY(rq, metadata_response, &op->out);
+    struct metadata_op *op = arena_alloc(&rq->arena, sizeof *op);
+    *op = (struct metadata_op){.rq = rq, .in = in, .hold.fire = hold_cb, .arrived = node_now(rq->loop->loop)};
+    rq->state = op;
+    answer(op);
 }
 
 const struct request_api api_metadata = {.key = KP_API_METADATA,

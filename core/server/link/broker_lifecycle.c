@@ -5,8 +5,6 @@
 #include "core/base/assert.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
-#include "core/metadata/metadata_version.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
@@ -14,10 +12,12 @@
 #include "core/protocol/gen/broker_registration_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/link/controller_channel.h"
+#include "core/server/link/node_features.h"
 #include "core/server/request/limits.h"
 
 #define OFFLINE_DIRS_MAX 64      // log.dirs has no more
-#define CATCH_UP_MS 20           // between heartbeats while fenced or stopping
+#define CATCH_UP_MS 20           // between heartbeats while fenced
+#define STOPPING_MS 5            // between heartbeats while stopping
 #define RETRY_MS 100             // after a refused registration
 #define SHUTDOWN_SILENCE_MS 3000 // a stopping broker that nobody answers goes by itself
 #define SHUTDOWN_MS_MAX 60000    // longest controlled shutdown
@@ -27,14 +27,12 @@ enum lifecycle_state { LC_STARTING, LC_CATCHING_UP, LC_RUNNING, LC_STOPPING, LC_
 struct broker_lifecycle {
     struct broker_lifecycle_opts opts;     // as given
     enum lifecycle_state state;            // see the header
-    struct uuid incarnation;               // new at every start of the process
     broker_epoch epoch;                    // of the registration; -1 none
     log_offset replayed;                   // last offset published; -1 none
     struct channel_request request;        // the one request
     bool in_flight;                        // it is with the channel
     bool registering;                      // it is a registration
     bool again;                            // something changed while it was under way: another one at once
-    bool ever_running;                     // `running` was called
     bool ever_registered;                  // the first registration has succeeded
     struct node_timer timer;               // next heartbeat or retry
     struct log_limit refused_limit;        // of the line that tells of a refused registration
@@ -64,7 +62,7 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     kp_broker_registration_request_init(&q);
     q.broker_id = lc->opts.id;
     q.cluster_id = slice_str(lc->opts.cluster_id);
-    q.incarnation_id = lc->incarnation;
+    q.incarnation_id = lc->opts.incarnation;
     q.rack = slice_str(lc->opts.rack);
     q.previous_broker_epoch = lc->ever_registered ? lc->epoch : lc->opts.previous_epoch;
     struct arena arena;
@@ -79,7 +77,7 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         l->security_protocol = (int16_t)lc->opts.listeners[i].security;
     }
     int32_t features_count = 0;
-    const struct feature_range *ranges = feature_ranges(&features_count);
+    const struct feature_range *ranges = node_features(&arena, lc->opts.min_isr, &features_count);
     q.features = arena_alloc(&arena, ((size_t)features_count + 1) * sizeof *q.features);
     for (int32_t i = 0; i < features_count; i++) {
         struct kp_broker_registration_request_feature *f = &q.features[q.features_count++];
@@ -88,8 +86,6 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
-    q.features[q.features_count++] = (struct kp_broker_registration_request_feature){
-        .name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_CURRENT};
     q.log_dirs = arena_dup(&arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
     int err = kp_broker_registration_request_encode(&q, out, version);
@@ -189,7 +185,7 @@ static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_hea
         if (a->should_shut_down)
             finish_shutdown(lc);
         else
-            later(lc, CATCH_UP_MS);
+            later(lc, STOPPING_MS);
         return;
     }
     if (a->is_fenced) {
@@ -207,9 +203,6 @@ static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_hea
         lc->state = LC_RUNNING;
         log_info(lc->opts.log, "lifecycle", "unfenced", "broker=%d epoch=%lld", lc->opts.id,
                  (long long)lc->epoch);
-        if (!lc->ever_running)
-            lc->opts.running(lc->opts.data);
-        lc->ever_running = true;
     }
     later(lc, lc->again ? 0 : lc->opts.heartbeat_ms);
 }
@@ -306,7 +299,6 @@ struct broker_lifecycle *broker_lifecycle_start(const struct broker_lifecycle_op
     MUST(node_loop_is_current(opts->loop));
     struct broker_lifecycle *lc = mem_zalloc(sizeof *lc);
     lc->opts = *opts;
-    lc->incarnation = uuid_random(opts->node);
     lc->epoch = lc->replayed = -1;
     lc->timer.fire = timer_cb;
     lc->shutdown_timer.fire = shutdown_timer_cb;
@@ -325,7 +317,7 @@ void broker_lifecycle_replayed(struct broker_lifecycle *lc, log_offset offset)
 
 void broker_lifecycle_hurry(struct broker_lifecycle *lc)
 {
-    if (lc->state == LC_RUNNING)
+    if (lc->state == LC_RUNNING || lc->state == LC_CATCHING_UP)
         next_request(lc);
 }
 
@@ -342,7 +334,7 @@ void broker_lifecycle_dir_offline(struct broker_lifecycle *lc, struct uuid dir)
 
 struct uuid broker_lifecycle_incarnation(const struct broker_lifecycle *lc)
 {
-    return lc->incarnation;
+    return lc->opts.incarnation;
 }
 
 broker_epoch broker_lifecycle_epoch(const struct broker_lifecycle *lc)
@@ -354,7 +346,7 @@ void broker_lifecycle_shut_down(struct broker_lifecycle *lc)
 {
     MUST(lc->state != LC_STOPPING && lc->state != LC_STOPPED);
     lc->heard = lc->shutdown_started = node_now(lc->opts.loop);
-    if (lc->epoch < 0) { // never registered: there is nothing to hand over
+    if (lc->epoch < 0 || !lc->opts.controlled_shutdown) { // never registered: nothing to hand over
         finish_shutdown(lc);
         return;
     }

@@ -26,7 +26,10 @@ struct broker_lifecycle_opts {
     struct node_loop *loop;                             // broker loop
     struct log_sink *log;                               // may be NULL
     struct controller_channel *channel;                 // heartbeat line; outlives this
+    int32_t min_isr;                                    // min.insync.replicas of this node's file
     node_id id;                                         // node.id
+    struct uuid incarnation;                            // new at every start of the process
+    bool controlled_shutdown;                           // controlled.shutdown.enable
     const char *cluster_id;                             // text form
     const char *rack;                                   // NULL none
     const struct config_endpoint *listeners;            // advertised; constant
@@ -37,7 +40,6 @@ struct broker_lifecycle_opts {
     uint32_t heartbeat_ms;                              // broker.heartbeat.interval.ms
     uint32_t registration_timeout_ms;                   // initial.broker.registration.timeout.ms
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
-    void (*running)(void *data);                        // unfenced for the first time
     void (*stopped)(void *data);                        // controlled shutdown is over
     void *data;                                         // first argument
 };
@@ -45,8 +47,7 @@ struct broker_lifecycle_opts {
 struct broker_lifecycle *broker_lifecycle_start(const struct broker_lifecycle_opts *opts);
 // The broker has replayed and published the metadata log up to and including this offset.
 void broker_lifecycle_replayed(struct broker_lifecycle *lc, log_offset offset);
-// Another broker is stopping and waits until all have replayed up to here: says so now instead of with the
-// next heartbeat.
+// Sends the next heartbeat now: a stopping broker waits for it, or the connection to the controller broke.
 void broker_lifecycle_hurry(struct broker_lifecycle *lc);
 void broker_lifecycle_dir_offline(struct broker_lifecycle *lc,
                                   struct uuid dir); // told with every heartbeat from now on

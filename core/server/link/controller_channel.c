@@ -23,7 +23,6 @@
 
 #define CHANNEL_MAGIC 0x6368616eu
 #define CHANNEL_ENDPOINTS_MAX 32 // known controllers; more than any quorum has
-#define CHANNEL_PAUSE_MIN_MS 20  // controller.quorum.retry.backoff.ms
 #define CHANNEL_PAUSE_MAX_MS 100 // so that a new leader is found well within a second
 #define CHANNEL_PROBE_MS 1000    // longest wait for ApiVersions and DescribeCluster
 
@@ -135,17 +134,28 @@ static void channel_drop(struct controller_channel *ch)
 static void channel_pause(struct controller_channel *ch)
 {
     ch->state = CH_PAUSED;
-    ch->pause_ms = ch->pause_ms
-                       ? (ch->pause_ms * 2 > CHANNEL_PAUSE_MAX_MS ? CHANNEL_PAUSE_MAX_MS : ch->pause_ms * 2)
-                       : CHANNEL_PAUSE_MIN_MS;
     node_timer_start(ch->loop, &ch->timer, ch->pause_ms);
+    ch->pause_ms += ch->pause_ms / 4 + 1; // grows slowly: most elections take a few milliseconds
+    if (ch->pause_ms > CHANNEL_PAUSE_MAX_MS)
+        ch->pause_ms = CHANNEL_PAUSE_MAX_MS;
 }
 
 static void channel_lost(struct controller_channel *ch)
 {
+    bool was_ready = ch->state == CH_READY;
     channel_drop(ch);
     ch->active = -1;
     channel_pause(ch);
+    if (was_ready && ch->found)
+        ch->found(ch->data, -1);
+}
+
+// Makes controller `id`, if its address is known, the next one to be dialed.
+static void try_next(struct controller_channel *ch, node_id id)
+{
+    for (unsigned i = 0; i < ch->known_count; i++)
+        if (ch->known[i].id == id)
+            ch->next = i;
 }
 
 static void send_probe(struct controller_channel *ch)
@@ -231,7 +241,7 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
                  active->port);
     ch->active = active->id;
     ch->at.id = active->id;
-    ch->pause_ms = 0;
+    try_next(ch, active->id); // should this connection merely break
     ch->state = CH_READY;
     send_all(ch);
     if (ch->found && ch->state == CH_READY)
@@ -292,6 +302,8 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
         return ERR_MALFORMED;
     if (l->state != PEER_LINE_READY)
         return 0;
+    if (verdict == 0)
+        ch->pause_ms = 0;
     if (verdict != 0) // not the active one, or later: what was sent is sent again, in order
         channel_lost(ch);
     else if (ch->sent.head)
@@ -310,8 +322,6 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     if (err == ERR_TIMEOUT)
         log_warn(ch->log, "channel", "controller does not answer, looking for another",
                  "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
-    else if (was_ready)
-        ch->pause_ms = 0; // somebody else may be active already
     channel_lost(ch);
 }
 
@@ -417,6 +427,7 @@ void controller_channel_follow(struct controller_channel *ch, node_id active)
     log_info(ch->log, "channel", "another controller is active now", "channel=%s controller=%d", ch->name,
              active);
     ch->pause_ms = 0;
+    try_next(ch, active);
     channel_lost(ch);
 }
 

@@ -64,7 +64,8 @@ struct controller_channel_opts {
     uint32_t connect_timeout_ms; // socket.connection.setup.timeout.ms
     uint32_t answer_timeout_ms;  // without any answer for this long, the controller is taken for gone
     uint32_t frame_bytes_max;    // longest answer
-    // The active controller was found (also when it is the same as before); may be NULL.
+    // The active controller was found (also when it is the same as before), or the connection to it was
+    // lost (-1); may be NULL.
     void (*found)(void *data, node_id active);
     void *data; // its first argument
 };

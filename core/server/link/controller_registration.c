@@ -6,13 +6,12 @@
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
-#include "core/metadata/metadata_version.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/controller_registration_request.h"
 #include "core/protocol/gen/controller_registration_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/link/controller_channel.h"
+#include "core/server/link/node_features.h"
 #include "core/server/request/limits.h"
 
 #define REGISTRATION_FROM 15 // metadata.version that has the record (3.7-IV0)
@@ -39,9 +38,9 @@ static int encode(struct channel_request *cr, int16_t version, struct rope *out)
     struct kp_controller_registration_request q;
     struct kp_controller_registration_request_listener l;
     struct arena arena;
-    int32_t count = 0;
-    const struct feature_range *ranges = feature_ranges(&count);
     arena_init(&arena);
+    int32_t count = 0;
+    const struct feature_range *ranges = node_features(&arena, r->opts.min_isr, &count);
     kp_controller_registration_request_init(&q);
     kp_controller_registration_request_listener_init(&l);
     q.controller_id = r->opts.id;
@@ -60,8 +59,6 @@ static int encode(struct channel_request *cr, int16_t version, struct rope *out)
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
-    q.features[q.features_count++] = (struct kp_controller_registration_request_feature){
-        .name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_CURRENT};
     int err = kp_controller_registration_request_encode(&q, out, version);
     arena_fini(&arena);
     return err;

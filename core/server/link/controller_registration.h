@@ -18,6 +18,7 @@ struct controller_registration_opts {
     struct node_loop *loop;                 // controller loop
     struct log_sink *log;                   // may be NULL
     struct controller_channel *channel;     // on that loop; outlives this
+    int32_t min_isr;                        // min.insync.replicas of this node's file
     node_id id;                             // node.id
     const struct config_endpoint *endpoint; // as others reach it; constant
 };

@@ -2,6 +2,7 @@
 server_sources += files(
   'auto_topics.c',
   'broker_lifecycle.c',
+  'broker_presence.c',
   'controller_channel.c',
   'controller_membership.c',
   'controller_registration.c',
@@ -19,4 +20,5 @@ server_sources += files(
   'peer_line.c',
   'producer_ids.c',
   'replica_fetchers.c',
+  'suspects.c',
 )

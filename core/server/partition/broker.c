@@ -91,7 +91,7 @@ static void start_upkeep(struct node_task *t)
 
 static void stop_upkeep(struct node_task *t)
 {
-    struct broker *b = (struct broker *)(void *)((char *)t - offsetof(struct broker, upkeep_task));
+    struct broker *b = (struct broker *)(void *)((char *)t - offsetof(struct broker, stop_task));
     replica_manager_stop_upkeep(b->replicas);
 }
 
@@ -103,8 +103,8 @@ void broker_start(struct broker *b)
 
 void broker_stop(struct broker *b)
 {
-    b->upkeep_task.run = stop_upkeep;
-    node_loop_post(b->loops[0].requests.loop, &b->upkeep_task);
+    b->stop_task.run = stop_upkeep;
+    node_loop_post(b->loops[0].requests.loop, &b->stop_task);
 }
 
 void broker_fini(struct broker *b)

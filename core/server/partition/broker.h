@@ -103,6 +103,7 @@ struct broker {
     struct broker_settings settings;    // static configuration
     const struct server_config *config; // the whole static configuration
     struct forwarder *forwarder;        // sends admin requests to the active controller
+    struct suspects *suspects;          // brokers that may just have died; may be NULL
     const struct broker_ops *ops;       // actions of the assembly
     void *ops_data;                     // the assembly's own
     struct node_pool *pool_short;       // flush, cold reads
@@ -115,7 +116,8 @@ struct broker {
     struct mutex image_lock;            // guards `image`
     const struct image *image;          // newest published image; one reference
     _Atomic broker_epoch epoch;   // of our registration; -1 before. Written by the lifecycle, read anywhere
-    struct node_task upkeep_task; // starts and stops upkeep on the first data loop
+    struct node_task upkeep_task; // starts upkeep on the first data loop
+    struct node_task stop_task;   // stops it; both can be posted at the same time
 };
 #define BROKER_MAGIC 0x42524f4bu
 

@@ -91,8 +91,11 @@ static void a_broker_that_lacks_a_finalized_level_is_refused(void **state)
 {
     struct cluster *k = *state;
     struct kp_broker_registration_request *in = cluster_registration(k, 9, 900, NULL);
-    in->features_count = 0;
+    for (int32_t i = 0; i < in->features_count; i++)
+        in->features[i].max_supported_version = in->features[i].min_supported_version;
     assert_int_equal(cluster_register(k, in), KE_UNSUPPORTED_VERSION);
+    in->features_count = 0;
+    assert_int_equal(cluster_register(k, in), KE_INVALID_REGISTRATION);
 }
 
 static void directories_must_be_there_and_be_ones_own(void **state)
@@ -139,7 +142,7 @@ static void a_stale_epoch_gets_no_heartbeat(void **state)
     assert_int_equal(out.error_code, KE_STALE_BROKER_EPOCH);
     in.broker_id = 55;
     controller_broker_heartbeat(cluster_op(k), &in, &out, &k->records);
-    assert_int_equal(out.error_code, KE_BROKER_ID_NOT_REGISTERED);
+    assert_int_equal(out.error_code, KE_STALE_BROKER_EPOCH);
 }
 
 static void two_sessions_that_end_together_leave_no_trace_of_either(void **state)

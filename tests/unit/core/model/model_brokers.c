@@ -191,7 +191,7 @@ static void beats(struct trial *t, broker_id id)
     lm_note(run, "broker %d beats: epoch %lld, has %lld%s%s", id, (long long)in.broker_epoch,
             (long long)in.current_metadata_offset, in.want_fence ? ", wants a fence" : "",
             in.want_shut_down ? ", wants to stop" : "");
-    enum kafka_error expected = !b->registered                ? KE_BROKER_ID_NOT_REGISTERED
+    enum kafka_error expected = !b->registered                ? KE_STALE_BROKER_EPOCH
                                 : b->epoch != in.broker_epoch ? KE_STALE_BROKER_EPOCH
                                                               : KE_NONE;
     bool may_stop = false;

@@ -7,6 +7,8 @@ foreach name : ['broker', 'broker_disk', 'broker_fetch', 'broker_leader', 'broke
 endforeach
 test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_failover', executable('test_server_failover', 'test_failover.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_partition_threads', executable('test_server_partition_threads', 'test_partition_threads.c',
     dependencies: [server_dep, world_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])
 test('server_broker_hostile', executable('test_server_broker_hostile', 'test_broker_hostile.c', 'broker_fixture.c',

@@ -165,7 +165,7 @@ static void a_missing_topic_is_asked_of_the_controller(void **unused)
     struct client *c = fixture_connect(&f, 0);
     struct kp_metadata_response *out = metadata(c, 12, "new-topic");
     assert_int_equal(f.created_topics, 1);
-    assert_int_equal(out->topics[0].error_code, KE_LEADER_NOT_AVAILABLE);
+    assert_int_equal(out->topics[0].error_code, KE_UNKNOWN_TOPIC_OR_PARTITION);
     out = metadata(c, 12, "bad name");
     assert_int_equal(f.created_topics, 1);
     assert_int_equal(out->topics[0].error_code, KE_INVALID_TOPIC_EXCEPTION);

@@ -689,9 +689,9 @@ static void topics_that_are_made_by_asking_have_errors_of_their_own(void **state
     }
     struct kp_metadata_response *a = nodes_ask(&n, &n.node[0], KP_API_METADATA, 12, &q, SECONDS(10));
     assert_non_null(a);
-    assert_int_equal(a->topics[0].error_code, KE_LEADER_NOT_AVAILABLE);
+    assert_int_equal(a->topics[0].error_code, KE_UNKNOWN_TOPIC_OR_PARTITION);
     assert_int_equal(a->topics[1].error_code, KE_INVALID_TOPIC_EXCEPTION);
-    assert_int_equal(a->topics[2].error_code, KE_LEADER_NOT_AVAILABLE);
+    assert_int_equal(a->topics[2].error_code, KE_UNKNOWN_TOPIC_OR_PARTITION);
     nodes_free(&n);
 }
 

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// The idle connections that detect dead brokers.
+#include "core/server/link/broker_presence.h"
+
+#include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/base/mem.h"
+#include "core/metadata/release.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "core/protocol/gen/metadata_response.h"
+#include "core/server/link/outbound.h"
+#include "core/server/link/peer_line.h"
+
+#define METADATA_VERSION 4          // has cluster id and controller id
+#define TIMEOUT_MS 2000             // for each step of a dial
+#define PAUSE_MS_MAX 5000           // between dials to a broker that cannot be reached
+#define ANSWER_BYTES_MAX (1u << 20) // a list of brokers
+
+struct broker_presence {
+    struct broker_presence_opts opts; // as given
+    const struct image *image;        // has every watched broker; one reference
+    struct list all;                  // struct watched
+    struct hmap by_id;                // the same
+};
+
+struct watched {
+    struct presence presence;      // what is known
+    struct broker_presence *owner; // whose
+    struct list_node link;         // owner->all
+    struct peer_line line;         // idle while REACHED
+    struct node_timer timer;       // next dial
+    uint32_t pause_ms;             // before the next dial
+    uint32_t endpoint;             // advertised listener to dial; rotates while UNKNOWN
+};
+
+static void enter(struct watched *b, enum presence_state state)
+{
+    const struct broker_presence_opts *opts = &b->owner->opts;
+    b->presence.state = state;
+    b->presence.since = node_now(opts->loop);
+    opts->changed(opts->data, &b->presence);
+}
+
+static void dial_cb(struct node_timer *t)
+{
+    struct watched *b = LIST_ENTRY(t, struct watched, timer);
+    const struct image_broker *broker = image_broker(b->owner->image, b->presence.id);
+    const struct image_endpoint *e = &broker->endpoints[b->endpoint % (uint32_t)broker->endpoints_count];
+    char *host = slice_dup_str(e->host);
+    peer_line_dial(&b->line, host, e->port);
+    mem_free(host);
+}
+
+static void line_ready(struct peer_line *l)
+{
+    struct kp_metadata_request request;
+    kp_metadata_request_init(&request);
+    request.topics_count = 0;
+    struct rope body;
+    rope_init(&body);
+    int err = kp_metadata_request_encode(&request, &body, METADATA_VERSION);
+    MUST(err == 0);
+    (void)peer_line_send(l, KP_API_METADATA, METADATA_VERSION, &body);
+    peer_line_expect(l, TIMEOUT_MS);
+}
+
+// An unfenced Kraft broker names itself as the controller.
+static bool is_answer_of(const struct watched *b, struct slice frame)
+{
+    struct slice body;
+    if (outbound_response_body(frame, KP_API_METADATA, METADATA_VERSION, &body) != 0)
+        return false;
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_metadata_response response;
+    arena_init(&arena);
+    arena.limit = ANSWER_BYTES_MAX;
+    kp_reader_init(&reader, body, &arena, NULL);
+    kp_metadata_response_init(&response);
+    bool same = kp_metadata_response_decode(&response, &reader, METADATA_VERSION) == 0 &&
+                response.controller_id == b->presence.id &&
+                slice_equal(response.cluster_id, b->owner->opts.cluster_id);
+    arena_fini(&arena);
+    return same;
+}
+
+static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+{
+    struct watched *b = LIST_ENTRY(l, struct watched, line);
+    if (!is_answer_of(b, frame))
+        return ERR_MALFORMED;
+    b->pause_ms = 0;
+    enter(b, PRESENCE_REACHED);
+    return 0;
+}
+
+static void line_lost(struct peer_line *l, int err, bool was_ready)
+{
+    struct watched *b = LIST_ENTRY(l, struct watched, line);
+    if (err == ERR_CANCELED)
+        return;
+    node_timer_start(l->opts.loop, &b->timer, b->pause_ms);
+    b->pause_ms += b->pause_ms / 2 + 1;
+    if (b->pause_ms > PAUSE_MS_MAX)
+        b->pause_ms = PAUSE_MS_MAX;
+    if (b->presence.state == PRESENCE_UNKNOWN)
+        b->endpoint++;
+    else if (b->presence.state == PRESENCE_REACHED)
+        enter(b, PRESENCE_BROKEN);
+    else if (b->presence.state == PRESENCE_BROKEN && err == ERR_REFUSED)
+        enter(b, PRESENCE_REFUSED);
+}
+
+static void watch(struct broker_presence *w, const struct image_broker *broker)
+{
+    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    struct watched *b = mem_zalloc(sizeof *b);
+    b->presence = (struct presence){.id = broker->id, .epoch = broker->epoch};
+    b->owner = w;
+    b->timer.fire = dial_cb;
+    peer_line_init(&b->line, &(struct peer_line_opts){.loop = w->opts.loop,
+                                                      .ops = &ops,
+                                                      .client_id = "kraft-presence",
+                                                      .connect_timeout_ms = TIMEOUT_MS,
+                                                      .versions_timeout_ms = TIMEOUT_MS,
+                                                      .frame_bytes_max = ANSWER_BYTES_MAX});
+    list_add_tail(&w->all, &b->link);
+    (void)hmap_put_u64(&w->by_id, (uint64_t)broker->id, b);
+    node_timer_start(w->opts.loop, &b->timer, 0);
+}
+
+static void unwatch(struct watched *b)
+{
+    node_timer_stop(b->owner->opts.loop, &b->timer);
+    peer_line_close(&b->line);
+    list_remove(&b->link);
+    (void)hmap_remove_u64(&b->owner->by_id, (uint64_t)b->presence.id);
+    mem_free(b);
+}
+
+static bool is_wanted(const struct broker_presence *w, const struct image_broker *b)
+{
+    return b && !b->fenced && b->id != w->opts.self && b->endpoints_count > 0 &&
+           release_of(b->features, b->features_count) != RELEASE_STOCK;
+}
+
+void broker_presence_update(struct broker_presence *w, const struct image *image)
+{
+    const struct image *before = w->image;
+    w->image = image_ref(image);
+    image_unref(before);
+    LIST_FOR_EACH_SAFE(n, &w->all)
+    {
+        struct watched *b = LIST_ENTRY(n, struct watched, link);
+        const struct image_broker *broker = image_broker(image, b->presence.id);
+        if (!is_wanted(w, broker) || broker->epoch != b->presence.epoch)
+            unwatch(b);
+    }
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (!broker_presence_of(w, b->id) && is_wanted(w, b))
+            watch(w, b);
+}
+
+const struct presence *broker_presence_of(const struct broker_presence *w, broker_id id)
+{
+    const struct watched *b = hmap_get_u64(&w->by_id, (uint64_t)id);
+    return b ? &b->presence : NULL;
+}
+
+struct broker_presence *broker_presence_create(const struct broker_presence_opts *opts)
+{
+    struct broker_presence *w = mem_zalloc(sizeof *w);
+    w->opts = *opts;
+    list_init(&w->all);
+    hmap_init(&w->by_id, HMAP_U64);
+    return w;
+}
+
+void broker_presence_free(struct broker_presence *w)
+{
+    if (!w)
+        return;
+    LIST_FOR_EACH_SAFE(n, &w->all)
+    {
+        unwatch(LIST_ENTRY(n, struct watched, link));
+    }
+    hmap_fini(&w->by_id);
+    image_unref(w->image);
+    mem_free(w);
+}

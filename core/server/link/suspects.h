@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// Brokers that this broker has just lost its connection to, and what that means for Metadata responses.
+//
+// librdkafka asks for Metadata once, a few milliseconds after its leader died, and then not for a second.
+// So a response that would name a suspect as leader is held until the election is over. The client also
+// stalls if that response no longer lists the dead broker, so the broker lingers in the list for a while.
+// Written on the broker loop, read on the data loops.
+#ifndef KRAFT_SERVER_SUSPECTS_H
+#define KRAFT_SERVER_SUSPECTS_H
+
+#include "core/base/mutex.h"
+#include "core/server/link/broker_presence.h"
+
+#define SUSPECTS_MAX 32 // failures at one time; beyond it the oldest is forgotten
+
+struct suspects {
+    uint32_t hold_ms;                   // kraft.failover.metadata.hold.ms
+    uint32_t linger_ms;                 // kraft.failover.broker.linger.ms
+    _Atomic mono_us until;              // no entry has an effect from then on; spares readers the lock
+    struct mutex lock;                  // guards the rest
+    struct presence lost[SUSPECTS_MAX]; // `since` is the time of the break
+    unsigned count;                     // entries in use
+};
+
+struct suspect {
+    bool hold;   // responses that name it as a leader wait
+    bool linger; // it stays in the list of brokers although it is fenced
+};
+
+void suspects_init(struct suspects *s, uint32_t hold_ms, uint32_t linger_ms);
+void suspects_fini(struct suspects *s);
+void suspects_note(void *suspects, const struct presence *p); // the `changed` of broker_presence_opts
+struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id); // `s` may be NULL
+
+#endif
