@@ -102,7 +102,7 @@ struct kp_controller_registration_response;
 
 // BrokerRegistration (62). The broker epoch in the answer is the offset of the RegisterBrokerRecord, so
 // next_offset must be right. A registration takes the broker out of every ISR and leadership that its
-// predecessor held.
+// predecessor held. A process that registers again keeps its epoch.
 void controller_register_broker(struct controller *c, const struct kp_broker_registration_request *in,
                                 int16_t version, struct kp_broker_registration_response *out,
                                 struct record_list *records);

@@ -136,7 +136,7 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
     bool same_process = old && uuid_equal(old->incarnation, in->incarnation_id);
     if (!old || same_process || old->in_controlled_shutdown)
         return NO_REFUSAL;
-    if (uuid_equal(in->incarnation_id, c->opts->local_broker))
+    if (!uuid_is_zero(in->incarnation_id) && uuid_equal(in->incarnation_id, c->opts->local_broker))
         return NO_REFUSAL; // this process leads the quorum under that id
     if (old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
         return NO_REFUSAL;
@@ -163,10 +163,7 @@ static struct refusal check_registration(struct controller *c,
                                   ".",
                                   in->broker_id, SLICE_ARG(in->cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (in->is_migrating_zk_broker)
-        return controller__refuse(c, KE_UNSUPPORTED_VERSION, "Brokers cannot be migrated from ZooKeeper.");
-    if (uuid_is_zero(in->incarnation_id))
-        return controller__refuse(c, KE_INVALID_REGISTRATION, "Broker %d has no incarnation id.",
-                                  in->broker_id);
+        return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED, "Brokers cannot be migrated from ZooKeeper.");
     struct refusal no = check_duplicate(c, in, old);
     if (no.code == KE_NONE)
         no = check_features(c, in);
@@ -184,7 +181,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         &record_list_add(records, METADATA_REGISTER_BROKER, version)->body.register_broker;
     r->broker_id = in->broker_id;
     r->incarnation_id = in->incarnation_id;
-    r->broker_epoch = c->next_offset + records->count - 1;
+    r->broker_epoch = same_process ? old->epoch : c->next_offset + records->count - 1;
     r->rack = in->rack;
     r->fenced = same_process ? old->fenced : true;
     r->in_controlled_shutdown = same_process && old->in_controlled_shutdown;

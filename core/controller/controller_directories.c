@@ -5,6 +5,18 @@
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 
+// As in Kafka, the unusable directory is one record and its effect on ISR and leader another.
+static void go_offline(struct partition_change *change, broker_id id, struct record_list *records)
+{
+    struct kp_partition_change_record *r =
+        &record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(change->c)->partition_change)->body.partition_change;
+    r->topic_id = topic_id(change->topic);
+    r->partition_id = change->index;
+    r->directories = change->directories;
+    r->directories_count = change->replicas_count;
+    partition_change__remove_from_isr(change, id);
+}
+
 static void lose_log(struct partition_change *change, broker_id id, struct record_list *records)
 {
     change->unclean = id;
@@ -44,8 +56,8 @@ static enum kafka_error assign(struct controller *c, const struct image_broker *
     struct partition_change change;
     partition_change__init(&change, c, t, index, p);
     partition_change__set_directory(&change, b->id, dir);
-    if (!image_broker_dir_online(b, dir))
-        partition_change__remove_from_isr(&change, b->id); // the directory is not usable: lead elsewhere
+    if (!image_broker_dir_online(b, dir) && partition_in_isr(p, b->id))
+        go_offline(&change, b->id, records);
     // A replica that moves from an unusable directory to a usable one starts with an empty log.
     if (p->replicas_count > 1 && image_broker_dir_online(b, dir) &&
         !image_broker_dir_online(b, partition_directory_of(p, b->id)))

@@ -145,10 +145,11 @@ static void offline_dirs(struct controller *c, const struct image_broker *b,
         else
             left[left_count++] = b->log_dirs[i];
     }
-    if (lost_count == 0 || left_count == 0 || controller__mv(c)->registration_change < 2)
-        return; // a broker without any directory stops by itself
+    if (lost_count == 0 || controller__mv(c)->registration_change < 2)
+        return;
     controller__leave_directories(c, b->id, lost, lost_count, records);
-    if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
+    // The record cannot say "no directories"; such a broker stops by itself.
+    if (left_count == 0 || records->count + 1 >= CONTROLLER_RECORDS_MAX)
         return;
     struct kp_broker_registration_change_record *r = change_record(c, b, records);
     r->log_dirs = left;

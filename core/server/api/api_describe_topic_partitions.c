@@ -56,7 +56,8 @@ static void answer_partition(struct request *rq, const struct image *image, cons
 {
     kp_describe_topic_partitions_response_describe_topic_partitions_response_partition_init(a);
     a->partition_index = index;
-    a->error_code = cluster_view_partition(image, p, rq->ctx->listener_name, true, &a->leader_id);
+    // Unlike in Metadata, a missing leader is no error here.
+    (void)cluster_view_partition(image, p, rq->ctx->listener_name, true, &a->leader_id);
     a->leader_epoch = p->epoch;
     a->replica_nodes = cluster_view_ids(rq, partition_replicas(p), p->replicas_count);
     a->replica_nodes_count = p->replicas_count;

@@ -78,10 +78,12 @@ static void check_vote_request(const struct server *s)
 }
 
 // Whoever is told to stand follows a leader of that very term: in a later one somebody may stand already.
+// The exception is a member that has given no vote in the next term: it denied that candidate.
 static void check_successor(const struct server *s, raft_id of, raft_term term)
 {
     int leader = number_of(s->q, of);
-    if (leader >= 0 && s->c->heard_in_term[term] != leader + 1)
+    bool denied = s->q->raft.voted_for == 0 && term > 0 && s->c->heard_in_term[term - 1] == leader + 1;
+    if (leader >= 0 && s->c->heard_in_term[term] != leader + 1 && !denied)
         cluster_fail("successors-follow-a-leader",
                      "server %u stands for the end of server %d, which did not lead term %llu", s->number,
                      leader, term);

@@ -83,7 +83,7 @@ static void the_same_process_may_register_again_and_stays_as_it_is(void **state)
     struct cluster *k = *state;
     broker_epoch old = image_broker(k->img, 2)->epoch;
     assert_int_equal(cluster_register(k, cluster_registration(k, 2, 102, "r2")), KE_NONE);
-    assert_true(image_broker(k->img, 2)->epoch > old);
+    assert_int_equal(image_broker(k->img, 2)->epoch, old);
     assert_false(image_broker(k->img, 2)->fenced);
 }
 

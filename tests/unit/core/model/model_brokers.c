@@ -31,6 +31,7 @@ struct known {
     uint64_t incarnation, dir, host; // of the process that registered last
     broker_epoch epoch;              // of the registration
     mono_us heard;                   // when it was heard of last
+    bool contacted; // the active controller has heard from it
     bool gone;                       // its process is known to be dead
     log_offset replayed;             // what it has, by its own word; -1 not said yet
     log_offset moved;                // end of what took its leaderships away while it stops; -1 nothing did
@@ -109,7 +110,7 @@ static broker_epoch some_epoch(const struct trial *t, const struct known *b)
 static enum kafka_error expected_of(const struct trial *t, const struct known *b, uint64_t incarnation,
                                     uint64_t dir, uint64_t host)
 {
-    if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) &&
+    if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) && (b->contacted || !b->fenced) &&
         (t->nameless || b->dir != dir || b->host != host))
         return KE_DUPLICATE_BROKER_REGISTRATION;
     for (unsigned i = 0; i < BROKERS && !t->nameless; i++)
@@ -150,10 +151,13 @@ static void registers(struct trial *t, broker_id id)
     b->incarnation = incarnation;
     b->dir = dir;
     b->host = host;
+    b->heard = t->k.c.now;
+    b->contacted = true;
+    if (same) // it keeps its epoch
+        return;
     b->epoch = image_offset(t->k.img); // its registration is the last record
     LM_CHECK(run, "broker-epochs-rise", b->epoch > before, "epoch %lld at offset %lld", (long long)b->epoch,
              (long long)before);
-    b->heard = t->k.c.now;
     b->gone = false;
     b->replayed = b->moved = -1;
     b->epochs[b->epochs_count++ % EPOCHS_MAX] = b->epoch;
@@ -191,13 +195,12 @@ static void beats(struct trial *t, broker_id id)
     lm_note(run, "broker %d beats: epoch %lld, has %lld%s%s", id, (long long)in.broker_epoch,
             (long long)in.current_metadata_offset, in.want_fence ? ", wants a fence" : "",
             in.want_shut_down ? ", wants to stop" : "");
-    enum kafka_error expected = !b->registered                ? KE_STALE_BROKER_EPOCH
-                                : b->epoch != in.broker_epoch ? KE_STALE_BROKER_EPOCH
-                                                              : KE_NONE;
+    enum kafka_error expected = b->registered && b->epoch == in.broker_epoch ? KE_NONE : KE_STALE_BROKER_EPOCH;
     bool may_stop = false;
     if (expected == KE_NONE) {
         b->heard = t->k.c.now;
         b->gone = false;
+        b->contacted = true;
         b->replayed = in.current_metadata_offset;
         may_stop = beat_changes(t, b, id, in.want_fence, in.want_shut_down);
     }
@@ -245,7 +248,7 @@ static void controller_changes(struct trial *t)
     controller_sessions_reset(&t->k.sessions, t->k.c.now);
     for (unsigned i = 0; i < BROKERS; i++) {
         t->b[i].heard = t->k.c.now;
-        t->b[i].gone = false;
+        t->b[i].gone = t->b[i].contacted = false;
         t->b[i].replayed = t->b[i].moved = -1;
     }
 }
