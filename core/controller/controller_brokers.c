@@ -163,7 +163,8 @@ static struct refusal check_registration(struct controller *c,
                                   ".",
                                   in->broker_id, SLICE_ARG(in->cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (in->is_migrating_zk_broker)
-        return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED, "Brokers cannot be migrated from ZooKeeper.");
+        return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED,
+                                  "Brokers cannot be migrated from ZooKeeper.");
     struct refusal no = check_duplicate(c, in, old);
     if (no.code == KE_NONE)
         no = check_features(c, in);

@@ -9,7 +9,8 @@
 static void go_offline(struct partition_change *change, broker_id id, struct record_list *records)
 {
     struct kp_partition_change_record *r =
-        &record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(change->c)->partition_change)->body.partition_change;
+        &record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(change->c)->partition_change)
+             ->body.partition_change;
     r->topic_id = topic_id(change->topic);
     r->partition_id = change->index;
     r->directories = change->directories;

@@ -31,7 +31,7 @@ struct known {
     uint64_t incarnation, dir, host; // of the process that registered last
     broker_epoch epoch;              // of the registration
     mono_us heard;                   // when it was heard of last
-    bool contacted; // the active controller has heard from it
+    bool contacted;                  // the active controller has heard from it
     bool gone;                       // its process is known to be dead
     log_offset replayed;             // what it has, by its own word; -1 not said yet
     log_offset moved;                // end of what took its leaderships away while it stops; -1 nothing did
@@ -110,8 +110,8 @@ static broker_epoch some_epoch(const struct trial *t, const struct known *b)
 static enum kafka_error expected_of(const struct trial *t, const struct known *b, uint64_t incarnation,
                                     uint64_t dir, uint64_t host)
 {
-    if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) && (b->contacted || !b->fenced) &&
-        (t->nameless || b->dir != dir || b->host != host))
+    if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) &&
+        (b->contacted || !b->fenced) && (t->nameless || b->dir != dir || b->host != host))
         return KE_DUPLICATE_BROKER_REGISTRATION;
     for (unsigned i = 0; i < BROKERS && !t->nameless; i++)
         if (&t->b[i] != b && t->b[i].registered && t->b[i].dir == dir)
@@ -195,7 +195,8 @@ static void beats(struct trial *t, broker_id id)
     lm_note(run, "broker %d beats: epoch %lld, has %lld%s%s", id, (long long)in.broker_epoch,
             (long long)in.current_metadata_offset, in.want_fence ? ", wants a fence" : "",
             in.want_shut_down ? ", wants to stop" : "");
-    enum kafka_error expected = b->registered && b->epoch == in.broker_epoch ? KE_NONE : KE_STALE_BROKER_EPOCH;
+    enum kafka_error expected =
+        b->registered && b->epoch == in.broker_epoch ? KE_NONE : KE_STALE_BROKER_EPOCH;
     bool may_stop = false;
     if (expected == KE_NONE) {
         b->heard = t->k.c.now;
