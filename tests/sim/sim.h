@@ -26,6 +26,7 @@ struct sim {
     struct sim_checks *checks;
     uint64_t step;                      // events of the world so far
     bool calm;                          // faults are over: everything must be well soon
+    bool quiet;                         // all clients have finished writing
     bool rest;                          // all clients have left
     FILE *trace;                        // one line an event; NULL: the last lines are kept only
     uint64_t counts[PLAN_KINDS_COUNT];  // events that were executed, by kind
@@ -34,6 +35,7 @@ struct sim {
 
 // A removal that failed is tried again after ten seconds.
 #define SIM_IDLE_MS 14000
+#define SIM_OFFSETS_TOPIC "__consumer_offsets"
 
 // What happened, for checkers and trace. Pointers live for the call only.
 enum sim_note_kind {
@@ -77,7 +79,10 @@ enum sim_admin_kind {
     ADMIN_RECORDS,
     ADMIN_UNREGISTER,
     ADMIN_VOTER_ADD,
-    ADMIN_VOTER_REMOVE
+    ADMIN_VOTER_REMOVE,
+    ADMIN_ELECT_PREFERRED,
+    ADMIN_ELECT_UNCLEAN,
+    ADMIN_REASSIGN,
 };
 struct sim_admin {
     enum sim_admin_kind kind;
@@ -159,7 +164,8 @@ struct sim_note {
     const char *topic;    // name
     struct uuid topic_id; // zero where it is unknown
     int32_t partition;
-    int64_t producer_id; // -1: not idempotent
+    leader_epoch asked_epoch; // produce answer, read: the leader epoch in which the client asked
+    int64_t producer_id;      // -1: not idempotent
     int16_t producer_epoch;
     int32_t sequence; // of the first record; -1
     int32_t acks;     // of a produce

@@ -43,14 +43,15 @@ static void *make(struct sim *s)
     return t;
 }
 
-static const struct bound *bound_of(int16_t api)
+static const struct bound *bound_of(const struct plan *p, int16_t api)
 {
     switch (api) {
     case KP_API_PRODUCE:
+    case KP_API_DELETE_RECORDS: // both wait for followers, which may wait for metadata
+        return plan_is_replicated(p) ? &by_controller : &by_broker;
     case KP_API_FETCH:
     case KP_API_LIST_OFFSETS:
     case KP_API_METADATA:
-    case KP_API_DELETE_RECORDS:
     case KP_API_OFFSET_FOR_LEADER_EPOCH:
     case KP_API_DESCRIBE_CONFIGS:
     case KP_API_DESCRIBE_CLUSTER:
@@ -64,7 +65,7 @@ static const struct bound *bound_of(int16_t api)
 static void check(const struct in_time *t, const struct sim_note *n)
 {
     const struct plan *p = t->sim->plan;
-    const struct bound *b = bound_of(n->request->api);
+    const struct bound *b = bound_of(p, n->request->api);
     mono_us since = b == &by_controller ? t->leader_us : t->well_us;
     if (since == 0 || n->request->since_us < since)
         return;

@@ -128,7 +128,7 @@ static void check_answer(struct disks *d, const struct sim_note *n)
         sim_ledger_find(sim_checks_ledger(d->sim->checks), n->topic_id, n->partition);
     const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
     const struct image_partition *ip = image_partition(img, n->topic_id, n->partition);
-    if (!p || !ip || p->rotted || ip->replicas_count != 1 ||
+    if (!p || !ip || p->rotted || plan_is_replicated(d->sim->plan) ||
         (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)))
         return;
     const struct sim_node *node = NULL;

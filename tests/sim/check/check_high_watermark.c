@@ -31,6 +31,7 @@ struct node_seen {
 };
 struct reader_seen {
     log_offset high_watermark; // as told last
+    leader_epoch epoch;        // by the leader of this epoch
     uint64_t at_ms;            // when
 };
 struct marks {
@@ -119,7 +120,9 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     const struct ledger_partition *l =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), p->topic_id, p->index);
     bool rotten = l && l->rotted; // what is damaged is cut off
-    if (r->life == n->life && !rotten &&
+    // A follower truncates, and a replica that moves away and back starts empty.
+    bool same_log = !plan_is_replicated(m->sim->plan) || (s->role == REPLICA_LEADER && s->epoch == r->epoch);
+    if (r->life == n->life && !rotten && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||
          s->epoch < r->epoch))
         sim_fail(m->sim, NAME,
@@ -181,7 +184,12 @@ static void note(void *state, const struct sim_note *n)
     const struct ledger_partition *p =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), n->topic_id, n->partition);
     uint64_t since = r->at_ms > LEDGER_DOUBT_MS ? r->at_ms - LEDGER_DOUBT_MS : 0;
-    if (n->high_watermark < r->high_watermark && !(p && p->machine_ms && p->machine_ms >= since))
+    // As in Kafka, a new leader reports the high watermark that it learned as a follower until it has its
+    // own.
+    bool same_leader = !plan_is_replicated(m->sim->plan) || n->asked_epoch == r->epoch;
+    r->epoch = n->asked_epoch;
+    if (same_leader && n->high_watermark < r->high_watermark &&
+        !(p && p->machine_ms && p->machine_ms >= since))
         sim_fail(m->sim, NAME, "%s-%d: client %d was told a high watermark of %lld, and of %lld before",
                  n->topic, n->partition, n->client, (long long)n->high_watermark,
                  (long long)r->high_watermark);

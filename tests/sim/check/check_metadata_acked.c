@@ -168,7 +168,7 @@ static void topic_created(struct model *m, const struct reference_batch *b, cons
     if (life_of(m, life.id))
         sim_fail(m->sim, "topic-ids-are-used-once", "the id of topic %s was one of topic %s", life.name,
                  life_of(m, life.id)->name);
-    if (!wished_create(m, life.name))
+    if (!wished_create(m, life.name) && strcmp(life.name, SIM_OFFSETS_TOPIC) != 0)
         sim_fail(m->sim, DURABLE, "offset %lld creates a topic %s that nobody asked for", (long long)b->last,
                  life.name);
     m->topics[m->topics_count++] = life;
@@ -191,6 +191,16 @@ static void partition_made(struct model *m, const struct kp_partition_record *r)
         life->partitions = r->partition_id + 1;
 }
 
+// Configs that the controller writes by itself.
+static bool is_automatic(const struct model *m, const struct config_event *e)
+{
+    if (e->type != CONFIG_RESOURCE_TOPIC && e->type != CONFIG_RESOURCE_BROKER)
+        return true; // its private state
+    if (strstr(e->key, "replication.throttled"))
+        return plan_is_replicated(m->sim->plan);
+    return m->sim->plan->elr && e->name[0] == 0 && strcmp(e->key, "min.insync.replicas") == 0;
+}
+
 static void config_changed(struct model *m, const struct reference_batch *b, const struct kp_config_record *r)
 {
     GROW(m->configs, m->configs_count, m->configs_cap);
@@ -203,7 +213,7 @@ static void config_changed(struct model *m, const struct reference_batch *b, con
     bool is_new = false; // set at the creation
     for (size_t i = m->topics_count; i-- > 0 && m->topics[i].created == b->last;)
         is_new = is_new || strcmp(m->topics[i].name, e.name) == 0;
-    if (!is_new && !wished_config(m, &e))
+    if (!is_new && !is_automatic(m, &e) && !wished_config(m, &e))
         sim_fail(m->sim, DURABLE, "offset %lld %s config %s=%s of '%s', which nobody asked for",
                  (long long)b->last, e.removed ? "removes" : "sets", e.key, e.value, e.name);
 }
@@ -253,7 +263,8 @@ static void take_batch(struct model *m, const struct reference_batch *b)
     arena_reset(&m->arena);
     for (size_t i = 0; i < m->topics_count; i++) {
         struct topic_life *t = &m->topics[i];
-        if (t->partitions != t->partitions_seen && !wished_partitions(m, t->name, t->partitions))
+        if (t->partitions != t->partitions_seen && !wished_partitions(m, t->name, t->partitions) &&
+            strcmp(t->name, SIM_OFFSETS_TOPIC) != 0)
             sim_fail(m->sim, DURABLE, "offset %lld gives topic %s %d partitions, which nobody asked for",
                      (long long)b->last, t->name, t->partitions);
         t->partitions_seen = t->partitions;
@@ -279,14 +290,15 @@ static bool always_there(const struct model *m, const char *name, log_offset fro
     return false;
 }
 
-// Partitions whose brokers were told are there: nothing moves them.
+// Partitions whose brokers were told are there, until a reassignment may have moved them.
 static void check_placement(struct model *m, const struct sim_admin *a, const struct topic_life *t)
 {
     const struct image *img = sim_reference_image(sim_checks_reference(m->sim->checks));
     for (int32_t i = a->placed_from; a->placed && i < a->partitions; i++) {
         const struct image_partition *p = image_partition(img, t->id, i);
         broker_id asked = plan_placed_at(m->sim->plan, a->placed, i);
-        if (p && partition_preferred(p) != asked)
+        if (p && partition_preferred(p) != asked &&
+            (p->partition_epoch == 0 || !plan_is_replicated(m->sim->plan)))
             sim_fail(m->sim, DURABLE, "%s-%d was asked for at broker %d and is at %d", t->name, i, asked,
                      partition_preferred(p));
     }

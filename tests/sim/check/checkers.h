@@ -27,5 +27,8 @@ extern const struct sim_checker check_terms_and_votes;
 extern const struct sim_checker check_voters_committed;
 extern const struct sim_checker check_addresses;
 extern const struct sim_checker check_upkeep;
+extern const struct sim_checker check_elections;
+extern const struct sim_checker check_committed_is_replicated;
+extern const struct sim_checker check_replicas_are_equal;
 
 #endif

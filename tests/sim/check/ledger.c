@@ -114,6 +114,13 @@ static struct ledger_partition *get(struct sim_ledger *l, const struct sim_note 
     return p;
 }
 
+struct ledger_partition *sim_ledger_add(struct sim_ledger *l, const struct image_topic *t, int32_t partition)
+{
+    char name[32];
+    (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic_name(t)));
+    return get(l, &(struct sim_note){.topic = name, .topic_id = topic_id(t), .partition = partition});
+}
+
 size_t sim_ledger_count(const struct sim_ledger *l)
 {
     return l->count;
@@ -267,6 +274,8 @@ static void acked(struct sim_ledger *l, const struct sim_note *n)
         from = *at;
     if (n->error != 0 || n->offset < 0 || n->acks == 0 || is_out_of_reach(l, p, n->offset))
         return;
+    if ((plan_is_replicated(l->sim->plan) && n->acks != -1) || sim_ledger_is_outdated(p, n))
+        return;
     if (!p->served_us)
         p->served_us = world_now(l->sim->world);
     for (uint32_t i = 0; i < n->count; i++) {
@@ -372,6 +381,8 @@ static void was_read(struct sim_ledger *l, const struct sim_note *n)
     struct ledger_partition *p = get(l, n);
     size_t count;
     const struct sim_record *list = sim_checks_records(l->sim->checks, &count);
+    if (sim_ledger_is_outdated(p, n))
+        return;
     if (sim_ledger_is_rotten(l, n)) {
         if (n->client < 0)
             found_again(p, list, count);
@@ -396,8 +407,31 @@ static void older_disk(struct ledger_partition *p)
             p->slots[i].epoch = -1;
 }
 
+void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
+                        enum replica_damage loss)
+{
+    if (loss == DAMAGE_NONE)
+        return;
+    p->loss_epoch = epoch;
+    p->down_ms = p->machine_ms = now_ms(l);
+    if (loss >= DAMAGE_OLD_DISK) {
+        p->disk_ms = p->told_ms = now_ms(l);
+        older_disk(p);
+    }
+}
+
 // Something happened to a broker: to every partition that it holds a replica of.
 enum harm { HARM_PROCESS, HARM_MACHINE, HARM_DISK };
+
+static enum replica_damage damage_of(const struct sim_note *n, const struct image_partition *ip)
+{
+    if (n->kind == NOTE_DISK_CHANGED) {
+        bool assigned = ip && !uuid_is_reserved(partition_directory_of(ip, n->node->id));
+        return n->cause == CAUSE_WIPED && assigned ? DAMAGE_WIPED : DAMAGE_OLD_DISK;
+    }
+    return n->kind == NOTE_FAULT && n->node->running && !n->node->stopping ? DAMAGE_UNFLUSHED
+                                                                           : DAMAGE_POSSIBLE;
+}
 
 static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
 {
@@ -411,6 +445,11 @@ static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
         if (!may_hold(l, p, n->node))
             continue;
         p->down_ms = now_ms(l);
+        if (plan_is_replicated(l->sim->plan)) {
+            if (how != HARM_PROCESS)
+                replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));
+            continue;
+        }
         if (how != HARM_PROCESS)
             p->machine_ms = now_ms(l);
         if (how == HARM_DISK) {
@@ -455,7 +494,7 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
     // What a broker finds no more when it starts may have been in a directory that could not be opened.
     if (directory && strstr(n->text, "offline"))
         harm(l, n, HARM_MACHINE);
-    else if (strstr(n->text, "that this broker no longer has"))
+    else if (strstr(n->text, "that this broker no longer has") && !plan_is_replicated(l->sim->plan))
         harm(l, n, HARM_DISK);
     for (size_t i = 0; i < l->count; i++) {
         struct ledger_partition *p = l->list[i];

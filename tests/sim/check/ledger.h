@@ -4,12 +4,14 @@
 //
 // A slot is filled by an answer to Produce or by a read. A machine crash of a broker that holds the partition
 // may lose what was not flushed; then other records come to stand there, of a newer leader epoch, and the old
-// ones from there on are gone for good: what remains is a prefix.
+// ones from there on are gone for good: what remains is a prefix. In a replicated plan only acks=all fills a
+// slot, and the loss comes with the election of a damaged replica instead of the crash (replica_set.h).
 #ifndef KRAFT_SIM_LEDGER_H
 #define KRAFT_SIM_LEDGER_H
 
 #include "core/base/hmap.h"
 #include "tests/sim/check/check.h"
+#include "tests/sim/check/replica_set.h"
 
 #define LEDGER_DOUBT_MS 10000 // how long what was told may have been under way
 
@@ -52,6 +54,8 @@ struct ledger_partition {
     bool rotted;         // that disk gives wrong bytes: offset and epoch of a batch have no checksum
     struct sim_node *disk_node;        // whose
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
+    struct replica_set replicas;       // replicated plans only
+    leader_epoch loss_epoch;           // begun by the last election that may have lost records; 0: none
     struct hmap sent;                  // number after the highest that a client sent, by client (boxed)
 };
 
@@ -60,6 +64,15 @@ struct sim_ledger *sim_ledger_new(struct sim *s);
 void sim_ledger_free(struct sim_ledger *l);
 void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n); // before the checkers
 struct ledger_partition *sim_ledger_find(struct sim_ledger *l, struct uuid topic_id, int32_t partition);
+// The same, made on first use.
+struct ledger_partition *sim_ledger_add(struct sim_ledger *l, const struct image_topic *t, int32_t partition);
+void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
+                        enum replica_damage loss);
+// A deposed leader may still answer from the history that such an election has ended; that proves nothing.
+static inline bool sim_ledger_is_outdated(const struct ledger_partition *p, const struct sim_note *n)
+{
+    return n->asked_epoch < p->loss_epoch;
+}
 size_t sim_ledger_count(const struct sim_ledger *l);
 struct ledger_partition *sim_ledger_at(struct sim_ledger *l, size_t i); // in order of appearance
 // A rotten disk may give a batch another offset or another epoch without anybody's noticing: such a read

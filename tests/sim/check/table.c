@@ -20,7 +20,11 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_committed_prefix,
     &check_offsets_dense,
     &check_no_duplicate,
-    // both
+    // replication
+    &check_elections,
+    &check_committed_is_replicated,
+    &check_replicas_are_equal,
+    // all of them
     &check_committed_is_durable,
     &check_logs,
     &check_high_watermark,

@@ -52,6 +52,8 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "metadata.log.max.snapshot.interval.ms", p->snapshot_ms);
     add_number(b, "broker.session.timeout.ms", p->session_ms);
     add_number(b, "broker.heartbeat.interval.ms", p->heartbeat_ms);
+    add_number(b, "replica.lag.time.max.ms", p->lag_ms);
+    add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
     strbuf_add_str(b, "auto.create.topics.enable=false\nlog.index.interval.bytes=512\n"
@@ -88,6 +90,8 @@ static void format_disk(void *data)
                             .dirs_count = n->dirs_count,
                             .controller = (n->roles & SIM_CONTROLLER) != 0,
                             .dynamic = n->sim->plan->dynamic,
+                            .elr = n->sim->plan->elr,
+                            .consumer_protocol = plan_is_replicated(n->sim->plan),
                             .voters = c->voters,
                             .voters_count = c->count};
     memcpy(f.dirs, n->dirs, sizeof f.dirs);

@@ -106,6 +106,10 @@ bool sim_node_failures_are_known(struct sim_node *n); // to the active controlle
 bool sim_cluster_member_dir(struct sim_cluster *c, node_id id, struct uuid *dir);
 // Everything wanted is up, unfenced, at one offset. A controller that is no member of the quorum (an
 // observer, a wiped or a removed one) only has to be up: nothing of the log is sent to it.
+bool sim_cluster_nodes_are_well(struct sim_cluster *c, const char **why_not);
+// The nodes are well, and every replicated partition has a leader, a whole ISR and no running reassignment.
 bool sim_cluster_is_well(struct sim_cluster *c, const char **why_not);
+// The node that has this role (PLAN_NODE_MOVE_...) in a running reassignment; NULL: none runs.
+struct sim_node *sim_cluster_mover(struct sim_cluster *c, int role);
 
 #endif

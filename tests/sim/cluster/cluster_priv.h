@@ -13,6 +13,7 @@ struct sim_cluster {
     struct sim_node *nodes[CLUSTER_NODES_MAX]; // in order of index
     unsigned count;                            // of them
     unsigned planned;                          // of the plan; the rest was restored under new ids
+    char why_unwell[200];                      // answer of cluster_partitions_unwell
 };
 
 // A node without a disk; NULL: no room.
@@ -25,5 +26,6 @@ bool cluster_is_first_voter(const struct sim_node *n);
 void cluster_on_death(void *data, struct world_host *h, enum world_death how);
 // meta.properties of a copied disk get the id of the node that the copy is for.
 void cluster_rename_disk(struct sim_node *n);
+const char *cluster_partitions_unwell(struct sim_cluster *c, const struct image *truth); // NULL: all are well
 
 #endif

@@ -4,8 +4,11 @@
 
 #include <stdio.h>
 #include "core/base/assert.h"
+#include "core/protocol/metadata_record.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
+
+#define FEATURE_RECORD_BYTES 64
 
 const char *format_dir_path(unsigned i)
 {
@@ -28,16 +31,39 @@ struct quorum_voter format_voter(node_id id, struct uuid dir, const char *host, 
     return v;
 }
 
+static struct slice feature_record(const char *name, uint8_t out[FEATURE_RECORD_BYTES])
+{
+    struct metadata_record r;
+    metadata_record_init(&r, METADATA_FEATURE_LEVEL, 0);
+    r.body.feature_level.name = slice_str(name);
+    r.body.feature_level.feature_level = 1;
+    MUST(metadata_record_size(&r) <= FEATURE_RECORD_BYTES);
+    int err = metadata_record_encode_into(&r, out);
+    MUST(err == 0);
+    return slice_of(out, metadata_record_size(&r));
+}
+
 int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg *msg)
 {
+    uint8_t bytes[2][FEATURE_RECORD_BYTES];
+    struct slice features[2];
+    uint32_t count = 0;
+    if (f->elr)
+        features[count++] = feature_record("eligible.leader.replicas.version", bytes[0]);
+    if (f->consumer_protocol)
+        features[count++] = feature_record("group.version", bytes[1]);
     int err = 0;
     // The directory of the metadata log gets its meta.properties last, as kraft-format does.
     for (unsigned i = f->dirs_count; i-- > 0 && err == 0;) {
         const char *path = format_dir_path(i);
         char log[64];
         (void)snprintf(log, sizeof log, "%s/__cluster_metadata-0", path);
-        struct raft_format r = {
-            .dynamic = f->dynamic, .voters = f->voters, .voters_count = f->voters_count, .now = 1};
+        struct raft_format r = {.dynamic = f->dynamic,
+                                .voters = f->voters,
+                                .voters_count = f->voters_count,
+                                .values = features,
+                                .values_count = count,
+                                .now = 1};
         struct meta_properties props = {.id = f->id, .directory_id = f->dirs[i]};
         (void)snprintf(props.cluster_id, sizeof props.cluster_id, "%s", f->cluster_id);
         err = fs->ops->mkdir(fs, path);

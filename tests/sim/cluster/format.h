@@ -19,6 +19,7 @@ struct node_format {
     struct uuid dirs[FORMAT_DIRS_MAX]; // their directory.id
     bool controller;                   // the first one gets a metadata log
     bool dynamic;                      // kind of the quorum
+    bool elr, consumer_protocol;       // eligible.leader.replicas.version and group.version are 1
     const struct quorum_voter *voters; // dynamic: the first voters; NULL: it joins a quorum later
     uint32_t voters_count;             // of them
 };

@@ -233,13 +233,23 @@ static const char *unwell_or_down(struct sim_node *n, struct sim_node *active)
     return why && (n->roles & SIM_CONTROLLER) && !is_member(n) ? NULL : why;
 }
 
-bool sim_cluster_is_well(struct sim_cluster *c, const char **why_not)
+bool sim_cluster_nodes_are_well(struct sim_cluster *c, const char **why_not)
 {
     struct sim_node *active = sim_cluster_active(c);
     const char *why = active ? NULL : "there is no active controller";
     for (unsigned i = 0; i < c->count && !why; i++)
         if (c->nodes[i]->wanted)
             why = unwell_or_down(c->nodes[i], active);
+    if (why_not)
+        *why_not = why;
+    return why == NULL;
+}
+
+bool sim_cluster_is_well(struct sim_cluster *c, const char **why_not)
+{
+    const char *why = NULL;
+    if (sim_cluster_nodes_are_well(c, &why) && plan_is_replicated(c->sim->plan))
+        why = cluster_partitions_unwell(c, sim_node_image(sim_cluster_active(c)));
     if (why_not)
         *why_not = why;
     return why == NULL;

@@ -23,11 +23,7 @@
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/sim/load/operator.h"
 
-#define ASK_MS 15000   // patience of the client
-#define SERVER_MS 8000 // that the server is given
-
-// The error of an answer by the kind of operation; details of it go into the operation.
-typedef int (*error_of)(struct operation *op, const void *answer);
+#define ASK_MS 15000 // patience of the client
 
 static void on_answer(struct operation *op, enum wire_outcome outcome, const void *answer, error_of read)
 {
@@ -95,7 +91,10 @@ static int created(struct operation *op, const void *answer)
     if (m->topics_count != 1)
         return KE_UNKNOWN_SERVER_ERROR;
     op->admin.topic_id = m->topics[0].topic_id;
-    return m->topics[0].error_code;
+    int error = m->topics[0].error_code;
+    // The first topics are asked for while brokers still register.
+    bool too_few = error == KE_INVALID_REPLICATION_FACTOR || error == KE_INVALID_REPLICA_ASSIGNMENT;
+    return too_few && plan_is_replicated(op->client->load->sim->plan) ? KE_BROKER_NOT_AVAILABLE : error;
 }
 static void on_created(void *data, enum wire_outcome outcome, const void *answer)
 {
@@ -106,32 +105,38 @@ static void send_create(struct operation *op)
 {
     struct kp_create_topics_request m;
     struct kp_create_topics_request_creatable_topic t;
-    struct kp_create_topics_request_creatable_topic_config configs[2];
+    struct kp_create_topics_request_creatable_topic_config configs[3];
     struct kp_create_topics_request_creatable_replica_assignment assignments[TOPICS_PARTITIONS_MAX];
-    char segment[16];
-    uint32_t segment_bytes = op->client->load->sim->plan->segment_bytes;
+    const struct plan *plan = op->client->load->sim->plan;
+    char segment[16], min_isr[16];
+    uint32_t segment_bytes = plan->segment_bytes;
     (void)snprintf(segment, sizeof segment, "%u", segment_bytes);
     kp_create_topics_request_init(&m);
     kp_create_topics_request_creatable_topic_init(&t);
     t.name = slice_str(op->admin.topic);
     t.num_partitions = op->admin.placed ? -1 : op->admin.partitions;
-    t.replication_factor = op->admin.placed ? -1 : 1;
-    int32_t brokers[TOPICS_PARTITIONS_MAX];
+    t.replication_factor = op->admin.placed ? -1 : (int16_t)plan->replicas;
+    int32_t brokers[TOPICS_PARTITIONS_MAX][PLAN_NODES_MAX];
     for (int32_t i = 0; op->admin.placed && i < op->admin.partitions; i++) {
-        brokers[i] = plan_placed_at(op->client->load->sim->plan, op->admin.placed, i);
+        plan_place(plan, op->admin.placed, i, brokers[i], plan->replicas);
         kp_create_topics_request_creatable_replica_assignment_init(&assignments[i]);
         assignments[i].partition_index = i;
-        assignments[i].broker_ids = &brokers[i];
-        assignments[i].broker_ids_count = 1;
+        assignments[i].broker_ids = brokers[i];
+        assignments[i].broker_ids_count = (int32_t)plan->replicas;
         t.assignments_count++;
     }
     t.assignments = assignments;
     t.configs = configs;
-    for (unsigned i = 0; i < 2; i++)
+    for (unsigned i = 0; i < 3; i++)
         kp_create_topics_request_creatable_topic_config_init(&configs[i]);
     if (op->admin.flushed) {
         configs[t.configs_count].name = slice_str("flush.messages");
         configs[t.configs_count++].value = slice_str("1");
+    }
+    if (plan->min_isr > 1) {
+        (void)snprintf(min_isr, sizeof min_isr, "%u", plan->min_isr);
+        configs[t.configs_count].name = slice_str("min.insync.replicas");
+        configs[t.configs_count++].value = slice_str(min_isr);
     }
     if (segment_bytes) {
         configs[t.configs_count].name = slice_str("internal.segment.bytes");
@@ -139,7 +144,7 @@ static void send_create(struct operation *op)
     }
     m.topics = &t;
     m.topics_count = 1;
-    m.timeout_ms = SERVER_MS;
+    m.timeout_ms = OPERATION_SERVER_MS;
     ask(op, KP_API_CREATE_TOPICS, 7, &m, on_created);
 }
 
@@ -168,7 +173,7 @@ static void send_delete(struct operation *op)
     }
     m.topics = &t;
     m.topics_count = 1;
-    m.timeout_ms = SERVER_MS;
+    m.timeout_ms = OPERATION_SERVER_MS;
     ask(op, KP_API_DELETE_TOPICS, 6, &m, on_deleted);
 }
 
@@ -184,6 +189,7 @@ static void on_partitions(void *data, enum wire_outcome outcome, const void *ans
 
 static void send_partitions(struct operation *op)
 {
+    const struct plan *plan = op->client->load->sim->plan;
     struct kp_create_partitions_request m;
     struct kp_create_partitions_request_create_partitions_topic t;
     kp_create_partitions_request_init(&m);
@@ -191,7 +197,7 @@ static void send_partitions(struct operation *op)
     t.name = slice_str(op->admin.topic);
     t.count = op->admin.partitions;
     struct kp_create_partitions_request_create_partitions_assignment assignments[TOPICS_PARTITIONS_MAX];
-    int32_t brokers[TOPICS_PARTITIONS_MAX];
+    int32_t brokers[TOPICS_PARTITIONS_MAX][PLAN_NODES_MAX];
     const struct topics_topic *known = topics_named(&op->client->topics, op->admin.topic);
     int32_t from = known ? known->count : INT32_MAX;
     t.assignments = NULL;
@@ -199,17 +205,17 @@ static void send_partitions(struct operation *op)
     if (from >= op->admin.partitions) // how many come is not known
         op->admin.placed = 0;
     for (int32_t i = from; op->admin.placed && i < op->admin.partitions; i++) {
-        brokers[i] = plan_placed_at(op->client->load->sim->plan, op->admin.placed, i);
+        plan_place(plan, op->admin.placed, i, brokers[i], plan->replicas);
         kp_create_partitions_request_create_partitions_assignment_init(&assignments[i]);
-        assignments[i].broker_ids = &brokers[i];
-        assignments[i].broker_ids_count = 1;
+        assignments[i].broker_ids = brokers[i];
+        assignments[i].broker_ids_count = (int32_t)plan->replicas;
         t.assignments = &assignments[from];
         t.assignments_count = i - from + 1;
     }
     op->admin.placed_from = op->admin.placed ? from : 0;
     m.topics = &t;
     m.topics_count = 1;
-    m.timeout_ms = SERVER_MS;
+    m.timeout_ms = OPERATION_SERVER_MS;
     ask(op, KP_API_CREATE_PARTITIONS, 3, &m, on_partitions);
 }
 
@@ -291,7 +297,7 @@ static void send_delete_records(struct operation *op, unsigned leader)
     t.partitions_count = 1;
     m.topics = &t;
     m.topics_count = 1;
-    m.timeout_ms = SERVER_MS;
+    m.timeout_ms = OPERATION_SERVER_MS;
     ask_leader(op, leader, KP_API_DELETE_RECORDS, 2, &m, on_records);
 }
 
@@ -415,7 +421,7 @@ static void send_add_voter(struct operation *op)
     l.host = slice_str(host);
     l.port = SIM_CONTROLLER_PORT;
     m.cluster_id = slice_str(SIM_CLUSTER_ID);
-    m.timeout_ms = SERVER_MS;
+    m.timeout_ms = OPERATION_SERVER_MS;
     choose_voter_dir(op);
     m.voter_id = op->admin.broker;
     m.voter_directory_id = op->admin.dir;
@@ -444,13 +450,33 @@ static void send_remove_voter(struct operation *op)
     ask_of_nodes(op, KP_API_REMOVE_RAFT_VOTER, &m, on_voter_removed);
 }
 
+static void on_asked(void *data, enum wire_outcome outcome, const void *answer)
+{
+    struct operation *op = data;
+    on_answer(op, outcome, answer, op->read);
+}
+
+void operation_ask(struct operation *op, unsigned node, int16_t api, int16_t version, const void *body,
+                   error_of read)
+{
+    op->read = read;
+    ask_leader(op, node, api, version, body, on_asked);
+}
+
 void operation_send(struct operation *op)
 {
     static void (*const senders[])(struct operation *) = {
-        [ADMIN_CREATE] = send_create,         [ADMIN_DELETE] = send_delete,
-        [ADMIN_PARTITIONS] = send_partitions, [ADMIN_CONFIG] = send_config,
-        [ADMIN_RECORDS] = send_records,       [ADMIN_UNREGISTER] = send_unregister,
-        [ADMIN_VOTER_ADD] = send_add_voter,   [ADMIN_VOTER_REMOVE] = send_remove_voter,
+        [ADMIN_CREATE] = send_create,
+        [ADMIN_DELETE] = send_delete,
+        [ADMIN_PARTITIONS] = send_partitions,
+        [ADMIN_CONFIG] = send_config,
+        [ADMIN_RECORDS] = send_records,
+        [ADMIN_UNREGISTER] = send_unregister,
+        [ADMIN_VOTER_ADD] = send_add_voter,
+        [ADMIN_VOTER_REMOVE] = send_remove_voter,
+        [ADMIN_ELECT_PREFERRED] = operation_send_elect,
+        [ADMIN_ELECT_UNCLEAN] = operation_send_elect,
+        [ADMIN_REASSIGN] = operation_send_reassign,
     };
     senders[op->admin.kind](op);
 }

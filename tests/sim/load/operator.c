@@ -293,8 +293,12 @@ void operator_event(struct client *c, const struct plan_event *e)
                       e->kind == PLAN_CONFIG_DELETE);
         break;
     case PLAN_RECORDS_DELETE:
-        op = operation_add(c, ADMIN_RECORDS, topic);
+    case PLAN_REASSIGN:
+        op = operation_add(c, e->kind == PLAN_REASSIGN ? ADMIN_REASSIGN : ADMIN_RECORDS, topic);
         op->admin.partition = (int32_t)(e->b < 0 ? 0 : e->b);
+        break;
+    case PLAN_ELECT:
+        (void)operation_add(c, e->a ? ADMIN_ELECT_UNCLEAN : ADMIN_ELECT_PREFERRED, NULL);
         break;
     case PLAN_LEADER_MOVE:
         move_leader(c);

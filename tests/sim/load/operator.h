@@ -13,6 +13,12 @@
 
 #include "tests/sim/load/load_priv.h"
 
+#define OPERATION_SERVER_MS 8000 // that the server is given
+
+struct operation;
+// The error of an answer by the kind of operation; details of it go into the operation.
+typedef int (*error_of)(struct operation *op, const void *answer);
+
 struct operation {
     struct operation *next; // of the client, in order
     struct client *client;  // whose
@@ -25,6 +31,7 @@ struct operation {
     uint64_t retry_ms;      // not before this
     bool under_way;         // a request has no outcome yet
     bool noted;             // NOTE_ADMIN_SENT was sent
+    error_of read;          // of the request that operation_ask sent
     unsigned attempts;      // requests so far
 };
 
@@ -44,6 +51,10 @@ struct operation *operation_add(struct client *c, enum sim_admin_kind kind, cons
 void operation_send(struct operation *op);               // the request of its kind
 void operation_outcome(struct operation *op, int error); // notes it; the operation is gone
 void operation_retry(struct operation *op);
+void operation_ask(struct operation *op, unsigned node, int16_t api, int16_t version, const void *body,
+                   error_of read);
+void operation_send_elect(struct operation *op);
+void operation_send_reassign(struct operation *op);
 bool error_is_unknown(int error);
 bool error_is_for_later(int error);
 // A random question.

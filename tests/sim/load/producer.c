@@ -27,16 +27,17 @@
 
 struct lane;
 struct batch {
-    struct batch *next; // in the lane
-    struct lane *lane;  // whose
-    uint8_t *bytes;     // record batch
-    size_t len;         // of it
-    uint64_t first;     // number of the first record
-    uint32_t count;     // of records
-    uint64_t since_ms;  // when it was made
-    bool sent;          // an attempt is under way
-    bool noted;         // NOTE_PRODUCE_SENT was sent for these bytes
-    bool unknown;       // an attempt may have been carried out
+    struct batch *next;       // in the lane
+    struct lane *lane;        // whose
+    uint8_t *bytes;           // record batch
+    size_t len;               // of it
+    uint64_t first;           // number of the first record
+    uint32_t count;           // of records
+    uint64_t since_ms;        // when it was made
+    leader_epoch asked_epoch; // leader epoch of the last attempt
+    bool sent;                // an attempt is under way
+    bool noted;               // NOTE_PRODUCE_SENT was sent for these bytes
+    bool unknown;             // an attempt may have been carried out
 };
 struct lane {
     struct lane *next;          // of the producer, in order of making
@@ -116,6 +117,7 @@ static struct sim_note note_of(const struct batch *b, enum sim_note_kind kind)
                              .sequence = batch_base_sequence(b->bytes),
                              .acks = p->idempotent ? -1 : l->client->plan.acks,
                              .flushed = topic_is_flushed(l->client->load, l->topic),
+                             .asked_epoch = b->asked_epoch,
                              .first = b->first,
                              .count = b->count,
                              .offset = -1};
@@ -297,6 +299,7 @@ static void send_batch(struct batch *b, unsigned node)
         b->noted = true;
         client_note(c, &n);
     }
+    (void)topics_leader(&c->topics, l->topic_id, l->partition, &b->asked_epoch);
     b->sent = true;
     l->sent_count++;
     // Version 13 names the topic by its id: what was meant for a deleted topic never lands in its successor.

@@ -173,6 +173,7 @@ static void read_batch(struct position *p, const uint8_t *batch, size_t size,
                          .sequence = batch_base_sequence(batch),
                          .count = (uint32_t)batch_count(batch),
                          .offset = batch_base_offset(batch),
+                         .asked_epoch = p->sent_epoch,
                          .high_watermark = d->high_watermark,
                          .log_start = d->log_start_offset,
                          .bytes = slice_of(batch, size)};
@@ -273,7 +274,8 @@ static void on_fetched(void *data, enum wire_outcome outcome, const void *answer
         for (int32_t k = 0; k < m->responses[i].partitions_count; k++) {
             const struct kp_fetch_response_partition_data *d = &m->responses[i].partitions[k];
             struct position *p = reading_find(r, m->responses[i].topic_id, d->partition_index);
-            if (p && p->offset >= 0)
+            // The partition may have moved on to another leader's session meanwhile.
+            if (p && p->offset >= 0 && p->sent_node == s->node)
                 fetched(p, d);
         }
     }
@@ -336,9 +338,12 @@ static void fill(struct making *x, struct session *s)
         leader_epoch epoch = -1;
         bool in = p->session_node == (int)s->node;
         if (wants(p, s->node, &epoch)) {
+            if (!in)
+                leave_session(p);
             if (!in || p->sent_offset != p->offset || p->sent_epoch != epoch)
                 list(x, p, epoch);
             p->session_node = (int)s->node;
+            p->sent_node = s->node;
         } else if (in) {
             forget(x, p);
         }

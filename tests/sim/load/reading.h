@@ -29,6 +29,7 @@ struct position {
     unsigned corrupt;          // answers in a row whose records were damaged
     // what the session of a broker knows of it
     int session_node;        // index of the broker's node; -1: in no session
+    unsigned sent_node;      // that it was last fetched from
     log_offset sent_offset;  // as sent last
     leader_epoch sent_epoch; // as sent last
 };

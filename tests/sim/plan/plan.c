@@ -60,6 +60,20 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
     return (broker_id)(first + hash_u64(draw + (uint64_t)partition) % (plan_nodes(p) - first)) + 1;
 }
 
+uint32_t plan_brokers(const struct plan *p)
+{
+    return p->combined ? plan_nodes(p) : p->brokers;
+}
+
+void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count)
+{
+    broker_id last = (broker_id)plan_nodes(p), id = plan_placed_at(p, draw, partition);
+    for (uint32_t i = 0; i < count; i++) {
+        out[i] = id;
+        id = id < last ? id + 1 : last + 1 - (broker_id)plan_brokers(p);
+    }
+}
+
 void plan_init(struct plan *p)
 {
     *p = (struct plan){.seed = 1,
@@ -68,6 +82,8 @@ void plan_init(struct plan *p)
                        .brokers = 1,
                        .dynamic = true,
                        .topics = 1,
+                       .replicas = 1,
+                       .min_isr = 1,
                        .log_dirs = 1,
                        .data_loops = 1,
                        .faults_ms = 5000,

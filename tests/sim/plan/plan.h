@@ -19,8 +19,12 @@
 #define PLAN_NODES_MAX 16
 #define PLAN_CLIENTS_MAX 16
 #define PLAN_NODE_ACTIVE (-2) // as `node`: whichever controller is active when the time comes
-#define PLAN_TOPICS_MAX 8     // topic numbers
-#define PLAN_EVENTS_MAX 2000  // of a plan
+// As `node`: the event waits for a running reassignment and then hits
+#define PLAN_NODE_MOVE_SOURCE (-3)     // the leader that is copied from
+#define PLAN_NODE_MOVE_TARGET (-4)     // a broker that gains a replica
+#define PLAN_NODE_MOVE_CONTROLLER (-5) // the active controller
+#define PLAN_TOPICS_MAX 8              // topic numbers
+#define PLAN_EVENTS_MAX 2000           // of a plan
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive
@@ -66,7 +70,9 @@ enum plan_mode {
     X(LEADER_MOVE, "leader-move", "the active controller hands over")                                        \
     X(UNREGISTER, "unregister", "broker node is unregistered (stopped first when a)")                        \
     X(VOTER_ADD, "voter-add", "controller node becomes a voter")                                             \
-    X(VOTER_REMOVE, "voter-remove", "controller node is no longer one")
+    X(VOTER_REMOVE, "voter-remove", "controller node is no longer one")                                      \
+    X(ELECT, "elect", "preferred leaders are elected; a: unclean ones where a partition has none")           \
+    X(REASSIGN, "reassign", "topic number a, partition b moves to drawn brokers, or its move is cancelled")
 
 enum plan_kind {
 #define PLAN_KIND_ENUM(name, word, what) PLAN_##name,
@@ -109,6 +115,11 @@ struct plan {
     bool dynamic;            // quorum kind
     uint32_t topics;         // topic numbers 0 .. topics - 1 are used
     uint32_t flushed_topics; // the first so many are created with flush.messages=1
+    uint32_t replicas;       // replication factor of every topic
+    uint32_t min_isr;        // their min.insync.replicas
+    uint32_t lag_ms;         // replica.lag.time.max.ms; 0: default
+    uint32_t balance_s;      // leader.imbalance.check.interval.seconds; 0: default
+    bool elr;                // eligible leader replicas (KIP-966)
     uint32_t log_dirs;       // of each broker
     uint32_t data_loops;     // that serve the clients of each broker
     uint64_t faults_ms;      // faults come within this time
@@ -128,6 +139,7 @@ struct plan_filter {
     bool only;                    // just `kinds`, all of them, instead of a drawn subset
     bool kinds[PLAN_KINDS_COUNT]; // which
     uint64_t faults_ms;           // length; 0: drawn
+    bool replicated;              // every plan has replicated topics, instead of every other one
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL
@@ -144,6 +156,13 @@ bool plan_is_controller(const struct plan *p, int node); // an observer is one, 
 bool plan_is_broker(const struct plan *p, int node);
 // The broker of a partition whose place an operation has drawn: node.id.
 broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id partition);
+// All `count` replicas of that partition, the broker above first.
+void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
+uint32_t plan_brokers(const struct plan *p); // combined nodes included
+static inline bool plan_is_replicated(const struct plan *p)
+{
+    return p->replicas > 1;
+}
 // Does it stay within what a cluster must survive (PLAN_SURVIVE)? NULL, or why not. *event: the one that does
 // not fit, -1: a setting; may be NULL. The run looks again when the time of an event comes.
 const char *plan_limits_broken(const struct plan *p, ssize_t *event);

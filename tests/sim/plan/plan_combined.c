@@ -183,6 +183,54 @@ static void resets_on_a_slow_disk(struct plan_maker *m, uint64_t at)
         add(m, at + between(m, 0, slow), 0, PLAN_RESET, node, 0, 0);
 }
 
+static void crash_of_all(struct plan_maker *m, uint64_t at)
+{
+    for (uint32_t i = 0; i < plan_nodes(m->p); i++)
+        add(m, at, plan_scaled(&m->random, 50, 4000), PLAN_CRASH, (int)i, 0, 0);
+}
+
+// A leader loses its followers but not its clients, so its log grows a tail that must be truncated later.
+static void diverge(struct plan_maker *m, uint64_t at)
+{
+    for (unsigned round = 0; round < 3 && plan_is_replicated(m->p); round++) {
+        int leader = plan_maker_broker(m);
+        uint64_t alone = plan_scaled(&m->random, 100, 4000);
+        struct plan_event cut = {.at_ms = at, .for_ms = alone + 5, .kind = PLAN_CUT, .node = leader};
+        for (cut.other = 0; cut.other < (int)plan_nodes(m->p); cut.other++)
+            if (cut.other != leader && plan_is_broker(m->p, cut.other))
+                plan_maker_add(m, &cut);
+        at += alone;
+        add(m, at, plan_scaled(&m->random, 50, 3000), PLAN_CRASH, leader, 0, 0);
+    }
+}
+
+// All brokers but one stop, then that one loses its unflushed records and is the first to return (KIP-966).
+static void last_replica_standing(struct plan_maker *m, uint64_t at)
+{
+    if (!plan_is_replicated(m->p))
+        return;
+    int last = plan_maker_broker(m);
+    for (int i = 0; i < (int)plan_nodes(m->p); i++)
+        if (i != last && plan_is_broker(m->p, i))
+            add(m, at + between(m, 0, 1000), 4000, PLAN_STOP, i, 0, 0);
+    add(m, at + 2000, 200, PLAN_POWER, last, 0, 0);
+}
+
+static void crash_during_move(struct plan_maker *m, uint64_t at)
+{
+    int victim = PLAN_NODE_MOVE_SOURCE - (int)between(m, 0, 2);
+    add(m, at, plan_scaled(&m->random, 50, 5000), PLAN_CRASH, victim, 0, 0);
+}
+
+// The second request may replace or cancel the move that the crash holds up.
+static void interrupted_reassignment(struct plan_maker *m, uint64_t at)
+{
+    int64_t topic = (int64_t)between(m, 0, m->p->topics - 1), partition = (int64_t)between(m, 0, 5);
+    add(m, at, 0, PLAN_REASSIGN, -1, topic, partition);
+    crash_during_move(m, at);
+    add(m, at + plan_scaled(&m->random, 50, 8000), 0, PLAN_REASSIGN, -1, topic, partition);
+}
+
 struct story {
     void (*tell)(struct plan_maker *m, uint64_t at); // adds its events
     enum plan_kind needs[3];                         // kinds that the run must have
@@ -206,6 +254,10 @@ static const struct story stories[] = {
     {broker_leaves, {PLAN_UNREGISTER, PLAN_CRASH, PLAN_STOP}, 3},
     {active_without_peers, {PLAN_CUT}, 1},
     {resets_on_a_slow_disk, {PLAN_SLOW_DISK, PLAN_RESET}, 2},
+    {crash_of_all, {PLAN_CRASH}, 1},
+    {diverge, {PLAN_CUT, PLAN_CRASH}, 2},
+    {last_replica_standing, {PLAN_STOP, PLAN_POWER}, 2},
+    {interrupted_reassignment, {PLAN_REASSIGN, PLAN_CRASH}, 2},
 };
 
 void plan_make_combined(struct plan_maker *m)

@@ -33,7 +33,7 @@ static int draw_controller(struct plan_maker *m)
     return (int)plan_between(&m->random, 0, m->p->controllers + m->p->observers - 1);
 }
 
-static int draw_broker(struct plan_maker *m)
+int plan_maker_broker(struct plan_maker *m)
 {
     const struct plan *p = m->p;
     uint32_t first = p->combined ? 0 : p->controllers + p->observers;
@@ -59,7 +59,7 @@ static bool needs_node_known(enum plan_kind k) // the active one cannot be meant
 static int draw_target(struct plan_maker *m, struct stream *s)
 {
     if (s->kind == PLAN_UNREGISTER)
-        return draw_broker(m);
+        return plan_maker_broker(m);
     if (s->kind == PLAN_VOTER_ADD || s->kind == PLAN_VOTER_REMOVE)
         return draw_controller(m);
     switch (s->target) {
@@ -68,7 +68,7 @@ static int draw_target(struct plan_maker *m, struct stream *s)
     case TARGET_CONTROLLERS:
         return draw_controller(m);
     case TARGET_BROKERS:
-        return draw_broker(m);
+        return plan_maker_broker(m);
     case TARGET_ACTIVE:
         return needs_node_known(s->kind) ? draw_controller(m) : PLAN_NODE_ACTIVE;
     case TARGET_IN_TURN:
@@ -135,7 +135,7 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         break;
     case PLAN_RESTORE_OLD:
         e->a = (int64_t)plan_scaled(r, 100, 10000);
-        e->b = plan_chance(r, 30) ? 1 + (e->a % 4 == 0) : 0;
+        e->b = plan_chance(r, 30) && !plan_is_replicated(p) ? 1 + (e->a % 4 == 0) : 0;
         break;
     case PLAN_CLOCK_JUMP:
         e->a = signed_of(r, plan_scaled(r, 10, 600000));
@@ -158,9 +158,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
     case PLAN_CONFIG_DELETE:
         e->a = plan_chance(r, 25) ? -1 : (int64_t)plan_between(r, 0, p->topics - 1);
         e->b = (int64_t)plan_between(r, 0, 7);
-        e->node = e->a < 0 ? draw_broker(m) : -1;
+        e->node = e->a < 0 ? plan_maker_broker(m) : -1;
         break;
     case PLAN_RECORDS_DELETE:
+    case PLAN_REASSIGN:
         e->a = (int64_t)plan_between(r, 0, p->topics - 1);
         e->b = (int64_t)plan_between(r, 0, 5);
         break;
@@ -235,6 +236,11 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_PARTITIONS_ADD:
     case PLAN_RECORDS_DELETE:
         return p->topics > 0;
+    case PLAN_ELECT:
+    case PLAN_REASSIGN:
+        return plan_is_replicated(p);
+    case PLAN_READ_ROT: // no checksum covers a batch's offset and epoch, so followers would copy the damage
+        return !plan_is_replicated(p);
     default:
         return true;
     }

@@ -6,8 +6,7 @@
 // old disk under the same id, and wrong bytes on read (a start takes damage in the last second for a torn
 // write). They hit one voter of three or more at a time, and the next one comes when that voter can be whole
 // again. While a voter reads wrong bytes no other voter may lag behind, since what it forgets must be in the
-// logs of all others. A broker's disk may go at any time: its partitions have one replica, and the checkers
-// are told that they are gone.
+// logs of all others. A broker's disk may go at any time: the checkers work out what may be lost with it.
 #include "tests/sim/plan/plan.h"
 
 #define WHOLE_MS 10000 // in which a voter that lost its disk gets it filled again

@@ -98,6 +98,22 @@ static void draw_clients(struct plan *p, struct plan_random *r)
         draw_client(p, r, PLAN_GHOST);
 }
 
+// Three to five brokers.
+static void draw_replication(struct plan *p, struct plan_random *r)
+{
+    uint32_t brokers = (uint32_t)plan_between(r, 3, 5), combined = plan_brokers(p) - p->brokers;
+    p->brokers = brokers > combined ? brokers - combined : 0;
+    p->replicas = plan_chance(r, 75) ? 3 : 2;
+    p->min_isr = plan_chance(r, 70) ? 2 : (uint32_t)plan_between(r, 1, p->replicas);
+    p->elr = plan_chance(r, 75);
+    if (plan_chance(r, 80))
+        p->lag_ms = (uint32_t)plan_scaled(r, 1000, 10000);
+    if (plan_chance(r, 50))
+        p->balance_s = (uint32_t)plan_between(r, 1, 10);
+    p->clients[0].kind = PLAN_IDEMPOTENT_PRODUCER;
+    p->clients[0].acks = -1;
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -117,5 +133,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     draw_clients(p, &r);
     r = plan_random_make(seed, "loops");
     p->data_loops = plan_chance(&r, 35) ? (uint32_t)plan_between(&r, 2, 3) : 1;
+    r = plan_random_make(seed, "replication");
+    if ((plan_chance(&r, 50) || f->replicated) && p->mode == PLAN_SURVIVE)
+        draw_replication(p, &r);
     plan_make_events(p, f);
 }

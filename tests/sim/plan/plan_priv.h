@@ -18,6 +18,7 @@ struct plan_maker {
 };
 void plan_maker_add(struct plan_maker *m, const struct plan_event *e); // drops it where there are too many
 int plan_maker_node(struct plan_maker *m);                             // any
+int plan_maker_broker(struct plan_maker *m);                           // any broker
 // Faults that come together on purpose (plan_combined.c).
 void plan_make_combined(struct plan_maker *m);
 

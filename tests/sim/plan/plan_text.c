@@ -42,6 +42,11 @@ static const struct setting settings[] = {
     FLAG("dynamic", dynamic),
     NUMBER("topics", topics, 0, PLAN_TOPICS_MAX),
     NUMBER("flushed-topics", flushed_topics, 0, PLAN_TOPICS_MAX),
+    NUMBER("replicas", replicas, 1, 5),
+    NUMBER("min-isr", min_isr, 1, 5),
+    NUMBER("lag-ms", lag_ms, 0, 600000),
+    NUMBER("balance-s", balance_s, 0, 3600),
+    FLAG("elr", elr),
     NUMBER("log-dirs", log_dirs, 1, 3),
     NUMBER("data-loops", data_loops, 1, 4),
     WIDE("faults-ms", faults_ms, 1, 24 * 3600 * 1000),
@@ -67,6 +72,20 @@ static const char *const client_words[] = {[PLAN_PRODUCER] = "producer",
                                            [PLAN_ADMIN] = "admin",
                                            [PLAN_GHOST] = "ghost"};
 
+static const char *const role_words[] = {[-PLAN_NODE_ACTIVE] = "active",
+                                         [-PLAN_NODE_MOVE_SOURCE] = "move-source",
+                                         [-PLAN_NODE_MOVE_TARGET] = "move-target",
+                                         [-PLAN_NODE_MOVE_CONTROLLER] = "move-controller"};
+
+// The PLAN_NODE_ constant of this word; 0: none.
+static int role_of(const char *word)
+{
+    for (int role = PLAN_NODE_MOVE_CONTROLLER; role <= PLAN_NODE_ACTIVE; role++)
+        if (strcmp(word, role_words[-role]) == 0)
+            return role;
+    return 0;
+}
+
 static uint64_t get(const struct plan *p, const struct setting *s)
 {
     const char *at = (const char *)p + s->offset;
@@ -89,8 +108,8 @@ static void put(struct plan *p, const struct setting *s, uint64_t value)
 // ---- writing --------------------------------------------------------------------------------------------
 static void write_node(FILE *to, const char *word, int node)
 {
-    if (node == PLAN_NODE_ACTIVE)
-        fprintf(to, " %s=active", word);
+    if (node <= PLAN_NODE_ACTIVE)
+        fprintf(to, " %s=%s", word, role_words[-node]);
     else if (node >= 0)
         fprintf(to, " %s=%d", word, node);
 }
@@ -255,8 +274,8 @@ static int read_event(struct reader *r)
         }
         *value++ = '\0';
         bool is_node = strcmp(word, "node") == 0;
-        if (is_node && strcmp(value, "active") == 0) {
-            e.node = PLAN_NODE_ACTIVE;
+        if (is_node && role_of(value) != 0) {
+            e.node = role_of(value);
             continue;
         }
         if (!parse(value, INT64_MIN, INT64_MAX, &n))
@@ -322,6 +341,8 @@ static const char *whole(const struct plan *p)
         return "too many nodes";
     if (p->brokers == 0 && !p->combined)
         return "no broker";
+    if (p->replicas > plan_brokers(p))
+        return "more replicas than brokers";
     if (p->net_us_min > p->net_us_max || p->disk_us_min > p->disk_us_max)
         return "a range that ends before it begins";
     if (p->flushed_topics > p->topics)

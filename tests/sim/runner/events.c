@@ -10,6 +10,7 @@
 
 #define WHOLE_WAIT_MS 4000 // that a fault which takes promises waits for the other voters to be whole
 #define WHOLE_LOOK_MS 25   // between two looks
+#define MOVE_WAIT_MS 3000  // that a fault waits for a reassignment to run
 
 static const char *name_of(const struct sim_node *n)
 {
@@ -480,6 +481,8 @@ static struct sim_node *target(struct run *r, const struct plan_event *e)
 {
     if (e->node == PLAN_NODE_ACTIVE)
         return sim_cluster_active(r->sim.cluster);
+    if (e->node <= PLAN_NODE_MOVE_SOURCE)
+        return sim_cluster_mover(r->sim.cluster, e->node);
     return e->node < 0 ? NULL : sim_cluster_node(r->sim.cluster, (unsigned)e->node);
 }
 
@@ -536,9 +539,21 @@ static void run_fault(struct run *r, const struct plan_event *e)
     }
 }
 
+static void on_move_look(struct run *r, void *data, uint64_t until)
+{
+    if (r->faults_over)
+        return;
+    if (target(r, data) || run_now_ms(r) >= until)
+        run_fault(r, data);
+    else
+        run_after(r, plan_between(&r->random, 1, 20), on_move_look, data, until);
+}
+
 void run_event(struct run *r, const struct plan_event *e)
 {
-    if (plan_kind_is_fault(e->kind)) {
+    if (plan_kind_is_fault(e->kind) && e->node <= PLAN_NODE_MOVE_SOURCE) {
+        on_move_look(r, (void *)(uintptr_t)e, run_now_ms(r) + MOVE_WAIT_MS);
+    } else if (plan_kind_is_fault(e->kind)) {
         run_fault(r, e);
     } else if (e->kind == PLAN_LEADER_MOVE) {
         leader_move(r, e);

@@ -20,6 +20,7 @@ static const char usage[] =
     "  --fault LIST      only these kinds of faults, all of them in every run: words with commas between\n"
     "                    them, `all`, `none`; where an operation is named, only these operations, too\n"
     "  --break           faults beyond what a cluster must survive: loss must be reported, never silent\n"
+    "  --replicated      replicated topics in every run, instead of every other one (not with --break)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -144,6 +145,9 @@ static bool read_flag(struct options *o, const char *name)
         b->shrink_ms = 1000 * number("--shrink", name + 9);
     else if (strcmp(name, "--break") == 0) {
         o->filter.break_limits = true;
+        add_how(o, name, NULL);
+    } else if (strcmp(name, "--replicated") == 0) {
+        o->filter.replicated = true;
         add_how(o, name, NULL);
     } else
         return false;

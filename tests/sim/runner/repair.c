@@ -9,13 +9,15 @@
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
+#include "tests/sim/check/ledger.h"
 #include "tests/sim/runner/runner.h"
 
 #define ASK_MS 3000     // between two requests of the operator for one node
 #define OLD_LOG_MS 3000 // that the log of a voter with an old disk stands still
 #define OFFLINE_MS 3000 // with a directory offline before a broker is started again
 #define OFFLINE_STARTS_MAX                                                                                   \
-    5 // such starts of a node after the faults: what still fails then is broken for good
+    5                     // such starts of a node after the faults: what still fails then is broken for good
+#define LEADERLESS_MS 100 // with all nodes well, before the operator asks for an unclean election
 #define UNREGISTERED_MS 4000 // without a registration before a broker is started again
 
 static struct sim_node *node_of_member(struct run *r, const struct quorum_member *m)
@@ -272,8 +274,39 @@ static void look_for_offline_dir(struct run *r, struct sim_node *n)
     run_restart_after(r, n, 200);
 }
 
+static bool needs_unclean_election(struct run *r)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    if (!r->faults_over || !plan_is_replicated(r->sim.plan) ||
+        !sim_cluster_nodes_are_well(r->sim.cluster, NULL))
+        return false;
+    const struct image *image = sim_node_image(sim_cluster_active(r->sim.cluster));
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *p = sim_ledger_at(l, i);
+        if (p->replicas.leader < 0 && replica_set_lost_a_disk(&p->replicas) &&
+            image_topic(image, p->topic_id))
+            return true;
+    }
+    return false;
+}
+
+// A partition whose last in-sync replica lost its disk has no leader until the operator accepts the loss.
+static void look_for_leaderless(struct run *r)
+{
+    if (!needs_unclean_election(r)) {
+        r->leaderless_ms = 0;
+    } else if (r->leaderless_ms == 0) {
+        r->leaderless_ms = run_now_ms(r);
+    } else if (run_now_ms(r) - r->leaderless_ms > LEADERLESS_MS) {
+        r->leaderless_ms = 0;
+        sim_load_operate(r->sim.load,
+                         &(struct plan_event){.kind = PLAN_ELECT, .node = -1, .other = -1, .a = 1});
+    }
+}
+
 void run_repair_tick(struct run *r)
 {
+    look_for_leaderless(r);
     run_loss_tick(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);

@@ -29,7 +29,7 @@ static bool in_time(const struct shrinker *s)
 // Keeps `p` when it fails as the first one did; frees it otherwise.
 static bool try_plan(struct shrinker *s, struct plan *p)
 {
-    if (!in_time(s)) {
+    if (!in_time(s) || p->replicas > plan_brokers(p)) {
         plan_free(p);
         return false;
     }
@@ -176,6 +176,7 @@ static void shrink_settings(struct shrinker *s)
         p.faults_ms = end;
         (void)try_plan(s, &p);
     }
+    try_setting(s, offsetof(struct plan, balance_s), 0);
     try_setting(s, offsetof(struct plan, log_dirs), 1);
     try_setting(s, offsetof(struct plan, data_loops), 1);
     try_setting(s, offsetof(struct plan, flushed_topics), 0);

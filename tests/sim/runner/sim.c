@@ -253,6 +253,7 @@ static void end(struct run *r)
     sim_trace(s, "run", "all is well, clients finish");
     sim_load_stop(s->load);
     settle(r, s->plan->settle_ms, load_is_idle);
+    s->quiet = true;
     become_well(r);
     sim_trace(s, "run", "everything is read");
     sim_load_final_read(s->load);

@@ -114,10 +114,17 @@ static const char *const cause_words[] = {
     [CAUSE_ROTTED] = "rots",
 };
 static const char *const admin_words[] = {
-    [ADMIN_CREATE] = "create",         [ADMIN_DELETE] = "delete",
-    [ADMIN_PARTITIONS] = "partitions", [ADMIN_CONFIG] = "config",
-    [ADMIN_RECORDS] = "records",       [ADMIN_UNREGISTER] = "unregister",
-    [ADMIN_VOTER_ADD] = "voter-add",   [ADMIN_VOTER_REMOVE] = "voter-remove",
+    [ADMIN_CREATE] = "create",
+    [ADMIN_DELETE] = "delete",
+    [ADMIN_PARTITIONS] = "partitions",
+    [ADMIN_CONFIG] = "config",
+    [ADMIN_RECORDS] = "records",
+    [ADMIN_UNREGISTER] = "unregister",
+    [ADMIN_VOTER_ADD] = "voter-add",
+    [ADMIN_VOTER_REMOVE] = "voter-remove",
+    [ADMIN_ELECT_PREFERRED] = "elect-preferred",
+    [ADMIN_ELECT_UNCLEAN] = "elect-unclean",
+    [ADMIN_REASSIGN] = "reassign",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)

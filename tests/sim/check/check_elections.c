@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// elections-are-safe: a replica that may lack committed records leads only where no better one is known, or
+// where the operator asked for an unclean election. The ledger learns from here what an election may lose.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/metadata/replay.h"
+#include "core/protocol/metadata_record.h"
+#include "core/record/batch.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/reference.h"
+
+#define NAME "elections-are-safe"
+
+struct elections {
+    struct sim *sim;
+    size_t seen;        // committed batches that were looked at
+    bool unclean_asked; // by the operator, after the faults
+};
+
+static void *make(struct sim *s)
+{
+    struct elections *e = calloc(1, sizeof *e);
+    MUST(e != NULL);
+    e->sim = s;
+    return e;
+}
+
+static void follow(struct elections *e, const struct image *img, struct uuid topic, partition_id index)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
+    struct ledger_partition *p = sim_ledger_add(ledger, image_topic(img, topic), index);
+    const struct image_partition *now = image_partition(img, topic, index);
+    bool unclean_allowed = e->unclean_asked && replica_set_lost_a_disk(&p->replicas);
+    struct election_verdict v = replica_set_update(&p->replicas, img, now);
+    sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
+              now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
+              now->replicas_count, v.loss ? ", may lose records" : "");
+    if (v.unsafe && !unclean_allowed)
+        sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
+                 now->epoch, v.unsafe);
+    sim_ledger_elected(ledger, p, now->epoch, v.loss);
+}
+
+// One batch may change a partition several times, so its records are replayed one by one.
+static void follow_batch(struct elections *e, const struct image *before, const struct reference_batch *b)
+{
+    struct image_builder *at = image_builder_create(before);
+    struct arena arena;
+    struct record_iter it;
+    struct record rec;
+    arena_init(&arena);
+    record_iter_init(&it, b->bytes, NULL, NULL);
+    while (record_iter_next(&it, &rec, NULL) == 0) {
+        struct metadata_record m;
+        int err = metadata_record_decode(&m, rec.value, &arena, NULL);
+        if (err == 0)
+            err = image_replay(at, &m, rec.offset, b->epoch, NULL);
+        MUST(err == 0);
+        if (m.type == METADATA_PARTITION)
+            follow(e, image_builder_peek(at), m.body.partition.topic_id, m.body.partition.partition_id);
+        if (m.type == METADATA_PARTITION_CHANGE)
+            follow(e, image_builder_peek(at), m.body.partition_change.topic_id,
+                   m.body.partition_change.partition_id);
+    }
+    record_iter_fini(&it);
+    arena_fini(&arena);
+    image_builder_drop(at);
+}
+
+static void changed(void *state, struct sim_node *n, unsigned what)
+{
+    struct elections *e = state;
+    struct sim_reference *r = sim_checks_reference(e->sim->checks);
+    for (; plan_is_replicated(e->sim->plan) && e->seen < sim_reference_count(r); e->seen++) {
+        const struct reference_batch *b = sim_reference_batch(r, e->seen);
+        if (e->seen > 0 && !batch_is_control(b->bytes))
+            follow_batch(e, sim_reference_batch(r, e->seen - 1)->after, b);
+    }
+}
+
+static void note(void *state, const struct sim_note *n)
+{
+    struct elections *e = state;
+    e->unclean_asked |= n->kind == NOTE_ADMIN_SENT && n->admin->kind == ADMIN_ELECT_UNCLEAN;
+}
+
+const struct sim_checker check_elections = {
+    .name = NAME,
+    .what = "a replica that may lack committed records leads only where no better one is known",
+    .make = make,
+    .note = note,
+    .changed = changed,
+    .drop = free,
+};

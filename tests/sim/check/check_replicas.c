@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// committed-is-replicated and replicas-are-equal: what the followers hold.
+//
+// Both look at the replicas themselves, so a bug shows even if no failover follows it.
+#include "core/record/batch.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/replica.h"
+
+#define REPLICATED "committed-is-replicated"
+#define EQUAL "replicas-are-equal"
+
+static void *make(struct sim *s)
+{
+    return s;
+}
+
+// ---- when a record is acknowledged or read ----
+static void note(void *state, const struct sim_note *n)
+{
+    struct sim *s = state;
+    bool acked = n->kind == NOTE_PRODUCE_ANSWER && n->error == 0 && n->acks == -1 && n->offset >= 0;
+    if (!plan_is_replicated(s->plan) || !(acked || n->kind == NOTE_READ))
+        return;
+    const struct ledger_partition *p =
+        sim_ledger_find(sim_checks_ledger(s->checks), n->topic_id, n->partition);
+    if (sim_ledger_is_outdated(p, n))
+        return;
+    for (broker_id id = 1; id <= (broker_id)sim_cluster_count(s->cluster); id++) {
+        const struct partition *r = sim_node_replica(sim_broker(s, id), n->topic_id, n->partition);
+        if (r && replica_set_must_hold(&p->replicas, id) && plog_end_offset(r->log) < n->offset + n->count)
+            sim_fail(s, REPLICATED,
+                     "%s-%d: offset %lld was %s, but broker %d may lead and its log ends at %lld", n->topic,
+                     n->partition, (long long)(n->offset + n->count - 1), acked ? "acknowledged" : "read", id,
+                     (long long)plog_end_offset(r->log));
+    }
+}
+
+const struct sim_checker check_committed_is_replicated = {
+    .name = REPLICATED,
+    .what =
+        "every in-sync or eligible replica has a record by the time it is acknowledged with acks=all or read",
+    .make = make,
+    .note = note,
+};
+
+// ---- at the end ----
+struct replica_files {
+    broker_id id;                        // whose
+    const struct partition_state *state; // offsets
+    const struct vfs_faulty *disk;       // of that broker
+    char dir[300];                       // of the log
+    struct disk_log_cursor cursor;       // of the walk
+};
+
+static struct replica_files files_of(struct sim *s, const struct ledger_partition *p, broker_id id)
+{
+    const struct sim_node *n = sim_broker(s, id);
+    const struct partition *r = sim_node_replica(n, p->topic_id, p->partition);
+    if (!r)
+        sim_fail(s, EQUAL, "%s-%d: broker %d is in the ISR and has no log", p->topic, p->partition, id);
+    struct replica_files f = {.id = id, .state = &r->state, .disk = world_host_disk(n->host)};
+    (void)snprintf(f.dir, sizeof f.dir, "%s/%s-%d", log_dir_path(plog_dir(r->log)), p->topic, p->partition);
+    return f;
+}
+
+static void compare(struct sim *s, struct replica_files leader, struct replica_files follower)
+{
+    log_offset at = leader.state->log_start;
+    if (follower.state->log_start > at)
+        at = follower.state->log_start;
+    while (at < leader.state->high_watermark) {
+        struct slice want = disk_log_find(leader.disk, leader.dir, at, false, &leader.cursor);
+        struct slice have = disk_log_find(follower.disk, follower.dir, at, false, &follower.cursor);
+        if (slice_is_null(want) || !slice_equal(want, have))
+            sim_fail(s, EQUAL,
+                     "%s of broker %d differs from leader %d at offset %lld (batches of %zu and %zu bytes)",
+                     follower.dir, follower.id, leader.id, (long long)at, have.len, want.len);
+        at = batch_next_offset(want.data);
+    }
+}
+
+static void at_end(void *state)
+{
+    struct sim *s = state;
+    struct sim_ledger *l = sim_checks_ledger(s->checks);
+    const struct image *img = sim_reference_image(sim_checks_reference(s->checks));
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *p = sim_ledger_at(l, i);
+        const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
+        if (!ip || ip->leader < 0 ||
+            strcmp(p->topic, SIM_OFFSETS_TOPIC) == 0) // each replica compacts by itself
+            continue;
+        for (unsigned k = 0; k < ip->isr_count; k++)
+            if (partition_isr(ip)[k] != ip->leader)
+                compare(s, files_of(s, p, ip->leader), files_of(s, p, partition_isr(ip)[k]));
+    }
+}
+
+const struct sim_checker check_replicas_are_equal = {
+    .name = EQUAL,
+    .what = "at the end, the segment files of all replicas agree byte for byte up to the high watermark",
+    .make = make,
+    .at_end = at_end,
+};

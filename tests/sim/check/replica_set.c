@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tracks damaged replicas through ISR changes and judges each election.
+#include "tests/sim/check/replica_set.h"
+
+#include "core/base/assert.h"
+
+static uint32_t bit(broker_id id)
+{
+    MUST(id >= 0 && id < REPLICA_SET_IDS);
+    return 1u << id;
+}
+
+static uint32_t bits(const broker_id *ids, unsigned count)
+{
+    uint32_t all = 0;
+    for (unsigned i = 0; i < count; i++)
+        all |= bit(ids[i]);
+    return all;
+}
+
+static broker_epoch epoch_of(const struct image *img, broker_id id)
+{
+    const struct image_broker *b = image_broker(img, id);
+    return b ? b->epoch : -1;
+}
+
+void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id, enum replica_damage how)
+{
+    if (how > r->of[id].damage)
+        r->of[id].damage = how;
+    r->of[id].epoch = epoch_of(img, id);
+}
+
+// Until the broker registers again, records that name it are about the process from before the damage.
+static bool is_back_damaged(const struct replica_set *r, const struct image *img, broker_id id)
+{
+    return r->of[id].damage != DAMAGE_NONE && r->of[id].epoch != epoch_of(img, id);
+}
+
+bool replica_set_must_hold(const struct replica_set *r, broker_id id)
+{
+    return ((r->isr | r->elr) & bit(id)) && r->of[id].damage == DAMAGE_NONE;
+}
+
+bool replica_set_lost_a_disk(const struct replica_set *r)
+{
+    for (broker_id id = 0; id < REPLICA_SET_IDS; id++)
+        if (r->of[id].damage >= DAMAGE_OLD_DISK)
+            return true;
+    return false;
+}
+
+static struct election_verdict judge(const struct replica_set *r, const struct image *img,
+                                     const struct image_partition *p)
+{
+    if (!((r->isr | r->elr) & bit(p->leader)) && p->leader != r->last_leader)
+        return (struct election_verdict){DAMAGE_OLD_DISK,
+                                         "was neither in sync, eligible nor the last leader"};
+    struct election_verdict v = {is_back_damaged(r, img, p->leader) ? r->of[p->leader].damage : DAMAGE_NONE,
+                                 NULL};
+    for (unsigned i = 0; i < p->replicas_count; i++) {
+        broker_id other = partition_replicas(p)[i];
+        if (v.loss >= DAMAGE_UNFLUSHED && replica_set_must_hold(r, other))
+            v.unsafe = "may have lost records that another in-sync or eligible replica holds";
+        else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK &&
+                 !uuid_is_reserved(partition_directory(p, i)))
+            v.unsafe = "has lost its log, while another replica has one";
+    }
+    return v;
+}
+
+struct election_verdict replica_set_update(struct replica_set *r, const struct image *img,
+                                           const struct image_partition *p)
+{
+    struct election_verdict v = {DAMAGE_NONE, NULL};
+    uint32_t isr = bits(partition_isr(p), p->isr_count),
+             replicas = bits(partition_replicas(p), p->replicas_count);
+    // The record that completes a reassignment may add a replica to the ISR and elect it.
+    uint32_t joined = r->leader > 0 && p->recovery == RECOVERY_RECOVERED ? isr & ~r->isr : 0;
+    bool elected = p->leader >= 0 && p->leader != r->leader && r->last_leader != 0;
+    if (elected && !(joined & bit(p->leader) && !(replicas & bit(r->leader))))
+        v = judge(r, img, p);
+    for (broker_id id = 0; id < REPLICA_SET_IDS; id++)
+        if (!(replicas & bit(id)) || ((id == p->leader || (joined & bit(id))) && is_back_damaged(r, img, id)))
+            r->of[id].damage = DAMAGE_NONE;
+    r->isr = isr;
+    r->elr = bits(partition_elr(p), p->elr_count);
+    r->leader = p->leader;
+    if (p->leader >= 0)
+        r->last_leader = p->leader;
+    return v;
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which replicas of a partition must hold every committed record, given the faults and the metadata so far.
+//
+// A fault that may take data from a broker damages its replicas. That alone excuses nothing: committed
+// records may be lost only when a damaged or out-of-sync replica becomes the leader, and only where the
+// controller had no better choice (elections-are-safe). A replica is whole again once it rejoins the ISR.
+#ifndef KRAFT_SIM_REPLICA_SET_H
+#define KRAFT_SIM_REPLICA_SET_H
+
+#include "core/metadata/image.h"
+
+#define REPLICA_SET_IDS 32 // broker ids of a run are below this
+
+enum replica_damage {
+    DAMAGE_NONE,
+    DAMAGE_POSSIBLE,  // as DAMAGE_UNFLUSHED, but the broker may rightly report a clean shutdown
+    DAMAGE_UNFLUSHED, // what was not flushed may be gone
+    DAMAGE_OLD_DISK,  // anything may be gone, and nobody can tell
+    DAMAGE_WIPED,     // the log is gone, and the controller can tell from the directory id
+};
+
+struct replica_set {
+    broker_id leader;      // as committed; -1: none
+    broker_id last_leader; // the most recent one; 0 before the first record
+    uint32_t isr, elr;     // bits by broker id
+    struct {
+        enum replica_damage damage; // the worst since it was last in sync
+        broker_epoch epoch;         // of the last process that ran before that
+    } of[REPLICA_SET_IDS];          // by broker id
+};
+
+// What a change of leader means for committed records.
+struct election_verdict {
+    enum replica_damage loss; // what may be lost now
+    const char *unsafe;       // why only an unclean election may do this; NULL: any election may
+};
+
+void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id,
+                        enum replica_damage how);
+// Follows one committed record; `p` is the partition in `img`, the image behind that record.
+struct election_verdict replica_set_update(struct replica_set *r, const struct image *img,
+                                           const struct image_partition *p);
+bool replica_set_must_hold(const struct replica_set *r, broker_id id); // undamaged, and in the ISR or ELR
+bool replica_set_lost_a_disk(const struct replica_set *r);
+
+#endif

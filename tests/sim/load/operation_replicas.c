@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Admin requests that move leaders and replicas.
+#include "core/protocol/gen/alter_partition_reassignments_request.h"
+#include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/elect_leaders_request.h"
+#include "core/protocol/gen/elect_leaders_response.h"
+#include "core/protocol/gen/errors.h"
+#include "tests/sim/load/operator.h"
+
+static int elected(struct operation *op, const void *answer)
+{
+    return ((const struct kp_elect_leaders_response *)answer)->error_code;
+}
+
+void operation_send_elect(struct operation *op)
+{
+    struct kp_elect_leaders_request m = {.election_type = op->admin.kind == ADMIN_ELECT_UNCLEAN ? 1 : 0,
+                                         .topic_partitions_count = -1,
+                                         .timeout_ms = OPERATION_SERVER_MS};
+    operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ELECT_LEADERS, 2, &m, elected);
+}
+
+static int reassigned(struct operation *op, const void *answer)
+{
+    const struct kp_alter_partition_reassignments_response *m = answer;
+    if (m->error_code != KE_NONE)
+        return m->error_code;
+    bool one = m->responses_count == 1 && m->responses[0].partitions_count == 1;
+    return one ? m->responses[0].partitions[0].error_code : KE_UNKNOWN_SERVER_ERROR;
+}
+
+// Most requests keep the replication factor; some change it, and some cancel the running move.
+void operation_send_reassign(struct operation *op)
+{
+    struct client *c = op->client;
+    const struct plan *plan = c->load->sim->plan;
+    const struct topics_topic *known = topics_named(&c->topics, op->admin.topic);
+    uint32_t count =
+        client_chance(c, 70) ? plan->replicas : (uint32_t)client_between(c, 1, plan_brokers(plan));
+    bool cancel = client_chance(c, 15);
+    broker_id replicas[PLAN_NODES_MAX];
+    plan_place(plan, client_random(c), 0, replicas, count);
+    if (known && known->count > 0)
+        op->admin.partition %= known->count;
+    struct kp_alter_partition_reassignments_request_reassignable_partition p = {
+        .partition_index = op->admin.partition,
+        .replicas = cancel ? NULL : replicas,
+        .replicas_count = cancel ? -1 : (int32_t)count};
+    struct kp_alter_partition_reassignments_request_reassignable_topic t = {
+        .name = slice_str(op->admin.topic), .partitions = &p, .partitions_count = 1};
+    struct kp_alter_partition_reassignments_request m = {.timeout_ms = OPERATION_SERVER_MS,
+                                                         .allow_replication_factor_change = true,
+                                                         .topics = &t,
+                                                         .topics_count = 1};
+    operation_ask(op, topics_any_broker(&c->topics), KP_API_ALTER_PARTITION_REASSIGNMENTS, 1, &m, reassigned);
+}
