@@ -35,6 +35,8 @@ struct sim {
 
 // A removal that failed is tried again after ten seconds.
 #define SIM_IDLE_MS 14000
+#define SIM_GROUP_SESSION_MS 3000 // session and rebalance timeout of group members
+#define SIM_GROUP_HEARTBEAT_MS 400
 #define SIM_OFFSETS_TOPIC "__consumer_offsets"
 
 // What happened, for checkers and trace. Pointers live for the call only.
@@ -44,12 +46,15 @@ enum sim_note_kind {
     NOTE_DISK_CHANGED,   // node: its disk was wiped, rotted, restored (`cause`): what it held may be gone
     NOTE_PRODUCE_SENT,   // client, topic, partition, first/count of its record numbers
     NOTE_PRODUCE_ANSWER, // the same, `error` (kafka error; -1: unknown outcome), `offset` base when 0
-    NOTE_READ,       // client, topic, partition, `bytes` = one batch as fetched, at offset; `high_watermark`
-    NOTE_READ_ERROR, // client, topic, partition, error
-    NOTE_ADMIN_SENT, // client, admin
-    NOTE_ADMIN_ANSWER, // client, admin, error (-1: unknown outcome)
-    NOTE_VOTERS,       // client: DescribeQuorum was answered without an error: `voters`
-    NOTE_ADDRESSES,    // client, node: it has answered DescribeCluster: `addresses`
+    NOTE_READ,        // client, topic, partition, `bytes` = one batch as fetched, at offset; `high_watermark`
+    NOTE_READ_ERROR,  // client, topic, partition, error
+    NOTE_COMMIT_SENT, // client, partition, group: OffsetCommit of `offset`, which counts all commits from 1
+    NOTE_COMMIT_ANSWER,  // the same, `error`; there is none for an unknown outcome
+    NOTE_OFFSET_FETCHED, // client, partition, group, error: the coordinator has `offset`
+    NOTE_ADMIN_SENT,     // client, admin
+    NOTE_ADMIN_ANSWER,   // client, admin, error (-1: unknown outcome)
+    NOTE_VOTERS,         // client: DescribeQuorum was answered without an error: `voters`
+    NOTE_ADDRESSES,      // client, node: it has answered DescribeCluster: `addresses`
     NOTE_GHOST,   // a request of a dead incarnation or epoch was obeyed or refused: `text`, error, `obeyed`
     NOTE_CALM,    // faults are over
     NOTE_WELL,    // everything is well, and nothing is done any more that changes that
@@ -137,6 +142,12 @@ struct sim_request {
     mono_us since_us; // when it was sent, or when all before it on its connection had their outcome
 };
 
+// An OffsetCommit or OffsetFetch of a group member.
+struct sim_group_request {
+    mono_us sent_us;  // when it left
+    mono_us owned_us; // commit: since when the member has owned the partition
+};
+
 // An answer that tells of metadata.
 struct sim_told {
     int16_t api;        // key
@@ -182,6 +193,7 @@ struct sim_note {
     const struct sim_voters *voters;
     const struct sim_addresses *addresses;
     const struct sim_request *request;
+    const struct sim_group_request *group;
     const struct sim_told *told;
     const struct sim_held *held; // of an orderly death: what the node did not give back
     const struct plan_event *event;

@@ -24,6 +24,9 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_elections,
     &check_committed_is_replicated,
     &check_replicas_are_equal,
+    // consumer groups
+    &check_commits_are_durable,
+    &check_one_owner,
     // all of them
     &check_committed_is_durable,
     &check_logs,

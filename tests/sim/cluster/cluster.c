@@ -33,6 +33,20 @@ static void add_quorum(struct strbuf *b, const struct sim *s)
     strbuf_add_char(b, '\n');
 }
 
+// Short timeouts, and one offsets partition that rolls and is compacted every few seconds.
+static void add_groups(struct strbuf *b, const struct plan *p)
+{
+    add_number(b, "group.min.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.consumer.min.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.consumer.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.consumer.min.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
+    add_number(b, "group.consumer.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
+    add_number(b, "min.insync.replicas", p->min_isr);
+    strbuf_add_str(b,
+                   "group.initial.rebalance.delay.ms=200\noffsets.topic.num.partitions=1\nlog.roll.ms=3000\n"
+                   "log.cleaner.backoff.ms=1000\nlog.cleaner.min.cleanable.ratio=0.1\n");
+}
+
 void cluster_write_properties(struct sim_node *n)
 {
     const struct plan *p = n->sim->plan;
@@ -54,6 +68,8 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "broker.heartbeat.interval.ms", p->heartbeat_ms);
     add_number(b, "replica.lag.time.max.ms", p->lag_ms);
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
+    if (plan_has_group(p))
+        add_groups(b, p);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
     strbuf_add_str(b, "auto.create.topics.enable=false\nlog.index.interval.bytes=512\n"

@@ -123,6 +123,9 @@ static const struct client_type *type_of(enum plan_client_kind kind)
         return &operator_type;
     case PLAN_GHOST:
         return &ghost_type;
+    case PLAN_CLASSIC_MEMBER:
+    case PLAN_CONSUMER_MEMBER:
+        return &member_type;
     }
     return NULL;
 }

@@ -50,10 +50,12 @@ struct sim_load {
     struct client *operator_client;           // carries out the plan's events
     struct client *reader;                    // of the end; NULL before
     uint64_t operations;                      // numbers given to admin operations
+    int64_t commits;                          // offsets committed by group members
     char waiting[300];                        // answer of sim_load_waiting_for
 };
 
-extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, reader_type;
+extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, member_type,
+    reader_type;
 
 uint64_t client_random(struct client *c);
 uint64_t client_between(struct client *c, uint64_t min, uint64_t max); // inclusive

@@ -60,6 +60,14 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
     return (broker_id)(first + hash_u64(draw + (uint64_t)partition) % (plan_nodes(p) - first)) + 1;
 }
 
+bool plan_has_group(const struct plan *p)
+{
+    for (uint32_t i = 0; i < p->clients_count; i++)
+        if (p->clients[i].kind == PLAN_CLASSIC_MEMBER || p->clients[i].kind == PLAN_CONSUMER_MEMBER)
+            return true;
+    return false;
+}
+
 uint32_t plan_brokers(const struct plan *p)
 {
     return p->combined ? plan_nodes(p) : p->brokers;

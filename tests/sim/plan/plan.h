@@ -25,6 +25,10 @@
 #define PLAN_NODE_MOVE_CONTROLLER (-5) // the active controller
 #define PLAN_TOPICS_MAX 8              // topic numbers
 #define PLAN_EVENTS_MAX 2000           // of a plan
+// The topic that group members subscribe to; no drawn event changes it.
+#define PLAN_GROUP_TOPIC PLAN_TOPICS_MAX
+#define PLAN_GROUP_TOPIC_NAME "t8"
+#define PLAN_GROUP_PARTITIONS 4
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive
@@ -94,7 +98,15 @@ struct plan_event {
     int64_t a, b;        // see PLAN_KINDS
 };
 
-enum plan_client_kind { PLAN_PRODUCER, PLAN_IDEMPOTENT_PRODUCER, PLAN_CONSUMER, PLAN_ADMIN, PLAN_GHOST };
+enum plan_client_kind {
+    PLAN_PRODUCER,
+    PLAN_IDEMPOTENT_PRODUCER,
+    PLAN_CONSUMER,
+    PLAN_ADMIN,
+    PLAN_GHOST,
+    PLAN_CLASSIC_MEMBER,
+    PLAN_CONSUMER_MEMBER
+};
 struct plan_client {
     enum plan_client_kind kind;
     uint32_t pace_ms;     // mean pause between its operations
@@ -158,6 +170,7 @@ bool plan_is_broker(const struct plan *p, int node);
 broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id partition);
 // All `count` replicas of that partition, the broker above first.
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
+bool plan_has_group(const struct plan *p);
 uint32_t plan_brokers(const struct plan *p); // combined nodes included
 static inline bool plan_is_replicated(const struct plan *p)
 {

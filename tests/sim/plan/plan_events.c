@@ -294,6 +294,12 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
         e.b = (int64_t)plan_scaled(&m.random, 1, 6);
         plan_maker_add(&m, &e);
     }
+    if (plan_has_group(p))
+        plan_maker_add(&m, &(struct plan_event){.kind = PLAN_TOPIC_CREATE,
+                                                .node = -1,
+                                                .other = -1,
+                                                .a = PLAN_GROUP_TOPIC,
+                                                .b = PLAN_GROUP_PARTITIONS});
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
         m.random = plan_random_make(p->seed, plan_kind_word((enum plan_kind)k));
         if (m.kinds[k])

@@ -114,6 +114,16 @@ static void draw_replication(struct plan *p, struct plan_random *r)
     p->clients[0].acks = -1;
 }
 
+// Members of one protocol, of the other, or of both.
+static void draw_group(struct plan *p, struct plan_random *r)
+{
+    uint32_t classic_percent = 50 * (uint32_t)plan_between(r, 0, 2);
+    for (uint64_t left = plan_between(r, 2, 4); left > 0; left--) {
+        draw_client(p, r, plan_chance(r, classic_percent) ? PLAN_CLASSIC_MEMBER : PLAN_CONSUMER_MEMBER);
+        p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 20, 200);
+    }
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -136,5 +146,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "replication");
     if ((plan_chance(&r, 50) || f->replicated) && p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
+    r = plan_random_make(seed, "group");
+    if (plan_is_replicated(p) && plan_chance(&r, 0))
+        draw_group(p, &r);
     plan_make_events(p, f);
 }

@@ -70,7 +70,9 @@ static const char *const client_words[] = {[PLAN_PRODUCER] = "producer",
                                            [PLAN_IDEMPOTENT_PRODUCER] = "idempotent-producer",
                                            [PLAN_CONSUMER] = "consumer",
                                            [PLAN_ADMIN] = "admin",
-                                           [PLAN_GHOST] = "ghost"};
+                                           [PLAN_GHOST] = "ghost",
+                                           [PLAN_CLASSIC_MEMBER] = "classic-member",
+                                           [PLAN_CONSUMER_MEMBER] = "consumer-member"};
 
 static const char *const role_words[] = {[-PLAN_NODE_ACTIVE] = "active",
                                          [-PLAN_NODE_MOVE_SOURCE] = "move-source",

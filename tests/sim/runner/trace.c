@@ -95,6 +95,9 @@ static const char *const note_words[] = {
     [NOTE_PRODUCE_ANSWER] = "produce answer",
     [NOTE_READ] = "read",
     [NOTE_READ_ERROR] = "read error",
+    [NOTE_COMMIT_SENT] = "commit",
+    [NOTE_COMMIT_ANSWER] = "commit answer",
+    [NOTE_OFFSET_FETCHED] = "committed offset",
     [NOTE_ADMIN_SENT] = "admin",
     [NOTE_ADMIN_ANSWER] = "admin answer",
     [NOTE_VOTERS] = "voters",
@@ -199,6 +202,12 @@ void run_trace_note(struct run *r, const struct sim_note *n)
         add_partition(&b, n);
         add(&b, " error %d", n->error);
         break;
+    case NOTE_COMMIT_SENT:
+    case NOTE_COMMIT_ANSWER:
+    case NOTE_OFFSET_FETCHED:
+        add_partition(&b, n);
+        add(&b, " %" PRId64 " error %d", n->offset, n->error);
+        break;
     case NOTE_ADMIN_SENT:
         add_admin(&b, n->admin);
         break;
@@ -233,7 +242,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_TOLD:
         break;
     }
-    bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_READ_ERROR;
+    bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_OFFSET_FETCHED;
     world_note(r->sim.world, n->node ? n->node->host : NULL, "%c %s", traffic ? '~' : '#', b.text);
 }
 
