@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The table of planted bugs: each row breaks one safeguard of the product and names the test that must notice."""
+from typing import NamedTuple
+
+
+class Bug(NamedTuple):
+    name: str
+    file: str     # a C file of a library, from the top of the tree
+    text: str     # occurs exactly once in it
+    changed: str  # what replaces it
+    finder: str   # a program of the build directory, with arguments
+
+
+# Finders with seeds stop at the first failure. Their ranges are generous, so that rows survive changes that shift the seeds.
+LOG = 'tests/sim/log/log_model --seeds 40'
+FORMAT = 'tests/unit/tools/format_model --seeds 50'
+FLUSHES = 'tests/unit/core/server/test_server_broker_flushes'
+FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
+RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
+RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
+RAFT_STRANGERS = 'tests/unit/raft/test_raft_random strangers 1 16'
+BROKERS = 'tests/unit/core/model/core_model --model brokers --seeds 50'
+ANSWERS = 'tests/unit/core/model/core_model --model answers --seeds 50'
+STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
+OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
+REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
+PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
+SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault crash,power,stop,cut --seeds 60'
+
+BUGS = [
+    # Syncs of partition logs and small files
+    Bug('small-file-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync(f);', 'rc = 0;', LOG),
+    Bug('small-file-name-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync_dir(fs, dir);', 'rc = 0;', LOG),
+    Bug('flush-skips-segment', 'storage/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),
+    Bug('flush-skips-epochs', 'storage/log_flush.c', 'if (f->result == 0 && f->epochs_behind) {', 'if (false) {', LOG),
+    Bug('flush-skips-segment-names', 'storage/log_flush.c', 'fs->ops->sync_dir(fs, f->sync_dir)', '0', LOG),
+    Bug('flush-skips-log-name', 'storage/log_flush.c', 'fs->ops->sync_dir(fs, log_dir_path(f->log->dir))', '0', LOG),
+    Bug('recovery-skips-names', 'storage/log_recover.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
+    Bug('salvaged-bytes-not-synced', 'storage/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
+    Bug('deletion-not-synced', 'storage/log_dir_list.c', 'rc = d->fs->ops->sync_dir(d->fs, d->path); if (rc == 0)', 'rc = 0; if (rc == 0)', LOG),
+    Bug('close-not-synced', 'storage/log_dir.c', 'int rc = log_dir_sync_all(d, msg); size_t', 'int rc = 0; size_t', LOG),
+    Bug('clean-mark-comes-back', 'storage/log_dir.c', 'd->fs->ops->sync_dir(d->fs, d->path); return rc ? err_set(msg, rc, "cannot remove',
+        '0; return rc ? err_set(msg, rc, "cannot remove', LOG),
+    Bug('checkpoint-not-synced', 'storage/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
+    Bug('meta-properties-not-synced', 'storage/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
+    Bug('format-skips-names', 'storage/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
+    Bug('group-flush-not-synced', 'core/server/partition/replica_flush.c', 'log_dir_sync_all(m->dirs[d].dir, NULL)', '0', FLUSHES),
+
+    # Syncs of the metadata log
+    Bug('raft-log-not-synced', 'raft/metadata_log_disk.c', 'if (!err && dirty) err', 'if (false) err', RAFT_WILD),
+    Bug('raft-rolled-segment-not-synced', 'raft/metadata_log_disk.c', 'err = sync_file(m, dirty, msg); dirty = NULL;', 'dirty = NULL;', RAFT_WILD),
+    Bug('raft-segment-name-not-synced', 'raft/metadata_log_disk.c', 'err = fs->ops->sync_dir(fs, m->opts.dir);', 'err = 0;', RAFT_WILD),
+    Bug('raft-truncation-not-synced', 'raft/metadata_log_disk.c', 'return sync_file(m, op->segment, msg);', 'return 0;', RAFT_MODEL),
+    Bug('raft-removal-not-synced', 'raft/metadata_log_disk.c', 'bool names = op->dropped_count;', 'bool names = false;', RAFT_MODEL),
+    Bug('raft-mark-not-synced', 'raft/metadata_log_disk.c', 'err = mark_sync(&m->mark, msg); m->mark_synced_at', 'm->mark_synced_at', RAFT_MODEL),
+    Bug('raft-vote-not-synced', 'raft/quorum_state.c', '&iov, 1, 0) : 0; if (!err) err = fs->ops->sync(f);', '&iov, 1, 0) : 0;', RAFT_WILD),
+    Bug('raft-vote-name-not-synced', 'raft/quorum_state.c', 'rename(fs, tmp, path); if (!err)', 'rename(fs, tmp, path); if (false)', RAFT_WILD),
+    Bug('raft-snapshot-name-not-synced', 'raft/checkpoint.c', 'rename(fs, part, path); if (!err)', 'rename(fs, part, path); if (false)', SIM),
+
+    # Raft terms
+    Bug('raft-term-not-stored', 'raft/raft_io.c',
+        'quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &s, &msg)', '0', RAFT_WILD),
+    Bug('raft-term-unbounded', 'raft/message.c', 't > TERM_MAX ||', '', RAFT_STRANGERS),
+    Bug('raft-entry-term-unchecked', 'raft/raft_receive.c', 'e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0', 'false', RAFT_STRANGERS),
+    Bug('raft-old-append-answered', 'raft/raft_receive.c', 'w.prev_index == 0 && w.term < q->raft.current_term', 'false', RAFT_STRANGERS),
+    Bug('raft-falling-epoch-loaded', 'raft/metadata_log_load.c', 'if (e->epoch < s->epoch)', 'if (false)', RAFT_MODEL),
+    Bug('raft-older-state-accepted', 'raft/quorum_load.c', 'had_file && q->state.term < last', 'false', RAFT_MODEL),
+    Bug('deposed-controller-answers', 'core/server/active/controller_node.c', 'op->rq && !op->type->unconfirmed', 'false', ANSWERS),
+    Bug('voter-update-of-other-term', 'core/server/api/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
+
+    # Broker, leader, partition, producer and session epochs
+    Bug('heartbeat-of-old-broker', 'core/controller/controller_heartbeat.c',
+        'err = controller__check_epoch(c, in->broker_id, in->broker_epoch);',
+        'err = image_broker(c->image, in->broker_id) ? KE_NONE : controller__check_epoch(c, in->broker_id, in->broker_epoch);', BROKERS),
+    Bug('dead-broker-fences-successor', 'core/controller/controller_heartbeat.c', 'if (!b || b->epoch != epoch) return;', 'if (!b) return;', BROKERS),
+    Bug('record-of-old-broker-replayed', 'core/metadata/replay_brokers.c', 'if (b->epoch != epoch)', 'if (false)', BROKERS),
+    Bug('producer-ids-for-old-broker', 'core/controller/controller_producer_ids.c',
+        'controller__check_epoch(c, in->broker_id, in->broker_epoch)', 'KE_NONE', SIM),
+    Bug('unclean-stop-taken-for-clean', 'core/controller/controller_brokers.c', 'in->previous_broker_epoch != old->epoch', 'false', STOPS),
+    Bug('isr-change-of-old-leader', 'core/controller/controller_alter_partition.c', 'in->leader_epoch < p->epoch', 'false', PARTITIONS),
+    Bug('isr-change-of-old-state', 'core/controller/controller_alter_partition.c', 'in->partition_epoch < p->partition_epoch', 'false', PARTITIONS),
+    Bug('isr-takes-old-broker', 'core/controller/controller_alter_partition.c', 'epoch == -1 || epoch == b->epoch', 'true', PARTITIONS),
+    Bug('old-leader-epoch-served', 'core/server/partition/partition.c', 'current_epoch < p->state.epoch', 'false', SIM),
+    Bug('future-leader-epoch-served', 'core/server/partition/partition.c', 'current_epoch > p->state.epoch', 'false', SIM),
+    Bug('truncation-keeps-epochs', 'storage/log_truncate.c', 'epoch_cache_truncate_end(&l->epochs, end);', '', LOG),
+    Bug('old-producer-epoch-accepted', 'storage/producer_state.c', '} if (b->producer_epoch < e->producer_epoch)', '} if (false)', LOG),
+    Bug('duplicate-across-producer-epochs', 'storage/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
+    Bug('session-epoch-unchecked', 'core/server/partition/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
+
+    # Replication
+    Bug('diverging-epoch-not-compared', 'core/server/partition/partition_read.c', 'found < args->last_epoch ||', '', REPLICAS),
+]
+
+# What --quick plants: one row for each cheap kind of finder.
+QUICK = ['flush-skips-segment', 'raft-log-not-synced', 'raft-falling-epoch-loaded', 'dead-broker-fences-successor', 'isr-change-of-old-leader',
+         'diverging-epoch-not-compared']
