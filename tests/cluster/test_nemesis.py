@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real processes under faults: each nemesis alone, then several at a time, with histories of metadata operations and of records.
 
+The records go to a topic with three replicas on three or five brokers. Afterwards every ISR must be whole, every acknowledged record
+in place, and the replicas' files equal.
+
 KRAFT_NEMESIS_MINUTES: how long the mixed runs take together (by default, one minute). KRAFT_SEED: repeats the draws of a run;
 what threads and the kernel do in between is not repeated. A failed run prints its seed and schedule and keeps its history.
 """
@@ -43,7 +46,7 @@ def test_each_nemesis_alone(tell):
 def test_several_at_a_time(kind, tell):
     """Two threads of nemeses drawn from the seed, one that changes the voters; the seed also says whether the combined ones are a static quorum."""
     seed = trial.seed_of_run()
-    with trial.Run(kind == 'combined', seed, tell, static=kind == 'combined' and seed % 2 == 1, disk_mib=DISK_MIB) as run:
+    with trial.Run(kind == 'combined', seed, tell, static=kind == 'combined' and seed % 2 == 1, disk_mib=DISK_MIB, brokers=5) as run:
         kinds = [k for k in nemeses.ALL if k is not nemeses.ChangeVoters]
         run.schedules += [trial.Schedule(run.world, run.history, kinds, run.seed + i, (0.5, 5.0), (0.2, 2.0), i) for i in range(2)]
         run.schedules.append(trial.Schedule(run.world, run.history, [nemeses.ChangeVoters], run.seed + 2, (0.2, 3.0), (0.5, 4.0), 2))

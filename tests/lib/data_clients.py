@@ -4,16 +4,20 @@
 An acknowledged record stays where it is, offsets are dense, no two readers see different bytes at an offset, and what an idempotent
 producer sent is there at most once, however often it had to send it again.
 """
+import glob
 import hashlib
+import os
 import random
 import struct
 import threading
 import time
 
+import kraft
 import metadata_clients
 import wire
 
-RETRIABLE = {3, 5, 6, 7, 56, 19, 20, 32}  # also: the disk is full, the broker's clock is behind the record's
+REPLICAS = 3
+RETRIABLE = {3, 5, 6, 7, 56, 19, 20, 32, 78}  # also: the disk is full, the broker's clock is behind the record's
 
 
 class Writer(threading.Thread):
@@ -28,7 +32,7 @@ class Writer(threading.Thread):
         self.unsure = set()  # values that were perhaps stored
 
     def connect(self):
-        s = self.load.leaders[self.partition]
+        s = self.load.leader_of(self.partition)
         self.connection = metadata_clients.Client(s.port, timeout=6, host=s.host, connect=self.load.hosts.connect)
 
     def drop(self):
@@ -83,6 +87,7 @@ class Writer(threading.Thread):
                 pending = None
             elif error in RETRIABLE:
                 self.load.errors[error] = self.load.errors.get(error, 0) + 1
+                self.drop()  # the leader may have changed
                 if not self.idempotent:
                     pending = None
                 self.load.done.wait(0.05)
@@ -131,8 +136,8 @@ class Reader(threading.Thread):
     def run(self):
         try:
             while not self.load.done.is_set():
-                s = self.load.leaders[self.partition]
                 try:
+                    s = self.load.leader_of(self.partition)
                     with wire.Client(s.port, timeout=6, host=s.host, connect=self.load.hosts.connect) as c:
                         self.load.read_all(c, self.partition, self.load.done, self.load.some_start(self.partition))
                     self.rounds += 1
@@ -144,35 +149,62 @@ class Reader(threading.Thread):
 
 
 class DataLoad:
-    """One topic with a partition on each broker."""
+    """One replicated topic with as many partitions as there are brokers."""
 
     def __init__(self, hosts, brokers, seed):
+        self.by_id = {s.id: s for s in brokers}
         self.hosts, self.brokers, self.topic, self.done = hosts, brokers, 'records', threading.Event()
         self.random = random.Random(seed)
         self.errors, self.lock = {}, threading.Lock()
         self.seen = {}     # (partition, base offset) -> digest of the batch
         self.sound = set()  # digests of batches whose checksum was computed
-        self.leaders = {}  # partition -> server
+        self.partitions = range(len(brokers))
 
     def start(self):
         b = self.brokers[0]
         with metadata_clients.Client(b.port, host=b.host, connect=self.hosts.connect) as c:
-            assert c.create_topics([self.topic], len(self.brokers))[0][1] == 0
-            leaders = {}
-
-            def known():
-                leaders.update(c.leaders(self.topic))
-                return len(leaders) == len(self.brokers) and min(leaders.values()) >= 0
-            end = time.monotonic() + 10
-            while not known():
-                assert time.monotonic() < end, leaders
-                time.sleep(0.01)
-        by_id = {s.id: s for s in self.brokers}
-        self.leaders = {p: by_id[n] for p, n in leaders.items()}
-        self.writers = [Writer(self, p, idempotent, self.random.randrange(1 << 32)) for p in self.leaders for idempotent in (False, True)]
-        self.readers = [Reader(self, p, n) for p in self.leaders for n in range(2)]
+            configs = [('min.insync.replicas', '2')]
+            assert c.create_topics([self.topic], len(self.brokers), configs, replicas=REPLICAS)[0][1] == 0
+        self.wait_in_sync()
+        self.writers = [Writer(self, p, idempotent, self.random.randrange(1 << 32)) for p in self.partitions for idempotent in (False, True)]
+        self.readers = [Reader(self, p, n) for p in self.partitions for n in range(2)]
         for t in self.writers + self.readers:
             t.start()
+
+    def states(self, broker):
+        with metadata_clients.Client(broker.port, timeout=1, host=broker.host, connect=self.hosts.connect) as c:
+            return c.partitions(self.topic)
+
+    def leader_of(self, partition):
+        """The leader according to a random broker, which may be out of date; OSError if it names none."""
+        leader = self.states(random.choice(self.brokers)).get(partition, [-1])[0]
+        if leader < 0:
+            raise OSError(f'partition {partition} has no leader')
+        return self.by_id[leader]
+
+    def wait_in_sync(self):
+        """Until all brokers show the same leaders and whole ISRs; returns that view."""
+        def whole():
+            try:
+                first, *others = map(self.states, self.brokers)
+            except OSError:
+                return None
+            in_sync = sum(leader >= 0 and len(isr) == REPLICAS for leader, _, isr in first.values())
+            return first if in_sync == len(self.partitions) and all(view == first for view in others) else None
+        return kraft.wait_for('whole ISR of every partition', whole, 60, 0.1)
+
+    def wait_for_progress(self):
+        """Until every writer has had one more batch acknowledged."""
+        before = {w: len(w.acked) for w in self.writers}
+        kraft.wait_for('acknowledgement for every writer', lambda: all(w.error or len(w.acked) > n for w, n in before.items()), 60, 0.1)
+
+    def stored(self, server, partition, end):
+        """The batches below an offset in a replica's segment files."""
+        batches = []
+        for path in sorted(glob.glob(os.path.join(server.data, f'{self.topic}-{partition}', '*.log'))):
+            with open(path, 'rb') as f:
+                batches += parse(f.read())[1]
+        return [batch for base, batch in batches if base < end]
 
     def some_start(self, partition):
         """The first offset, or of a batch that somebody has seen."""
@@ -218,10 +250,14 @@ class DataLoad:
     def check(self):
         """After the faults: everything that was acknowledged is where it was acknowledged, once. Gives (acked, stored)."""
         total = stored = 0
-        for partition, s in self.leaders.items():
+        for partition, (leader, replicas, _) in self.wait_in_sync().items():
+            s = self.by_id[leader]
             with wire.Client(s.port, timeout=20, host=s.host, connect=self.hosts.connect) as c:
                 values = self.read_all(c, partition)
             stored += len(values)
+            expected = self.stored(s, partition, len(values))
+            differing = [n for n in replicas if self.stored(self.by_id[n], partition, len(values)) != expected]
+            assert expected and not differing, f'partition {partition}: the files of brokers {differing} differ from those of leader {leader}'
             where = {}
             for offset, value in values:
                 where.setdefault(value, []).append(offset)

@@ -126,12 +126,15 @@ class Client(wire.Client):
         r.items(topic)
         return found
 
-    def leaders(self, name):
-        """{partition: leader} of a topic, as Metadata v1 shows it."""
+    def partitions(self, name):
+        """{partition: (leader, replicas, ISR)} of a topic, as Metadata v1 shows it."""
         r = self.call(wire.METADATA, 1, wire.array([wire.string(name)]))
         r.array(lambda: (r.i32(), r.string(), r.i32(), r.string()))
         r.i32(), r.i32(), r.i16(), r.string(), r.take('b')
-        return dict(r.array(lambda: (r.i16(), r.i32(), r.i32(), r.array(r.i32), r.array(r.i32))[1:3]))
+        return {p[1]: p[2:] for p in r.array(lambda: (r.i16(), r.i32(), r.i32(), r.array(r.i32), r.array(r.i32)))}
+
+    def leaders(self, name):
+        return {partition: state[0] for partition, state in self.partitions(name).items()}
 
     def active_controller(self):
         """Node id; asked of a controller. -1: none known."""

@@ -94,8 +94,11 @@ class KillAllControllers(Nemesis):
 
     name = 'kill-all-controllers'
 
+    def whom(self):
+        return self.world.controllers
+
     def start(self):
-        victims = self.free(self.world.controllers)
+        victims = self.free(self.whom())
         for s in victims:
             with s.lock:
                 s.killed += 1
@@ -108,6 +111,13 @@ class KillAllControllers(Nemesis):
             with s.lock:
                 if s.process is None:
                     s.start()
+
+
+class KillEverything(KillAllControllers):
+    name = 'kill-everything'
+
+    def whom(self):
+        return self.world.servers
 
 
 class StopAndStart(Kill):
@@ -144,6 +154,13 @@ class Pause(Nemesis):
             self.victim.paused = False
             if self.victim.process:
                 self.victim.signal(signal.SIGCONT)
+
+
+class PauseBroker(Pause):
+    name = 'pause-broker'
+
+    def whom(self):
+        return self.world.brokers
 
 
 class PauseActive(Pause):
@@ -211,6 +228,26 @@ class CutOneWay(Link):
     def pairs(self):
         a, b = self.random.sample(self.world.controllers, 2)
         return [(a.name, b.name)]
+
+
+class MuteBroker(Link):
+    """Nothing that one broker sends reaches the other brokers; clients still reach it."""
+
+    name = 'mute-broker'
+
+    def pairs(self):
+        victim = self.random.choice(self.world.brokers)
+        return [(victim.name, s.name) for s in self.world.brokers if s is not victim]
+
+
+class CutBroker(Link):
+    """One broker and every other node, both ways; clients still reach it, so its logs diverge."""
+
+    name = 'cut-off-broker'
+
+    def pairs(self):
+        victim = self.random.choice(self.world.brokers).name
+        return [p for n in self.names() if n != victim for p in ((n, victim), (victim, n))]
 
 
 class DeafActive(Link):
@@ -327,8 +364,11 @@ class DiskFull(Nemesis):
     def possible(self):
         return None if all(s.disk for s in self.world.servers) else 'no small file system can be mounted'
 
+    def whom(self):
+        return self.world.servers
+
     def start(self):
-        self.victim = self.random.choice(self.world.servers)
+        self.victim = self.random.choice(self.whom())
         if not self.world.claim('disk', self.victim.name, ''):
             return None
         leave = self.random.choice([0, 0, 1 << 20, 7 << 20])
@@ -338,6 +378,13 @@ class DiskFull(Nemesis):
     def stop(self):
         self.victim.disk.empty()
         self.world.unclaim('disk', self.victim.name, '')
+
+
+class BrokerDiskFull(DiskFull):
+    name = 'broker-disk-full'
+
+    def whom(self):
+        return self.world.brokers
 
 
 class StuckDisk(Nemesis):
@@ -461,4 +508,5 @@ class ClockJump(Nemesis):
 
 
 ALL = [KillBroker, KillController, KillActive, KillAllControllers, StopAndStart, Pause, PauseActive, FlickerActive, CutOneWay, DeafActive, MuteActive, CutActive,
-       CutFromVoters, CutHalves, Resets, Loss, ThinPipe, DiskFull, StuckDisk, SlowDisk, ClockJump, ChangeVoters]
+       CutFromVoters, CutHalves, Resets, Loss, ThinPipe, DiskFull, StuckDisk, SlowDisk, ClockJump, ChangeVoters, PauseBroker, MuteBroker, CutBroker,
+       BrokerDiskFull, KillEverything]

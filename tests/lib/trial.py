@@ -19,19 +19,19 @@ import nemeses
 import quorum
 
 SETTINGS = {'log.segment.bytes': 1 << 20, 'metadata.log.max.record.bytes.between.snapshots': 100000, 'metadata.log.segment.bytes': 8 << 20,
-            'log.retention.check.interval.ms': 1000, 'log.segment.delete.delay.ms': 200,
+            'log.retention.check.interval.ms': 1000, 'log.segment.delete.delay.ms': 200, 'replica.lag.time.max.ms': 2000,
             'log.retention.ms': -1, 'producer.id.expiration.ms': 2147483647}  # clocks jump; what is old by them stays
 
 
 class World:
     """Controllers and brokers, apart or combined; use as a context manager."""
 
-    def __init__(self, combined=False, clocks=True, disks=True, namespaces=True, static=False, disk_mib=96, program=None, env=None):
+    def __init__(self, combined=False, clocks=True, disks=True, namespaces=True, static=False, disk_mib=96, program=None, env=None, brokers=3):
         """`static`: a quorum that the configuration names. `program` and `env`: another kraft-server, and variables for it."""
         self.root = tempfile.mkdtemp(prefix=f'kraft-nemesis-{os.getpid()}-')
         self.servers, self.failed, self.kept, self.static = [], False, None, static
         self.claims, self.claim_lock = set(), threading.Lock()
-        names = [f'node-{i}' for i in (1, 2, 3)] if combined else [f'controller-{i}' for i in (1, 2, 3)] + [f'broker-{i}' for i in (11, 12, 13)]
+        names = [f'node-{i}' for i in (1, 2, 3)] if combined else [f'controller-{i}' for i in (1, 2, 3)] + [f'broker-{i}' for i in range(11, 11 + brokers)]
         self.hosts = hosts.Hosts(names, namespaces)
         self.clock_files = {}
         try:
@@ -236,6 +236,8 @@ def verdict(world, h, metadata, data, said):
     """What must hold after the faults; `said` collects a line for people."""
     began = time.monotonic()
     world.wait_all(60)
+    data.wait_in_sync()
+    data.wait_for_progress()
     said.append(f'all well again {time.monotonic() - began:.1f} s after the last nemesis')
     metadata.stop()
     data.stop()

@@ -187,10 +187,10 @@ class Client:
         assert error == 0, error
         return offset
 
-    def create_topics(self, names, partitions=1, configs=(), timeout=30000):
+    def create_topics(self, names, partitions=1, configs=(), timeout=30000, replicas=1):
         """CreateTopics v4; [(name, error, message)]. The answer comes at commit, as Kafka's: waits until the broker knows them, too."""
         settings = array([string(k) + string(v) for k, v in configs])
-        r = self.call(CREATE_TOPICS, 4, array([string(n) + struct.pack('>ih', partitions, 1) + array([]) + settings for n in names]) + struct.pack('>ib', timeout, 0))
+        r = self.call(CREATE_TOPICS, 4, array([string(n) + struct.pack('>ih', partitions, replicas) + array([]) + settings for n in names]) + struct.pack('>ib', timeout, 0))
         r.i32()
         answers = r.array(lambda: (r.string(), r.i16(), r.string()))
         end = time.monotonic() + 2
