@@ -77,9 +77,9 @@ static void check_partition(struct sim *s, const struct ledger_partition *p)
         }
         gone(s, p, i, nothing ? "finds nothing" : "does not find it");
     }
-    // As in Kafka, a new log start is written down now and then, and by a clean stop.
+    // An acknowledged DeleteRecords survives everything but the loss of a disk.
     if (p->final_start >= 0 && p->final_start < p->surely_deleted &&
-        p->down_ms + LEDGER_DOUBT_MS < p->deleted_ms)
+        (!p->disk_ms || p->disk_ms + LEDGER_DOUBT_MS < p->deleted_ms))
         sim_fail(s, NAME, "%s-%d: records below %lld were deleted, but the log begins at %lld", p->topic,
                  p->partition, (long long)p->surely_deleted, (long long)p->final_start);
 }

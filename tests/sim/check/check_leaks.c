@@ -56,7 +56,8 @@ static void note(void *state, const struct sim_note *n)
     if (now->conns - now->lost > conns)
         sim_fail(l->sim, NAME, "node %d has %u connections with all clients gone; %u are bound to be enough",
                  n->node->id, now->conns - now->lost, conns);
-    if (now->sessions > now->lost)
+    unsigned followers = plan_is_replicated(l->sim->plan) ? plan_brokers(l->sim->plan) - 1 : 0;
+    if (now->sessions > now->lost + followers)
         sim_fail(l->sim, NAME, "node %d has %u busy fetch sessions with all clients gone", n->node->id,
                  now->sessions);
     if (l->node == n->node) {

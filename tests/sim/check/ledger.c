@@ -413,7 +413,7 @@ void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader
     if (loss == DAMAGE_NONE)
         return;
     p->loss_epoch = epoch;
-    p->down_ms = p->machine_ms = now_ms(l);
+    p->machine_ms = now_ms(l);
     if (loss >= DAMAGE_OLD_DISK) {
         p->disk_ms = p->told_ms = now_ms(l);
         older_disk(p);
@@ -421,7 +421,7 @@ void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader
 }
 
 // Something happened to a broker: to every partition that it holds a replica of.
-enum harm { HARM_PROCESS, HARM_MACHINE, HARM_DISK };
+enum harm { HARM_MACHINE, HARM_DISK };
 
 static enum replica_damage damage_of(const struct sim_note *n, const struct image_partition *ip)
 {
@@ -444,13 +444,10 @@ static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
         const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
         if (!may_hold(l, p, n->node))
             continue;
-        p->down_ms = now_ms(l);
         if (plan_is_replicated(l->sim->plan)) {
-            if (how != HARM_PROCESS)
                 replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));
             continue;
         }
-        if (how != HARM_PROCESS)
             p->machine_ms = now_ms(l);
         if (how == HARM_DISK) {
             bool known = p->disk_ms && p->told_ms >= p->disk_ms; // what went with an earlier disk
@@ -488,9 +485,6 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
     if (n->error > LOG_LEVEL_WARN || !n->node || !n->text)
         return;
     bool directory = strncmp(n->text, "log: log directory", 18) == 0;
-    // An orderly stop that did not bring its checkpoints to the disk leaves what a death of the process does.
-    if (strstr(n->text, "the logs could not be closed cleanly"))
-        harm(l, n, HARM_PROCESS);
     // What a broker finds no more when it starts may have been in a directory that could not be opened.
     if (directory && strstr(n->text, "offline"))
         harm(l, n, HARM_MACHINE);
@@ -537,8 +531,8 @@ void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n)
         break;
     case NOTE_NODE_DOWN:
         // What a failed write or sync did not bring to the disk is gone from the page cache as well.
-        if (n->cause != CAUSE_ORDERLY)
-            harm(l, n, n->cause == CAUSE_PROCESS ? HARM_PROCESS : HARM_MACHINE);
+        if (n->cause != CAUSE_ORDERLY && n->cause != CAUSE_PROCESS)
+            harm(l, n, HARM_MACHINE);
         break;
     case NOTE_LOG:
         told(l, n);

@@ -46,7 +46,6 @@ struct ledger_partition {
     log_offset surely_deleted; // and below this they were
     uint64_t deleted_ms;       // when that was answered
     mono_us served_us;   // since when its broker knows it: first record acknowledged or read; 0: not yet
-    uint64_t down_ms;    // when a broker that holds it went down last, but for clean stops; 0: never
     uint64_t machine_ms; // when a machine that holds it crashed last; 0: never
     uint64_t told_ms;    // when a warning or an error told of it, or of a directory, last; 0: never
     uint64_t disk_ms;    // when a disk that holds it was changed last; 0: never
