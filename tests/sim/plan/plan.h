@@ -159,10 +159,10 @@ void plan_init(struct plan *p); // the smallest cluster, no clients, no events: 
 void plan_free(struct plan *p);
 void plan_copy(struct plan *to, const struct plan *from);
 void plan_remove_event(struct plan *p, size_t i);
-void plan_write(const struct plan *p, FILE *to); // text, one line a setting, client or event
+void plan_print(const struct plan *p, FILE *to); // text, one line a setting, client or event
 // ERR_MALFORMED with line and reason; ERR_IO. `p` needs no plan_free then.
-int plan_read(struct plan *p, const char *path, struct errmsg *msg);
-int plan_read_from(struct plan *p, FILE *from, const char *name, struct errmsg *msg); // the same
+int plan_load(struct plan *p, const char *path, struct errmsg *msg);
+int plan_load_from(struct plan *p, FILE *from, const char *name, struct errmsg *msg); // the same
 uint32_t plan_nodes(const struct plan *p);               // controllers, observers and brokers
 bool plan_is_controller(const struct plan *p, int node); // an observer is one, too
 bool plan_is_broker(const struct plan *p, int node);

@@ -116,7 +116,7 @@ static void write_node(FILE *to, const char *word, int node)
         fprintf(to, " %s=%d", word, node);
 }
 
-void plan_write(const struct plan *p, FILE *to)
+void plan_print(const struct plan *p, FILE *to)
 {
     fprintf(to, "kraft-plan 1\nmode %s\n", p->mode == PLAN_BREAK ? "break" : "survive");
     for (size_t i = 0; i < SETTINGS_COUNT; i++)
@@ -359,7 +359,7 @@ static const char *whole(const struct plan *p)
     return NULL;
 }
 
-int plan_read_from(struct plan *p, FILE *from, const char *name, struct errmsg *msg)
+int plan_load_from(struct plan *p, FILE *from, const char *name, struct errmsg *msg)
 {
     plan_init(p);
     struct reader r = {.plan = p, .name = name, .msg = msg};
@@ -396,12 +396,12 @@ int plan_read_from(struct plan *p, FILE *from, const char *name, struct errmsg *
     return err;
 }
 
-int plan_read(struct plan *p, const char *path, struct errmsg *msg)
+int plan_load(struct plan *p, const char *path, struct errmsg *msg)
 {
     FILE *f = fopen(path, "re");
     if (f == NULL)
         return err_set(msg, ERR_IO, "%s cannot be opened", path);
-    int err = plan_read_from(p, f, path, msg);
+    int err = plan_load_from(p, f, path, msg);
     fclose(f);
     return err;
 }

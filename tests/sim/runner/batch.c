@@ -60,14 +60,14 @@ static void shrink(struct batch *b, const struct child *failed)
     } else {
         fprintf(f, "# seed %" PRIu64 ", %s: %.200s\n", failed->plan.seed, child_failure(failed),
                 child_reason(failed));
-        plan_write(&small.plan, f);
+        plan_print(&small.plan, f);
         fclose(f);
     }
     char how[600];
     (void)snprintf(how, sizeof how, "--plan %s", path);
     printf("the smallest plan that fails in this way (%u tries%s), in %s:\n", small.tries,
            small.out_of_time ? ", out of time" : "", path);
-    plan_write(&small.plan, stdout);
+    plan_print(&small.plan, stdout);
     if (child_failure(small.last))
         child_print_failure(small.last, how, stdout);
     child_free(small.last);

@@ -223,7 +223,7 @@ static bool next_seed(void *data, struct plan *p, char *name, size_t size)
 static void read_plan_or_refuse(struct plan *p, const char *path)
 {
     struct errmsg msg = {.text = ""};
-    if (plan_read(p, path, &msg) != 0)
+    if (plan_load(p, path, &msg) != 0)
         refuse("%s", msg.text);
 }
 
@@ -259,7 +259,7 @@ static int write_plan(struct options *o)
         read_plan_or_refuse(&p, o->plan);
     else
         plan_make(&p, o->first, &o->filter);
-    plan_write(&p, stdout);
+    plan_print(&p, stdout);
     plan_free(&p);
     return 0;
 }

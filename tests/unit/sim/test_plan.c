@@ -18,7 +18,7 @@ static char *text_of(const struct plan *p)
     size_t len;
     FILE *f = open_memstream(&text, &len);
     assert_non_null(f);
-    plan_write(p, f);
+    plan_print(p, f);
     fclose(f);
     return text;
 }
@@ -27,7 +27,7 @@ static int read_text(struct plan *p, const char *text, struct errmsg *msg)
 {
     FILE *f = fmemopen((void *)(uintptr_t)text, strlen(text), "r");
     assert_non_null(f);
-    int err = plan_read_from(p, f, "plan", msg);
+    int err = plan_load_from(p, f, "plan", msg);
     fclose(f);
     return err;
 }
@@ -206,7 +206,7 @@ static void damaged_text_is_refused_with_its_line(void **state)
         struct plan p;
         struct errmsg msg = {.text = ""};
         FILE *f = fmemopen((void *)(uintptr_t)cases[i].text, strlen(cases[i].text) + 1, "r");
-        assert_int_equal(plan_read_from(&p, f, "plan", &msg), ERR_MALFORMED);
+        assert_int_equal(plan_load_from(&p, f, "plan", &msg), ERR_MALFORMED);
         fclose(f);
         if (strstr(msg.text, cases[i].says) == NULL)
             fail_msg("'%s' gives '%s'", cases[i].text, msg.text);
