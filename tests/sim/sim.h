@@ -88,6 +88,11 @@ enum sim_admin_kind {
     ADMIN_ELECT_PREFERRED,
     ADMIN_ELECT_UNCLEAN,
     ADMIN_REASSIGN,
+    ADMIN_DRAIN,
+    ADMIN_UNDRAIN,
+    ADMIN_REBALANCE,
+    ADMIN_PLAN_CANCEL,
+    ADMIN_LOG_DIR,
 };
 struct sim_admin {
     enum sim_admin_kind kind;

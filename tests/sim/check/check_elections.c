@@ -42,6 +42,13 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     sim_ledger_elected(ledger, p, now->epoch, v.loss);
 }
 
+static void follow_all(struct elections *e, const struct image *img)
+{
+    for (const struct image_topic *t = image_topic_next(img, NULL); t; t = image_topic_next(img, t))
+        for (partition_id i = 0; i < topic_partition_count(t); i++)
+            follow(e, img, topic_id(t), i);
+}
+
 // One batch may change a partition several times, so its records are replayed one by one.
 static void follow_batch(struct elections *e, const struct image *before, const struct reference_batch *b)
 {
@@ -57,6 +64,8 @@ static void follow_batch(struct elections *e, const struct image *before, const 
         if (err == 0)
             err = image_replay(at, &m, rec.offset, b->epoch, NULL);
         MUST(err == 0);
+        if (m.type == METADATA_CLEAR_ELR)
+            follow_all(e, image_builder_peek(at));
         if (m.type == METADATA_PARTITION)
             follow(e, image_builder_peek(at), m.body.partition.topic_id, m.body.partition.partition_id);
         if (m.type == METADATA_PARTITION_CHANGE)

@@ -445,10 +445,10 @@ static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
         if (!may_hold(l, p, n->node))
             continue;
         if (plan_is_replicated(l->sim->plan)) {
-                replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));
+            replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));
             continue;
         }
-            p->machine_ms = now_ms(l);
+        p->machine_ms = now_ms(l);
         if (how == HARM_DISK) {
             bool known = p->disk_ms && p->told_ms >= p->disk_ms; // what went with an earlier disk
             p->disk_ms = now_ms(l);

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the partitions of a replicated cluster have recovered, and which brokers a move involves.
+#include "core/controller/controller_moves.h"
+#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/replica.h"
@@ -26,6 +28,13 @@ static const char *partition_unwell(const struct sim *s, const struct image_topi
     return NULL;
 }
 
+// The state is the first field of the status; plan_store.h cannot be included beside the simulator's plan.h.
+static bool move_plan_is_running(const struct image *img)
+{
+    struct slice status = private_state_get(img, "plan", SLICE_LIT("status"));
+    return status.len > 0 && status.data[0] == '0' + MOVE_PLAN_RUNNING;
+}
+
 const char *cluster_partitions_unwell(struct sim_cluster *c, const struct image *truth)
 {
     for (const struct image_topic *t = image_topic_next(truth, NULL); t; t = image_topic_next(truth, t)) {
@@ -38,7 +47,7 @@ const char *cluster_partitions_unwell(struct sim_cluster *c, const struct image 
             return c->why_unwell;
         }
     }
-    return NULL;
+    return move_plan_is_running(truth) ? "a drain or rebalance is running" : NULL;
 }
 
 struct sim_node *sim_cluster_mover(struct sim_cluster *c, int role)

@@ -91,10 +91,11 @@ static int created(struct operation *op, const void *answer)
     if (m->topics_count != 1)
         return KE_UNKNOWN_SERVER_ERROR;
     op->admin.topic_id = m->topics[0].topic_id;
+    const struct sim *s = op->client->load->sim;
     int error = m->topics[0].error_code;
     // The first topics are asked for while brokers still register.
     bool too_few = error == KE_INVALID_REPLICATION_FACTOR || error == KE_INVALID_REPLICA_ASSIGNMENT;
-    return too_few && plan_is_replicated(op->client->load->sim->plan) ? KE_BROKER_NOT_AVAILABLE : error;
+    return too_few && plan_is_replicated(s->plan) && !s->calm ? KE_BROKER_NOT_AVAILABLE : error;
 }
 static void on_created(void *data, enum wire_outcome outcome, const void *answer)
 {
@@ -477,6 +478,11 @@ void operation_send(struct operation *op)
         [ADMIN_ELECT_PREFERRED] = operation_send_elect,
         [ADMIN_ELECT_UNCLEAN] = operation_send_elect,
         [ADMIN_REASSIGN] = operation_send_reassign,
+        [ADMIN_DRAIN] = operation_send_plan_start,
+        [ADMIN_UNDRAIN] = operation_send_plan_end,
+        [ADMIN_REBALANCE] = operation_send_plan_start,
+        [ADMIN_PLAN_CANCEL] = operation_send_plan_end,
+        [ADMIN_LOG_DIR] = operation_send_log_dir,
     };
     senders[op->admin.kind](op);
 }

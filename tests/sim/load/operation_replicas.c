@@ -2,9 +2,12 @@
 // Admin requests that move leaders and replicas.
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/alter_replica_log_dirs_request.h"
+#include "core/protocol/gen/alter_replica_log_dirs_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/gen/errors.h"
+#include "tests/sim/cluster/format.h"
 #include "tests/sim/load/operator.h"
 
 static int elected(struct operation *op, const void *answer)
@@ -18,6 +21,12 @@ void operation_send_elect(struct operation *op)
                                          .topic_partitions_count = -1,
                                          .timeout_ms = OPERATION_SERVER_MS};
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ELECT_LEADERS, 2, &m, elected);
+}
+
+static partition_id existing_partition(const struct operation *op)
+{
+    const struct topics_topic *known = topics_named(&op->client->topics, op->admin.topic);
+    return known && known->count > 0 ? op->admin.partition % known->count : 0;
 }
 
 static int reassigned(struct operation *op, const void *answer)
@@ -34,16 +43,13 @@ void operation_send_reassign(struct operation *op)
 {
     struct client *c = op->client;
     const struct plan *plan = c->load->sim->plan;
-    const struct topics_topic *known = topics_named(&c->topics, op->admin.topic);
     uint32_t count =
         client_chance(c, 70) ? plan->replicas : (uint32_t)client_between(c, 1, plan_brokers(plan));
     bool cancel = client_chance(c, 15);
     broker_id replicas[PLAN_NODES_MAX];
     plan_place(plan, client_random(c), 0, replicas, count);
-    if (known && known->count > 0)
-        op->admin.partition %= known->count;
     struct kp_alter_partition_reassignments_request_reassignable_partition p = {
-        .partition_index = op->admin.partition,
+        .partition_index = existing_partition(op),
         .replicas = cancel ? NULL : replicas,
         .replicas_count = cancel ? -1 : (int32_t)count};
     struct kp_alter_partition_reassignments_request_reassignable_topic t = {
@@ -53,4 +59,23 @@ void operation_send_reassign(struct operation *op)
                                                          .topics = &t,
                                                          .topics_count = 1};
     operation_ask(op, topics_any_broker(&c->topics), KP_API_ALTER_PARTITION_REASSIGNMENTS, 1, &m, reassigned);
+}
+
+static int log_dir_altered(struct operation *op, const void *answer)
+{
+    const struct kp_alter_replica_log_dirs_response *m = answer;
+    bool one = m->results_count == 1 && m->results[0].partitions_count == 1;
+    return one ? m->results[0].partitions[0].error_code : KE_UNKNOWN_SERVER_ERROR;
+}
+
+void operation_send_log_dir(struct operation *op)
+{
+    unsigned dir = (unsigned)client_between(op->client, 0, op->client->load->sim->plan->log_dirs - 1);
+    partition_id partition = existing_partition(op);
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic t = {
+        .name = slice_str(op->admin.topic), .partitions = &partition, .partitions_count = 1};
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir d = {
+        .path = slice_str(format_dir_path(dir)), .topics = &t, .topics_count = 1};
+    struct kp_alter_replica_log_dirs_request m = {.dirs = &d, .dirs_count = 1};
+    operation_ask(op, (unsigned)op->admin.broker - 1, KP_API_ALTER_REPLICA_LOG_DIRS, 2, &m, log_dir_altered);
 }

@@ -297,6 +297,17 @@ void operator_event(struct client *c, const struct plan_event *e)
         op = operation_add(c, e->kind == PLAN_REASSIGN ? ADMIN_REASSIGN : ADMIN_RECORDS, topic);
         op->admin.partition = (int32_t)(e->b < 0 ? 0 : e->b);
         break;
+    case PLAN_DRAIN:
+        operation_add(c, e->a ? ADMIN_UNDRAIN : ADMIN_DRAIN, NULL)->admin.broker = e->node + 1;
+        break;
+    case PLAN_REBALANCE:
+        (void)operation_add(c, e->a ? ADMIN_PLAN_CANCEL : ADMIN_REBALANCE, NULL);
+        break;
+    case PLAN_LOG_DIR_MOVE:
+        op = operation_add(c, ADMIN_LOG_DIR, topic);
+        op->admin.partition = (int32_t)e->b;
+        op->admin.broker = e->node + 1;
+        break;
     case PLAN_ELECT:
         (void)operation_add(c, e->a ? ADMIN_ELECT_UNCLEAN : ADMIN_ELECT_PREFERRED, NULL);
         break;

@@ -55,6 +55,9 @@ void operation_ask(struct operation *op, unsigned node, int16_t api, int16_t ver
                    error_of read);
 void operation_send_elect(struct operation *op);
 void operation_send_reassign(struct operation *op);
+void operation_send_log_dir(struct operation *op);
+void operation_send_plan_start(struct operation *op); // drain, rebalance
+void operation_send_plan_end(struct operation *op);   // undrain, cancel
 bool error_is_unknown(int error);
 bool error_is_for_later(int error);
 // A random question.

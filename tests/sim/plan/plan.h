@@ -76,7 +76,10 @@ enum plan_mode {
     X(VOTER_ADD, "voter-add", "controller node becomes a voter")                                             \
     X(VOTER_REMOVE, "voter-remove", "controller node is no longer one")                                      \
     X(ELECT, "elect", "preferred leaders are elected; a: unclean ones where a partition has none")           \
-    X(REASSIGN, "reassign", "topic number a, partition b moves to drawn brokers, or its move is cancelled")
+    X(REASSIGN, "reassign", "topic number a, partition b moves to drawn brokers, or its move is cancelled")  \
+    X(DRAIN, "drain", "broker node is drained; a: undrained")                                                \
+    X(REBALANCE, "rebalance", "replicas are rebalanced; a: the running plan is cancelled")                   \
+    X(LOG_DIR_MOVE, "log-dir-move", "broker node moves topic number a, partition b to a drawn log directory")
 
 enum plan_kind {
 #define PLAN_KIND_ENUM(name, word, what) PLAN_##name,

@@ -231,6 +231,18 @@ static void interrupted_reassignment(struct plan_maker *m, uint64_t at)
     add(m, at + plan_scaled(&m->random, 50, 8000), 0, PLAN_REASSIGN, -1, topic, partition);
 }
 
+// The cluster shrinks by one broker and grows again, with a crash in the middle of both plans.
+static void scale_down_and_up(struct plan_maker *m, uint64_t at)
+{
+    int node = plan_maker_broker(m);
+    add(m, at, 0, PLAN_DRAIN, node, 0, 0);
+    crash_during_move(m, at);
+    at += between(m, 200, 8000);
+    add(m, at, 0, PLAN_DRAIN, node, 1, 0);
+    add(m, at, 0, PLAN_REBALANCE, -1, 0, 0);
+    crash_during_move(m, at);
+}
+
 struct story {
     void (*tell)(struct plan_maker *m, uint64_t at); // adds its events
     enum plan_kind needs[3];                         // kinds that the run must have
@@ -257,6 +269,7 @@ static const struct story stories[] = {
     {crash_of_all, {PLAN_CRASH}, 1},
     {diverge, {PLAN_CUT, PLAN_CRASH}, 2},
     {last_replica_standing, {PLAN_STOP, PLAN_POWER}, 2},
+    {scale_down_and_up, {PLAN_DRAIN, PLAN_CRASH}, 2},
     {interrupted_reassignment, {PLAN_REASSIGN, PLAN_CRASH}, 2},
 };
 

@@ -165,6 +165,18 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->a = (int64_t)plan_between(r, 0, p->topics - 1);
         e->b = (int64_t)plan_between(r, 0, 5);
         break;
+    case PLAN_LOG_DIR_MOVE:
+        e->a = (int64_t)plan_between(r, 0, p->topics - 1);
+        e->b = (int64_t)plan_between(r, 0, 5);
+        e->node = plan_maker_broker(m);
+        break;
+    case PLAN_DRAIN:
+        e->a = plan_chance(r, 40);
+        e->node = plan_maker_broker(m);
+        break;
+    case PLAN_REBALANCE:
+        e->a = plan_chance(r, 20);
+        break;
     case PLAN_UNREGISTER:
         e->a = plan_chance(r, 60);
         break;
@@ -236,6 +248,11 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_PARTITIONS_ADD:
     case PLAN_RECORDS_DELETE:
         return p->topics > 0;
+    case PLAN_LOG_DIR_MOVE:
+        return false && plan_is_replicated(p) && p->log_dirs > 1;
+    case PLAN_DRAIN:
+        return plan_is_replicated(p) && plan_brokers(p) > p->replicas;
+    case PLAN_REBALANCE:
     case PLAN_ELECT:
     case PLAN_REASSIGN:
         return plan_is_replicated(p);

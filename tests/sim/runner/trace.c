@@ -128,6 +128,11 @@ static const char *const admin_words[] = {
     [ADMIN_ELECT_PREFERRED] = "elect-preferred",
     [ADMIN_ELECT_UNCLEAN] = "elect-unclean",
     [ADMIN_REASSIGN] = "reassign",
+    [ADMIN_DRAIN] = "drain",
+    [ADMIN_UNDRAIN] = "undrain",
+    [ADMIN_REBALANCE] = "rebalance",
+    [ADMIN_PLAN_CANCEL] = "plan-cancel",
+    [ADMIN_LOG_DIR] = "log-dir",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// move-plans-finish: a drain or rebalance ends with its work done and its throttles removed, whoever died
+// meanwhile.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/controller/drain.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/reference.h"
+
+#define NAME "move-plans-finish"
+
+struct move_plans {
+    struct sim *sim;
+    bool overruled; // an operation may have withdrawn or replaced planned moves
+};
+
+static void *make(struct sim *s)
+{
+    struct move_plans *m = calloc(1, sizeof *m);
+    MUST(m != NULL);
+    m->sim = s;
+    return m;
+}
+
+static void note(void *state, const struct sim_note *n)
+{
+    struct move_plans *m = state;
+    if (n->kind == NOTE_ADMIN_SENT)
+        m->overruled |= n->admin->kind == ADMIN_REASSIGN || n->admin->kind == ADMIN_PLAN_CANCEL ||
+                        n->admin->kind == ADMIN_UNREGISTER;
+}
+
+static int check_throttles(const struct image_config *c, void *sim)
+{
+    for (int32_t i = 0; i < c->entries_count; i++)
+        if (memmem(c->entries[i].key.data, c->entries[i].key.len, "throttled", strlen("throttled")))
+            sim_fail(sim, NAME, SLICE_FMT " of '" SLICE_FMT "' outlives its plan",
+                     SLICE_ARG(c->entries[i].key), SLICE_ARG(c->name));
+    return 0;
+}
+
+static void at_end(void *state)
+{
+    struct move_plans *m = state;
+    const struct image *img = sim_reference_image(sim_checks_reference(m->sim->checks));
+    (void)image_config_each(img, check_throttles, m->sim);
+    for (const struct image_broker *b = image_broker_next(img, NULL); b; b = image_broker_next(img, b))
+        if (!m->overruled && drain__marked(img, b->id) && image_set_count(img, IMAGE_SET_REPLICA, b->id) > 0)
+            sim_fail(m->sim, NAME, "broker %d was drained and still holds replicas", b->id);
+}
+
+const struct sim_checker check_move_plans = {
+    .name = NAME,
+    .what = "in the end a drained broker is empty, and no throttle outlives its plan",
+    .make = make,
+    .note = note,
+    .at_end = at_end,
+    .drop = free,
+};
