@@ -35,6 +35,7 @@ isal_dep = dependency('libisal')
 crypto_dep = dependency('libcrypto')
 xxhash_dep = dependency('libxxhash')
 jansson_dep = dependency('jansson')
+pcre2_dep = dependency('libpcre2-8')
 cmocka_dep = dependency('cmocka', required: get_option('tests'))
 python = import('python').find_installation('python3')
 

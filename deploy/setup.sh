@@ -20,7 +20,7 @@ bookworm | trixie) ;;
 esac
 
 packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps
-  libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libcmocka-dev libraft-dev"
+  libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
 if [ "$1" = test ]; then
     packages="$packages clang clang-tidy libclang-rt-dev kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
       nftables util-linux faketime"

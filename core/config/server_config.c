@@ -359,9 +359,6 @@ static void make_rest(struct server_config *c)
     c->replication_factor = (int16_t)config__long(c, "default.replication.factor");
     c->min_insync_replicas = (int32_t)config__long(c, "min.insync.replicas");
     c->unclean_election = config__bool(c, "unclean.leader.election.enable");
-    c->offsets_partitions = (int32_t)config__long(c, "offsets.topic.num.partitions");
-    c->offsets_replication_factor = (int16_t)config__long(c, "offsets.topic.replication.factor");
-    c->offsets_segment_bytes = (int32_t)config__long(c, "offsets.topic.segment.bytes");
 
     c->network_loops_given = config__given(c, "kraft.network.loops");
     c->network_loops =

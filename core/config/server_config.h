@@ -62,15 +62,12 @@ struct server_config {
     uint32_t imbalance_percent;       // leader.imbalance.per.broker.percentage
 
     // topics
-    bool auto_create_topics;            // auto.create.topics.enable
-    bool delete_topics;                 // delete.topic.enable
-    int32_t num_partitions;             // num.partitions
-    int16_t replication_factor;         // default.replication.factor
-    int32_t min_insync_replicas;        // min.insync.replicas
-    bool unclean_election;              // unclean.leader.election.enable
-    int32_t offsets_partitions;         // offsets.topic.num.partitions
-    int16_t offsets_replication_factor; // offsets.topic.replication.factor
-    int32_t offsets_segment_bytes;      // offsets.topic.segment.bytes
+    bool auto_create_topics;     // auto.create.topics.enable
+    bool delete_topics;          // delete.topic.enable
+    int32_t num_partitions;      // num.partitions
+    int16_t replication_factor;  // default.replication.factor
+    int32_t min_insync_replicas; // min.insync.replicas
+    bool unclean_election;       // unclean.leader.election.enable
 
     // sockets and requests
     uint32_t

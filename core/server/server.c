@@ -11,6 +11,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/group/group.h"
 #include "core/base/path.h"
 #include "core/server/api/config_view.h"
 #include "core/server/request/limits.h"
@@ -304,6 +305,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         fill_broker(s);
         err = broker_init(&s->broker, s->data_loops, s->data_loops_count, msg);
         s->broker_ready = err == 0;
+        if (s->broker_ready)
+            s->broker.groups = coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms");
     }
     if (err == 0 && c->is_controller) {
         s->pool_raft = node_pool_create(s->node, "raft-log", 1);
@@ -374,6 +377,7 @@ void server_stop(struct server *s)
 
 void server_free(struct server *s)
 {
+    coordinator_free(s->broker.groups);
     if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
         atomic_store(&s->broker.epoch, server_previous_epoch(s)); // never registered: as it was
     if (s->broker_ready)

@@ -327,6 +327,7 @@ static void on_left(void *data)
         if (!s->listeners[i].request.controller && s->listeners[i].socket)
             node_listener_close(s->listeners[i].socket);
     image_applier_stop(s->applier);
+    coordinator_stop(s->broker.groups);
     broker_stop(&s->broker);
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }

@@ -11,6 +11,7 @@
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
+#include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
 #include "core/server/link/broker_lifecycle.h"

@@ -14,7 +14,7 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'controller', 'replica', 'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'controller', 'replica', 'shard', 'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
@@ -30,8 +30,9 @@ ROOMS = {
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/']),
     'core/controller': (core(*DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
-    'core/group': (core(*DECIDERS), ['pcre2.h']),
-    'core/txn': (core(*DECIDERS), []),
+    'core/shard': (core(*DECIDERS), []),
+    'core/group': (core('shard', *DECIDERS), ['pcre2.h']),
+    'core/txn': (core('shard', *DECIDERS), []),
     'storage': (core('protocol', 'record', 'base'), []),
     'net': (core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (['storage'] + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/header.h"
 #include "core/server/link/forward.h"
+#include "core/server/link/internal_topics.h"
 #include "core/server/link/outbound.h"
 
 #define CREATE_VERSION 7        // of the CreateTopics request that we make
@@ -70,25 +71,7 @@ static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const
     t->name = name;
     t->num_partitions = config->num_partitions;
     t->replication_factor = config->replication_factor;
-    if (!slice_equal_str(name, "__consumer_offsets"))
-        return;
-    const struct {
-        const char *key, *value;
-    } configs[] = {
-        {"cleanup.policy", "compact"},
-        {"compression.type", "producer"},
-        {"segment.bytes", arena_printf(arena, "%d", config->offsets_segment_bytes)},
-    };
-    size_t n = sizeof configs / sizeof *configs;
-    t->num_partitions = config->offsets_partitions;
-    t->replication_factor = config->offsets_replication_factor;
-    t->configs = arena_alloc(arena, n * sizeof *t->configs);
-    for (size_t i = 0; i < n; i++) {
-        struct kp_create_topics_request_creatable_topic_config *k = &t->configs[t->configs_count++];
-        kp_create_topics_request_creatable_topic_config_init(k);
-        k->name = slice_str(configs[i].key);
-        k->value = slice_str(configs[i].value);
-    }
+    internal_topic_configure(t, &config->values, arena);
 }
 
 void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,

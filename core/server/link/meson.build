@@ -13,6 +13,7 @@ server_sources += files(
   'fetcher_partition.c',
   'fetcher_session.c',
   'forward.c',
+  'internal_topics.c',
   'isr_proposals.c',
   'metadata_follower.c',
   'metadata_follower_snapshot.c',

@@ -113,8 +113,10 @@ struct broker {
     struct replica_manager *replicas;   // this broker's partitions
     struct fetch_sessions *sessions;    // incremental fetch sessions
     atomic_bool loopback_checked;       // a remote client has asked for metadata; see loopback_warning.h
-    struct mutex image_lock;            // guards `image`
-    const struct image *image;          // newest published image; one reference
+    struct coordinator *groups;         // the group coordinator
+    struct log_limit internal_topic_warnings; // of failures to create one
+    struct mutex image_lock;                  // guards `image`
+    const struct image *image;                // newest published image; one reference
     _Atomic broker_epoch epoch;   // of our registration; -1 before. Written by the lifecycle, read anywhere
     struct node_task upkeep_task; // starts upkeep on the first data loop
     struct node_task stop_task;   // stops it; both can be posted at the same time

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// The members of a consumer group: adding, replacing, removing and timing them out.
+#include "core/base/mem.h"
+#include "core/group/consumer.h"
+
+#define FIRST_EPOCH 1 // of a new group and its empty target; 0 means "joining" to a member
+
+struct consumer_group *consumer_create(struct group *g)
+{
+    struct consumer_group *c = mem_alloc(sizeof *c);
+    *c = (struct consumer_group){
+        .group = g, .epoch = FIRST_EPOCH, .target_epoch = FIRST_EPOCH, .topics_version = -1};
+    roster_init(&c->roster);
+    hmap_init_for_peers(&c->owners, HMAP_U64);
+    hmap_init_for_peers(&c->regexes, HMAP_SLICE);
+    g->consumer = c;
+    return c;
+}
+
+void consumer_free(struct consumer_group *c)
+{
+    if (!c)
+        return;
+    LIST_FOR_EACH_SAFE(it, &c->roster.members)
+    {
+        consumer_free_member(consumer_member_at(it));
+    }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->regexes, &at));)
+        consumer_free_regex(c, slot->value);
+    roster_fini(&c->roster);
+    hmap_fini(&c->owners);
+    hmap_fini(&c->regexes);
+    c->group->consumer = NULL;
+    mem_free(c);
+}
+
+void consumer_activate(struct consumer_group *c)
+{
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        struct consumer_member *m = consumer_member_at(it);
+        consumer_claim_partitions(m);
+        consumer_renew_session(m);
+        if (m->current.state == MEMBER_UNREVOKED && m->current.epoch != EPOCH_STATIC_LEAVE)
+            consumer_start_rebalance_timer(m);
+    }
+}
+
+struct consumer_member *consumer_new_member(struct consumer_group *c)
+{
+    struct consumer_member *m = mem_zalloc(sizeof *m);
+    m->group = c;
+    m->regex = SLICE_LIT("");
+    m->base.rebalance_timeout_ms = -1;
+    m->current.previous_epoch = -1;
+    return m;
+}
+
+struct consumer_member *consumer_find_or_add(struct consumer_group *c, struct slice id)
+{
+    struct consumer_member *m = consumer_member_of(roster_find(&c->roster, id));
+    if (!m) {
+        m = consumer_new_member(c);
+        roster_add(&c->roster, &m->base, id);
+    }
+    return m;
+}
+
+struct slice consumer_make_member_id(struct consumer_group *c, struct arena *arena)
+{
+    char *text = arena_alloc(arena, UUID_TEXT_BYTES);
+    uuid_format(shard_random_id(c->group->shard), text);
+    return slice_str(text);
+}
+
+void consumer_free_member(struct consumer_member *m)
+{
+    struct shard *s = m->group->group->shard;
+    consumer_release_partitions(m);
+    shard_timer_stop(s, &m->rebalance);
+    roster_remove(&m->group->roster, &m->base, s);
+    text_free(&m->rack);
+    text_free(&m->assignor);
+    text_free(&m->regex);
+    name_set_free(&m->topics);
+    partition_set_free(&m->current.assigned);
+    partition_set_free(&m->current.revoking);
+    partition_set_free(&m->target);
+    mem_free(m);
+}
+
+bool consumer_has_room(const struct consumer_group *c, struct slice id, struct slice instance_id)
+{
+    return roster_count(&c->roster) < group_settings_of(c->group)->consumer_size_max ||
+           roster_find(&c->roster, id) || roster_find_static(&c->roster, instance_id);
+}
+
+void consumer_replace_static(struct consumer_member *m, struct slice new_id)
+{
+    consumer_write_member_tombstones(m);
+    shard_timer_stop(m->group->group->shard, &m->rebalance);
+    roster_rename(&m->group->roster, &m->base, new_id);
+    m->current.epoch = m->current.previous_epoch = EPOCH_JOIN;
+    consumer_write_member(m);
+    consumer_write_target(m);
+    consumer_write_assignment(m);
+}
+
+void consumer_remove_member(struct consumer_member *m, const char *reason)
+{
+    struct group *g = m->group->group;
+    log_info(g->shard->log, "group", "member removed", "group=" SLICE_FMT " member=" SLICE_FMT " reason=%s",
+             SLICE_ARG(g->id), SLICE_ARG(m->base.id), reason);
+    consumer_write_member_tombstones(m);
+    consumer_free_member(m);
+}
+
+void consumer_members_removed(struct consumer_group *c)
+{
+    consumer_drop_unused_regexes(c);
+    if (migration_can_downgrade(c)) {
+        migration_downgrade(c, true);
+        return;
+    }
+    consumer_update_epoch(c, true);
+    if (roster_count(&c->roster) ==
+        0) { // nothing to assign, and the next member need not wait for the interval
+        c->target_epoch = c->epoch;
+        c->target_time = 0;
+        consumer_write_target_epoch(c);
+    }
+}
+
+static void evict(struct consumer_member *m, const char *reason)
+{
+    struct consumer_group *c = m->group;
+    consumer_remove_member(m, reason);
+    consumer_members_removed(c);
+}
+
+static void session_expired(struct shard *s, struct shard_timer *t)
+{
+    evict(LIST_ENTRY(t, struct consumer_member, base.session), "session timeout");
+}
+
+static void rebalance_expired(struct shard *s, struct shard_timer *t)
+{
+    evict(LIST_ENTRY(t, struct consumer_member, rebalance), "rebalance timeout");
+}
+
+void consumer_renew_session(struct consumer_member *m)
+{
+    struct group *g = m->group->group;
+    int32_t timeout_ms =
+        consumer_is_classic(m) ? m->base.session_timeout_ms : group_consumer_settings(g).session_timeout_ms;
+    shard_timer_start(g->shard, &m->base.session, timeout_ms, session_expired);
+}
+
+void consumer_start_rebalance_timer(struct consumer_member *m)
+{
+    shard_timer_start(m->group->group->shard, &m->rebalance, m->base.rebalance_timeout_ms, rebalance_expired);
+}
+
+bool consumer_is_stable(struct consumer_group *c)
+{
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        const struct member_assignment *a = &consumer_member_at(it)->current;
+        if (a->state != MEMBER_STABLE || a->epoch != c->target_epoch)
+            return false;
+    }
+    return c->epoch == c->target_epoch;
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Owned strings and sets of names.
+#ifndef KRAFT_GROUP_NAMES_H
+#define KRAFT_GROUP_NAMES_H
+
+#include "core/base/slice.h"
+
+// Replaces an owned, nullable string with a copy of `value`. Returns whether it changed.
+bool text_set(struct slice *text, struct slice value);
+void text_free(struct slice *text);
+bool text_equal_fold(struct slice text, const char *word); // ignores ASCII case
+
+// Sorted, without duplicates, in one allocation. Zeroed, it is empty.
+struct name_set {
+    struct slice *names; // followed by their bytes
+    int32_t count;
+    uint64_t hash; // of all names; 0 when empty
+};
+
+// Replaces the contents with copies of `names`. Returns whether the set changed.
+bool name_set_assign(struct name_set *set, const struct slice *names, int32_t count);
+void name_set_free(struct name_set *set);
+bool name_set_has(const struct name_set *set, struct slice name);
+
+#endif

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+// OffsetCommit, OffsetFetch and OffsetDelete: who may change or read which offsets.
+#include "core/group/classic.h"
+#include "core/group/consumer.h"
+#include "core/group/embedded.h"
+#include "core/group/offsets.h"
+#include "core/security/authorize.h"
+
+#define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol
+#define TOPIC_IDS_FROM 10        // version of OffsetCommit and OffsetFetch
+#define RECORD_OVERHEAD_BYTES 80 // upper bound for an offset record without its strings
+#define COMMIT_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 4) // of the records of one commit
+
+typedef struct kp_offset_commit_request_offset_commit_request_topic commit_topic;
+typedef struct kp_offset_commit_request_offset_commit_request_partition commit_partition;
+typedef struct kp_offset_fetch_request_offset_fetch_request_topics asked_topic;
+typedef struct kp_offset_fetch_response_offset_fetch_response_topics fetched_topic;
+typedef struct kp_offset_fetch_response_offset_fetch_response_partitions fetched_partition;
+
+// Finds a topic by id or by name, as the request's version has it, and checks access to it.
+static int16_t find_topic(struct shard *s, const struct shard_call *call, enum acl_operation operation,
+                          struct slice name, struct uuid id, const struct image_topic **out)
+{
+    bool by_id = call->version >= TOPIC_IDS_FROM;
+    *out = by_id ? image_topic(s->image, id) : image_topic_named(s->image, name);
+    if (by_id && !*out)
+        return KE_UNKNOWN_TOPIC_ID;
+    if (!authorize(call->ctx, operation, ACL_TOPIC, by_id ? topic_name(*out) : name))
+        return KE_TOPIC_AUTHORIZATION_FAILED;
+    return *out ? KE_NONE : KE_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+static int16_t partition_error(int16_t topic_error, const struct image_topic *t, partition_id index)
+{
+    if (topic_error != KE_NONE)
+        return topic_error;
+    return index >= 0 && index < topic_partition_count(t) ? KE_NONE : KE_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+static int16_t stale_epoch_error(const struct consumer_member *m)
+{
+    return consumer_is_classic(m) ? KE_ILLEGAL_GENERATION : KE_STALE_MEMBER_EPOCH;
+}
+
+// ---- commit
+
+struct commit {
+    const struct kp_offset_commit_request *in;
+    struct accepted_offset {
+        const struct image_topic *topic;
+        const commit_partition *partition;
+    } * accepted; // what passed the checks of its own topic and partition
+    size_t count; // of them
+    size_t bytes; // that their records take at most
+};
+
+static void screen_partitions(struct shard *s, const struct shard_call *call, struct commit *c,
+                              struct kp_offset_commit_response *out)
+{
+    size_t total = 0;
+    for (int32_t i = 0; i < c->in->topics_count; i++)
+        total += (size_t)c->in->topics[i].partitions_count;
+    c->accepted = ARENA_ARRAY(call->arena, c->accepted, total);
+    for (int32_t i = 0; i < c->in->topics_count; i++) {
+        const commit_topic *asked = &c->in->topics[i];
+        const struct image_topic *t;
+        int16_t topic_error = find_topic(s, call, ACL_READ, asked->name, asked->topic_id, &t);
+        for (int32_t j = 0; j < asked->partitions_count; j++) {
+            const commit_partition *p = &asked->partitions[j];
+            int16_t error = partition_error(topic_error, t, p->partition_index);
+            if (error == KE_NONE &&
+                (int64_t)p->committed_metadata.len > group_shard_of(s)->settings.metadata_bytes_max)
+                error = KE_OFFSET_METADATA_TOO_LARGE;
+            out->topics[i].partitions[j].error_code = error;
+            if (error != KE_NONE)
+                continue;
+            c->accepted[c->count++] = (struct accepted_offset){t, p};
+            c->bytes +=
+                RECORD_OVERHEAD_BYTES + c->in->group_id.len + topic_name(t).len + p->committed_metadata.len;
+        }
+    }
+}
+
+static int16_t check_classic_committer(struct classic_group *c, const struct kp_offset_commit_request *in)
+{
+    struct member *m;
+    int16_t error = roster_identify(&c->roster, in->member_id, in->group_instance_id, &m);
+    if (error != KE_NONE)
+        return error;
+    if (in->generation_id_or_member_epoch != c->generation)
+        return KE_ILLEGAL_GENERATION;
+    if (c->state == CLASSIC_COMPLETING)
+        return KE_REBALANCE_IN_PROGRESS;
+    classic_renew_session(classic_member_of(m));
+    return KE_NONE;
+}
+
+// An older epoch is good for the partitions that the member has owned ever since (KIP-1251).
+static int16_t check_consumer_committer(struct consumer_group *g, const struct shard_call *call,
+                                        const struct commit *c)
+{
+    const struct consumer_member *m = consumer_member_of(roster_find(&g->roster, c->in->member_id));
+    int32_t epoch = c->in->generation_id_or_member_epoch;
+    if (!m)
+        return KE_UNKNOWN_MEMBER_ID;
+    if (!consumer_is_classic(m) && call->version < MEMBER_EPOCH_FROM)
+        return KE_UNSUPPORTED_VERSION;
+    if (epoch > m->current.epoch)
+        return stale_epoch_error(m);
+    for (size_t i = 0; epoch < m->current.epoch && i < c->count; i++) {
+        struct uuid topic = topic_id(c->accepted[i].topic);
+        partition_id index = c->accepted[i].partition->partition_index;
+        const struct assigned_partition *p = partition_set_find(&m->current.assigned, topic, index);
+        if (!p)
+            p = partition_set_find(&m->current.revoking, topic, index);
+        if (!p || epoch < p->epoch)
+            return stale_epoch_error(m);
+    }
+    return KE_NONE;
+}
+
+static int16_t check_committer(struct group *g, const struct shard_call *call, const struct commit *c)
+{
+    if (c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g)))
+        return KE_NONE; // an administrator, or a consumer that assigns partitions itself
+    if (!g)
+        return call->version >= MEMBER_EPOCH_FROM ? KE_GROUP_ID_NOT_FOUND : KE_ILLEGAL_GENERATION;
+    if (g->consumer)
+        return check_consumer_committer(g->consumer, call, c);
+    if (g->classic)
+        return check_classic_committer(g->classic, c->in);
+    return KE_UNKNOWN_MEMBER_ID;
+}
+
+int16_t group_commit_offsets(struct shard *s, struct shard_call *call,
+                             const struct kp_offset_commit_request *in, struct kp_offset_commit_response *out)
+{
+    struct commit c = {.in = in};
+    screen_partitions(s, call, &c, out);
+    if (c.bytes > COMMIT_BYTES_MAX)
+        return KE_INVALID_COMMIT_OFFSET_SIZE;
+    struct group *g = group_find(s, in->group_id);
+    int16_t error = check_committer(g, call, &c);
+    if (error != KE_NONE || c.count == 0)
+        return error;
+    if (!g)
+        g = group_find_or_add(s, in->group_id);
+    time_ms expires_at = -1;
+    if (in->retention_time_ms != -1 && __builtin_add_overflow(s->wall, in->retention_time_ms, &expires_at))
+        expires_at = INT64_MAX;
+    for (size_t i = 0; i < c.count; i++) {
+        const commit_partition *p = c.accepted[i].partition;
+        struct kp_offset_commit_value value = {
+            .offset = p->committed_offset,
+            .leader_epoch = p->committed_leader_epoch,
+            .metadata = p->committed_metadata,
+            .commit_timestamp = s->wall,
+            .expire_timestamp = expires_at,
+            .topic_id = topic_id(c.accepted[i].topic),
+        };
+        offsets_write(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
+    }
+    return KE_NONE;
+}
+
+// ---- fetch
+
+static fetched_partition show_offset(struct shard_call *call, partition_id index,
+                                     const struct committed_offset *o)
+{
+    return (fetched_partition){
+        .partition_index = index,
+        .committed_offset = o ? o->offset : -1,
+        .committed_leader_epoch = o ? o->epoch : -1,
+        .metadata = o && o->metadata.len > 0 ? arena_dup_slice(call->arena, o->metadata) : SLICE_LIT(""),
+    };
+}
+
+static void fetch_all(struct group *g, struct shard_call *call, offset_result *out)
+{
+    out->topics = ARENA_ARRAY(call->arena, out->topics, hmap_count(&g->offsets));
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *stored = slot->value;
+        const struct image_topic *t = image_topic_named(g->shard->image, stored->name);
+        if (!t || !authorize(call->ctx, ACL_DESCRIBE, ACL_TOPIC, stored->name))
+            continue;
+        fetched_topic *to = &out->topics[out->topics_count++];
+        to->name = arena_dup_slice(call->arena, stored->name);
+        to->topic_id = topic_id(t);
+        to->partitions = ARENA_ARRAY(call->arena, to->partitions, stored->count);
+        for (int32_t i = 0; i < stored->count; i++)
+            to->partitions[to->partitions_count++] =
+                show_offset(call, stored->items[i].partition, &stored->items[i]);
+    }
+}
+
+static void fetch_topic(struct shard *s, struct group *g, struct shard_call *call, const asked_topic *asked,
+                        fetched_topic *to)
+{
+    const struct image_topic *t;
+    int16_t error = find_topic(s, call, ACL_DESCRIBE, asked->name, asked->topic_id, &t);
+    const struct topic_offsets *stored = g && error == KE_NONE ? hmap_get(&g->offsets, topic_name(t)) : NULL;
+    if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
+        error = KE_NONE; // it simply has no offsets
+    to->name = asked->name;
+    to->topic_id = asked->topic_id;
+    to->partitions = ARENA_ARRAY(call->arena, to->partitions, asked->partition_indexes_count);
+    for (int32_t i = 0; i < asked->partition_indexes_count && !shard_call_is_full(call); i++) {
+        partition_id index = asked->partition_indexes[i];
+        to->partitions[i] = show_offset(call, index, offsets_find(stored, index));
+        to->partitions[i].error_code = error;
+        to->partitions_count++;
+    }
+}
+
+int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offset_query *in,
+                            offset_result *out)
+{
+    struct group *g = group_find(s, in->group_id);
+    uint64_t position = g ? g->offsets_position : group_shard_of(s)->deletion_position;
+    if (position > call->position)
+        call->position = position;
+    if (g && g->consumer && (in->member_id.len > 0 || in->member_epoch >= 0)) {
+        const struct consumer_member *m =
+            consumer_member_of(roster_find(&g->consumer->roster, in->member_id));
+        if (!m)
+            return KE_UNKNOWN_MEMBER_ID;
+        if (in->member_epoch != m->current.epoch)
+            return stale_epoch_error(m);
+    }
+    if (in->topics_count < 0) {
+        if (g)
+            fetch_all(g, call, out);
+        return KE_NONE;
+    }
+    out->topics = ARENA_ARRAY(call->arena, out->topics, in->topics_count);
+    for (int32_t i = 0; i < in->topics_count; i++)
+        fetch_topic(s, g, call, &in->topics[i], &out->topics[out->topics_count++]);
+    return shard_call_is_full(call) ? KE_INVALID_REQUEST : KE_NONE;
+}
+
+// ---- delete
+
+int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
+                             const struct kp_offset_delete_request *in, struct kp_offset_delete_response *out)
+{
+    struct group *g = group_find(s, in->group_id);
+    if (!g)
+        return KE_GROUP_ID_NOT_FOUND;
+    if (g->classic && !group_is_empty(g) && !slice_equal(g->classic->protocol_type, CONSUMER_PROTOCOL_TYPE))
+        return KE_NON_EMPTY_GROUP;
+    struct hmap subscribed;
+    hmap_init_for_peers(&subscribed, HMAP_SLICE);
+    bool known = group_subscribed_topics(g, &subscribed);
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        struct slice name = in->topics[i].name;
+        const struct image_topic *t;
+        int16_t topic_error = find_topic(s, call, ACL_READ, name, UUID_ZERO, &t);
+        bool in_use = !known || hmap_get(&subscribed, name);
+        for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
+            partition_id index = in->topics[i].partitions[j].partition_index;
+            int16_t error = partition_error(topic_error, t, index);
+            if (error == KE_NONE && in_use)
+                error = KE_GROUP_SUBSCRIBED_TO_TOPIC;
+            if (error == KE_NONE && offsets_find(hmap_get(&g->offsets, name), index))
+                offsets_write(g, name, index, NULL);
+            out->topics[i].partitions[j].error_code = error;
+        }
+    }
+    hmap_fini(&subscribed);
+    return KE_NONE;
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// A group's committed offsets: storage, deletion and retention. Private to core/group.
+#ifndef KRAFT_GROUP_OFFSETS_H
+#define KRAFT_GROUP_OFFSETS_H
+
+#include "core/group/state.h"
+#include "core/protocol/gen/offset_commit_value.h"
+
+struct committed_offset {
+    partition_id partition;
+    leader_epoch epoch;    // of the last consumed record; -1 unknown
+    log_offset offset;     // next record to consume
+    time_ms committed_at;  // wall clock
+    time_ms expires_at;    // set by old clients that choose their own retention; else -1
+    struct uuid topic_id;  // zero in old records
+    struct slice metadata; // owned; the client's note
+};
+
+struct topic_offsets {
+    struct slice name;              // owned
+    struct committed_offset *items; // sorted by partition; at least one
+    int32_t count, cap;
+};
+
+const struct committed_offset *offsets_find(const struct topic_offsets *t,
+                                            partition_id partition); // `t` may be NULL
+// Sets an offset, or removes it if `value` is NULL. offsets_write also adds the record to the journal.
+void offsets_replay(struct group *g, struct slice topic, partition_id partition,
+                    const struct kp_offset_commit_value *value);
+void offsets_write(struct group *g, struct slice topic, partition_id partition,
+                   const struct kp_offset_commit_value *value);
+void offsets_free(struct group *g);
+
+void offsets_delete_all(struct group *g);
+void offsets_delete_orphans(struct group *g); // those of topics that no longer exist
+void offsets_expire(struct group *g);
+
+#endif

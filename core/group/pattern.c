@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+// Subscription patterns on PCRE2's DFA matcher.
+//
+// That matcher advances all alternatives together. It recurses only for constructs that RE2 does not have
+// (lookaround, atomic groups, recursion); those are refused, as they are by Kafka.
+#include "core/group/pattern.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+
+#include "core/base/mem.h"
+
+#define STATES_MAX 2048                             // simultaneous states; bounds the work per character
+#define WORKSPACE_INTS ((size_t)STATES_MAX * 6 + 2) // two lists of three ints per state
+#define REPEAT_MAX 1000                             // RE2's limit for {n,m}
+
+struct pattern {
+    pcre2_code *code;
+    pcre2_match_data *match;
+    pcre2_match_context *limits;
+    int workspace[WORKSPACE_INTS];
+};
+
+// ---- restricting the syntax to RE2's. Each function returns what follows its construct, or NULL to refuse
+// it.
+
+static bool is_one_of(char c, const char *set)
+{
+    return c != '\0' && strchr(set, c) != NULL;
+}
+
+static const char *skip_past(const char *at, const char *end_mark)
+{
+    const char *end = strstr(at, end_mark);
+    return end ? end + strlen(end_mark) : at + strlen(at);
+}
+
+static const char *skip_escape(const char *at)
+{
+    if (at[1] == 'Q')
+        return skip_past(at + 2, "\\E");
+    if (is_one_of(at[1], "pPx") && at[2] == '{')
+        return skip_past(at, "}");
+    return at[1] == '\0' || is_one_of(at[1], "ceghkoCEGHKNRVXZ") ? NULL : at + 2;
+}
+
+static const char *skip_class(const char *at)
+{
+    at += at[1] == '^' ? 2 : 1;
+    at += *at == ']';
+    while (at && *at != '\0' && *at != ']') {
+        size_t name = at[0] == '[' && at[1] == ':' ? strspn(at + 2, "^abcdefghijklmnopqrstuvwxyz") : 0;
+        if (name > 0 && strncmp(at + 2 + name, ":]", 2) == 0)
+            at += name + 4;
+        else
+            at = *at == '\\' ? skip_escape(at) : at + 1;
+    }
+    return at;
+}
+
+static const char *skip_group_start(const char *at)
+{
+    if (at[1] != '?')
+        return at[1] == '*' ? NULL : at + 1;
+    at += 2;
+    if (strncmp(at, "P<", 2) == 0 || (at[0] == '<' && !is_one_of(at[1], "=!*")))
+        return at;
+    at += strspn(at, "imsU-");
+    return is_one_of(*at, ":)") ? at : NULL;
+}
+
+static const char *skip_counts(const char *at)
+{
+    int count = 0;
+    for (at++; is_one_of(*at, "0123456789,"); at++) {
+        count = *at == ',' ? 0 : count * 10 + (*at - '0');
+        if (count > REPEAT_MAX)
+            return NULL;
+    }
+    return at[0] == '}' && at[1] == '+' ? NULL : at;
+}
+
+static bool is_re2_syntax(struct slice text)
+{
+    char *copy = slice_dup_str(text);
+    const char *at = strlen(copy) == text.len ? copy : NULL;
+    while (at && *at != '\0') {
+        if (*at == '\\')
+            at = skip_escape(at);
+        else if (*at == '[')
+            at = skip_class(at);
+        else if (*at == '(')
+            at = skip_group_start(at);
+        else if (*at == '{')
+            at = skip_counts(at);
+        else
+            at = is_one_of(*at, "*+?") && at[1] == '+' ? NULL : at + 1;
+    }
+    bool accepted = at != NULL;
+    mem_free(copy);
+    return accepted;
+}
+
+// ---- compiling and matching
+
+static void *allocate(size_t size, void *data)
+{
+    return mem_alloc(size);
+}
+
+static void release(void *block, void *data)
+{
+    mem_free(block);
+}
+
+static struct pattern *refuse_syntax(struct errmsg *msg)
+{
+    err_set(msg, ERR_INVALID,
+            "use RE2 syntax, which has no lookaround, backreferences, possessive repeats or counts above %d",
+            REPEAT_MAX);
+    return NULL;
+}
+
+struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
+{
+    if (!is_re2_syntax(text))
+        return refuse_syntax(msg);
+    pcre2_general_context *memory = pcre2_general_context_create(allocate, release, NULL);
+    pcre2_compile_context *context = pcre2_compile_context_create(memory);
+    int error = 0;
+    size_t position = 0;
+    struct pattern *p = mem_alloc(sizeof *p);
+    // Topic names are ASCII, so bytes are matched. Unicode case folding of wide ranges is slow to compile.
+    p->code = pcre2_compile(text.data, text.len, PCRE2_ANCHORED | PCRE2_NEVER_UTF | PCRE2_NO_AUTO_POSSESS,
+                            &error, &position, context);
+    p->match = pcre2_match_data_create(1, memory);
+    p->limits = pcre2_match_context_create(memory);
+    pcre2_set_match_limit(p->limits, 1); // counts calls of the matcher, so it can never recurse
+    pcre2_compile_context_free(context);
+    pcre2_general_context_free(memory);
+    uint32_t backreferences = 0;
+    if (p->code && pcre2_pattern_info(p->code, PCRE2_INFO_BACKREFMAX, &backreferences) == 0 &&
+        backreferences == 0)
+        return p;
+    pattern_free(p);
+    if (backreferences > 0)
+        return refuse_syntax(msg);
+    PCRE2_UCHAR reason[ERRMSG_BYTES / 2];
+    pcre2_get_error_message(error, reason, sizeof reason);
+    err_set(msg, ERR_INVALID, "%s at position %zu", (const char *)reason, position);
+    return NULL;
+}
+
+void pattern_free(struct pattern *p)
+{
+    if (!p)
+        return;
+    pcre2_match_context_free(p->limits);
+    pcre2_match_data_free(p->match);
+    pcre2_code_free(p->code);
+    mem_free(p);
+}
+
+enum pattern_result pattern_match(struct pattern *p, struct slice name)
+{
+    int found = pcre2_dfa_match(p->code, name.data, name.len, 0, 0, p->match, p->limits, p->workspace,
+                                WORKSPACE_INTS);
+    if (found < 0)
+        return found == PCRE2_ERROR_NOMATCH ? PATTERN_NO_MATCH : PATTERN_TOO_COMPLEX;
+    size_t longest = pcre2_get_ovector_pointer(p->match)[1];
+    return longest == name.len ? PATTERN_MATCH : PATTERN_NO_MATCH;
+}

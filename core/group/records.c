@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+// The records of __consumer_offsets: their keys, and the dispatch of stored records while loading.
+//
+// Compaction keeps only the last record of each key, so replay accepts them in any order: a value creates
+// whatever it belongs to, and a tombstone for something unknown does nothing.
+#include "core/group/classic.h"
+#include "core/group/consumer.h"
+#include "core/group/offsets.h"
+#include "core/protocol/gen/consumer_group_current_member_assignment_key.h"
+#include "core/protocol/gen/consumer_group_member_metadata_key.h"
+#include "core/protocol/gen/consumer_group_metadata_key.h"
+#include "core/protocol/gen/consumer_group_partition_metadata_key.h"
+#include "core/protocol/gen/consumer_group_regular_expression_key.h"
+#include "core/protocol/gen/consumer_group_target_assignment_member_key.h"
+#include "core/protocol/gen/consumer_group_target_assignment_metadata_key.h"
+#include "core/protocol/gen/group_metadata_key.h"
+#include "core/protocol/gen/legacy_offset_commit_key.h"
+#include "core/protocol/gen/offset_commit_key.h"
+
+#define PREFIX_BYTES 2 // record type or value version
+
+// Keys have three shapes: (group), (group, name) and (group, topic, partition). Types of one shape share a
+// layout.
+union key_message {
+    struct kp_group_metadata_key group;
+    struct kp_consumer_group_member_metadata_key named;
+    struct kp_offset_commit_key offset;
+};
+
+enum key_shape { KEY_GROUP, KEY_NAMED, KEY_OFFSET };
+
+static const struct record_format {
+    enum key_shape shape;
+    const struct kp_message_type *key, *value;
+} formats[] = {
+    [RECORD_LEGACY_OFFSET] = {KEY_OFFSET, &kp_legacy_offset_commit_key_type, &kp_offset_commit_value_type},
+    [RECORD_OFFSET] = {KEY_OFFSET, &kp_offset_commit_key_type, &kp_offset_commit_value_type},
+    [RECORD_CLASSIC_GROUP] = {KEY_GROUP, &kp_group_metadata_key_type, &kp_group_metadata_value_type},
+    [RECORD_GROUP_EPOCH] = {KEY_GROUP, &kp_consumer_group_metadata_key_type,
+                            &kp_consumer_group_metadata_value_type},
+    [RECORD_PARTITION_METADATA] = {KEY_GROUP, &kp_consumer_group_partition_metadata_key_type, NULL},
+    [RECORD_MEMBER] = {KEY_NAMED, &kp_consumer_group_member_metadata_key_type,
+                       &kp_consumer_group_member_metadata_value_type},
+    [RECORD_TARGET_EPOCH] = {KEY_GROUP, &kp_consumer_group_target_assignment_metadata_key_type,
+                             &kp_consumer_group_target_assignment_metadata_value_type},
+    [RECORD_TARGET] = {KEY_NAMED, &kp_consumer_group_target_assignment_member_key_type,
+                       &kp_consumer_group_target_assignment_member_value_type},
+    [RECORD_ASSIGNMENT] = {KEY_NAMED, &kp_consumer_group_current_member_assignment_key_type,
+                           &kp_consumer_group_current_member_assignment_value_type},
+    [RECORD_REGEX] = {KEY_NAMED, &kp_consumer_group_regular_expression_key_type,
+                      &kp_consumer_group_regular_expression_value_type},
+};
+
+void group_write(struct group *g, struct record_key key, const void *value, int16_t version)
+{
+    const struct record_format *format = &formats[key.type];
+    union key_message k;
+    if (format->shape == KEY_OFFSET)
+        k.offset =
+            (struct kp_offset_commit_key){.group = g->id, .topic = key.name, .partition = key.partition};
+    else if (format->shape == KEY_NAMED)
+        k.named = (struct kp_consumer_group_member_metadata_key){.group_id = g->id, .member_id = key.name};
+    else
+        k.group = (struct kp_group_metadata_key){.group = g->id};
+    journal_add(&g->shard->journal, g->shard->wall,
+                &(struct journal_record){format->key, format->value, &k, value, version});
+}
+
+// Decodes what follows the prefix into scratch memory; NULL if it is malformed.
+static void *decode(struct shard *s, const struct kp_message_type *type, struct slice bytes, int version,
+                    struct errmsg *msg)
+{
+    struct kp_reader reader;
+    kp_reader_init(&reader, slice_of(bytes.data + PREFIX_BYTES, bytes.len - PREFIX_BYTES), &s->scratch, msg);
+    void *message = arena_alloc(&s->scratch, type->size);
+    return kp_message_decode(type, message, &reader, version) == 0 ? message : NULL;
+}
+
+int group_replay(struct shard *s, const struct record *record, struct errmsg *msg)
+{
+    bool tombstone = slice_is_null(record->value);
+    if (record->key.len < PREFIX_BYTES || (!tombstone && record->value.len < PREFIX_BYTES))
+        return err_set(msg, ERR_CORRUPT, "the key or the value is too short");
+    uint16_t type = bytes_load_be16(record->key.data);
+    if (type >= sizeof formats / sizeof *formats || !formats[type].value)
+        return 0; // share groups, streams groups and future types
+    const struct record_format *format = &formats[type];
+    const union key_message *k = decode(s, format->key, record->key, 0, msg);
+    const void *value =
+        tombstone ? NULL : decode(s, format->value, record->value, bytes_load_be16(record->value.data), msg);
+    if (!k || (!tombstone && !value))
+        return ERR_CORRUPT;
+    struct group *g = group_find_or_add(s, k->group.group);
+    if (format->shape == KEY_OFFSET)
+        offsets_replay(g, k->offset.topic, k->offset.partition, value);
+    else if (type == RECORD_CLASSIC_GROUP)
+        classic_replay(g, value);
+    else
+        consumer_replay(g, type, format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL, value);
+    if (type == RECORD_GROUP_EPOCH)
+        g->changed_at = record->timestamp;
+    if (!g->classic && !g->consumer && hmap_count(&g->offsets) == 0)
+        group_free(g);
+    return 0;
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of groups, and the shard's reaction to loading and to metadata changes.
+#include "core/group/state.h"
+
+#include "core/base/mem.h"
+#include "core/group/classic.h"
+#include "core/group/consumer.h"
+#include "core/group/offsets.h"
+#include "core/metadata/delta.h"
+#include "core/metadata/topic_name.h"
+
+struct group *group_find(struct shard *s, struct slice id)
+{
+    return hmap_get(&group_shard_of(s)->groups, id);
+}
+
+struct group *group_find_or_add(struct shard *s, struct slice id)
+{
+    struct group *g = group_find(s, id);
+    if (g)
+        return g;
+    g = mem_alloc(sizeof *g);
+    *g = (struct group){
+        .shard = s, .offsets_position = group_shard_of(s)->deletion_position, .changed_at = -1};
+    text_set(&g->id, id);
+    hmap_init_for_peers(&g->offsets, HMAP_SLICE);
+    hmap_put(&group_shard_of(s)->groups, g->id, g);
+    return g;
+}
+
+void group_free(struct group *g)
+{
+    classic_free(g->classic);
+    consumer_free(g->consumer);
+    offsets_free(g);
+    hmap_remove(&group_shard_of(g->shard)->groups, g->id);
+    text_free(&g->id);
+    mem_free(g);
+}
+
+bool group_is_empty(const struct group *g)
+{
+    if (g->consumer)
+        return roster_count(&g->consumer->roster) == 0;
+    return !g->classic || g->classic->state == CLASSIC_EMPTY;
+}
+
+void group_delete_membership(struct group *g)
+{
+    if (g->consumer)
+        consumer_write_tombstones(g->consumer);
+    else
+        group_write(g, (struct record_key){.type = RECORD_CLASSIC_GROUP}, NULL, 0);
+    classic_free(g->classic);
+    consumer_free(g->consumer);
+}
+
+void group_erase(struct group *g)
+{
+    offsets_delete_all(g);
+    group_delete_membership(g);
+    group_shard_of(g->shard)->deletion_position = g->shard->journal.position;
+    group_free(g);
+}
+
+bool group_subscribed_topics(struct group *g, struct hmap *names)
+{
+    if (group_is_empty(g))
+        return true;
+    if (!g->consumer)
+        return classic_subscribed_topics(g->classic, names);
+    consumer_subscribed_topics(g->consumer, names);
+    return true;
+}
+
+// `visit` may free the group.
+static void each_group(struct shard *s, void (*visit)(struct group *g))
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        visit(slot->value);
+        shard_end_step(s);
+    }
+}
+
+static void expire_group(struct group *g)
+{
+    offsets_expire(g);
+    bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
+    if (hmap_count(&g->offsets) == 0 && group_is_empty(g) && !expects_member)
+        group_erase(g);
+}
+
+static void check_retention(struct shard *s, struct shard_timer *t)
+{
+    each_group(s, expire_group);
+    shard_timer_start(s, t, group_shard_of(s)->settings.retention_check_ms, check_retention);
+}
+
+static struct shard *create(void)
+{
+    struct group_shard *gs = mem_zalloc(sizeof *gs);
+    shard_init(&gs->shard);
+    hmap_init_for_peers(&gs->groups, HMAP_SLICE);
+    gs->deletion_position = SHARD_POSITION_LOADED;
+    return &gs->shard;
+}
+
+static void destroy(struct shard *s)
+{
+    struct group_shard *gs = group_shard_of(s);
+    each_group(s, group_free);
+    hmap_fini(&gs->groups);
+    shard_fini(s);
+    mem_free(gs);
+}
+
+static void activate_group(struct group *g)
+{
+    if (g->consumer) {
+        classic_free(g->classic);
+        consumer_activate(g->consumer);
+    } else if (g->classic) {
+        classic_activate(g->classic);
+    }
+    offsets_delete_orphans(g); // topics may have been deleted while the shard had no coordinator
+}
+
+static void activate(struct shard *s)
+{
+    struct group_shard *gs = group_shard_of(s);
+    group_settings_read(s, &gs->settings);
+    gs->topics_version = image_offset(s->image);
+    each_group(s, activate_group);
+    shard_timer_start(s, &gs->expiry, gs->settings.retention_check_ms, check_retention);
+}
+
+static void image_changed(struct shard *s, const struct image_delta *delta)
+{
+    struct group_shard *gs = group_shard_of(s);
+    for (int64_t i = 0; i < delta->configs_count; i++)
+        if (delta->configs[i].type == CONFIG_RESOURCE_BROKER)
+            group_settings_read(s, &gs->settings);
+    if (delta->topics_count > 0 || delta->acls_changed ||
+        image_partition_count(delta->from) != image_partition_count(delta->to))
+        gs->topics_version = image_offset(delta->to);
+    if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
+        each_group(s, offsets_delete_orphans);
+}
+
+const struct shard_type group_shard_type = {
+    .name = "group",
+    .topic = TOPIC_CONSUMER_OFFSETS,
+    .create = create,
+    .destroy = destroy,
+    .replay = group_replay,
+    .activate = activate,
+    .image_changed = image_changed,
+};

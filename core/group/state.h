@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// The groups of one shard. Private to core/group.
+#ifndef KRAFT_GROUP_STATE_H
+#define KRAFT_GROUP_STATE_H
+
+#include "core/base/hmap.h"
+#include "core/group/group.h"
+#include "core/group/names.h"
+#include "core/group/settings.h"
+#include "core/metadata/image.h"
+
+// A zeroed array for `pointer`, in an arena.
+#define ARENA_ARRAY(arena, pointer, count) arena_zalloc((arena), (size_t)(count) * sizeof *(pointer))
+
+struct group_shard {
+    struct shard shard;             // inputs and outputs
+    struct group_settings settings; // as of the current image
+    struct hmap groups;             // group id -> struct group
+    struct shard_timer expiry;      // the next check of offset retention
+    log_offset topics_version;      // image offset at which topics or partition counts last changed
+    uint64_t deletion_position;     // journal position of the last deletion of a group
+};
+
+// At most one of `classic` and `consumer` is set. With neither, the group only stores offsets and is shown as
+// an empty classic group.
+struct group {
+    struct shard *shard;             // its owner
+    struct slice id;                 // owned
+    struct classic_group *classic;   // membership under the classic protocol
+    struct consumer_group *consumer; // membership under the consumer protocol
+    struct hmap offsets;             // topic name -> struct topic_offsets
+    uint64_t offsets_position;       // journal position of the last change of offsets
+    time_ms changed_at;              // last change of state or epoch; -1 unknown
+};
+
+static inline struct group_shard *group_shard_of(struct shard *s)
+{
+    return LIST_ENTRY(s, struct group_shard, shard);
+}
+
+static inline const struct group_settings *group_settings_of(const struct group *g)
+{
+    return &group_shard_of(g->shard)->settings;
+}
+
+static inline struct consumer_settings group_consumer_settings(const struct group *g)
+{
+    return group_settings_for(group_settings_of(g), g->shard->image, g->id);
+}
+
+struct group *group_find(struct shard *s, struct slice id);
+struct group *group_find_or_add(struct shard *s, struct slice id);
+void group_free(struct group *g);
+bool group_is_empty(const struct group *g); // has no members
+// Writes the tombstones of the group's membership and frees it. The offsets stay.
+void group_delete_membership(struct group *g);
+// Deletes the group with its offsets.
+void group_erase(struct group *g);
+// Adds the subscribed topic names to `names` as keys, valid for this step. False: the subscriptions are
+// opaque.
+bool group_subscribed_topics(struct group *g, struct hmap *names);
+
+// Record types: the first int16 of a key in __consumer_offsets.
+enum group_record {
+    RECORD_LEGACY_OFFSET = 0,
+    RECORD_OFFSET = 1,
+    RECORD_CLASSIC_GROUP = 2,
+    RECORD_GROUP_EPOCH = 3,
+    RECORD_PARTITION_METADATA = 4, // obsolete; only its tombstone is written
+    RECORD_MEMBER = 5,
+    RECORD_TARGET_EPOCH = 6,
+    RECORD_TARGET = 7,
+    RECORD_ASSIGNMENT = 8,
+    RECORD_REGEX = 16,
+};
+
+// The parts of a record's key after the group id.
+struct record_key {
+    enum group_record type;
+    struct slice name;      // topic, member id or regular expression, if the type has one
+    partition_id partition; // of an offset
+};
+
+// Adds a record to the journal. `value` is the type's kp_*_value struct, or NULL for a tombstone.
+void group_write(struct group *g, struct record_key key, const void *value, int16_t version);
+int group_replay(struct shard *s, const struct record *record, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// Follows the image on each data loop: elects and resigns hosts, and tells their shards what changed.
+#include "core/base/mem.h"
+#include "core/config/resolve.h"
+#include "core/server/coordinator/host.h"
+#include "core/server/partition/replica_manager.h"
+
+static void resign_lost(struct coordinator_loop *l)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&l->hosts, &at));) {
+        struct host *h = slot->value;
+        if (!h->partition)
+            continue;
+        const struct image_partition *p = image_partition(l->image, h->partition->topic_id, h->index);
+        bool leads = !l->stopped && p && p->leader == l->coordinator->broker->settings.id;
+        if (leads && h->shard && p->epoch == h->epoch + 1) {
+            h->epoch = p->epoch; // nobody else has led in between, so the state is still right
+            host_flush_soon(h);
+        } else if (!leads || p->epoch != h->epoch) {
+            host_resign(h);
+        }
+    }
+}
+
+static void elect_won(struct coordinator_loop *l)
+{
+    struct broker *b = l->coordinator->broker;
+    const struct image_topic *t = image_topic_named(l->image, slice_str(l->coordinator->type->topic));
+    for (partition_id i = (partition_id)l->data->index; t && i < topic_partition_count(t);
+         i += (partition_id)b->loops_count) {
+        const struct image_partition *p = topic_partition(t, i);
+        struct host *h = hmap_get_u64(&l->hosts, (uint64_t)i);
+        if (!p || p->leader != b->settings.id || (h && h->partition))
+            continue;
+        struct uuid id = topic_id(t);
+        struct partition *local = replica_manager_find(b->replicas, &id, i);
+        if (local)
+            host_elect(h ? h : host_create(l, i), local, p->epoch);
+    }
+}
+
+static void announce(struct coordinator_loop *l, const struct image *before)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct image_delta delta = {0};
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&l->hosts, &at));) {
+        struct host *h = slot->value;
+        if (!h->shard)
+            continue;
+        if (!delta.to)
+            image_diff(before, l->image, &arena, &delta);
+        host_begin_step(h);
+        l->coordinator->type->image_changed(h->shard, &delta);
+        host_end_step(h);
+    }
+    arena_fini(&arena);
+}
+
+static bool is_behind(const struct coordinator_loop *l)
+{
+    return l->image != l->data->image && !l->stopped;
+}
+
+static void follow_image(struct coordinator_loop *l)
+{
+    if (!is_behind(l))
+        return;
+    const struct image *before = l->image;
+    l->image = image_ref(l->data->image);
+    resign_lost(l);
+    announce(l, before);
+    elect_won(l);
+    image_unref(before);
+}
+
+struct host *coordinator_find_host(struct coordinator_loop *l, partition_id index)
+{
+    follow_image(l);
+    struct host *h = hmap_get_u64(&l->hosts, (uint64_t)index);
+    return h && h->partition ? h : NULL;
+}
+
+static void follow_cb(struct node_task *t)
+{
+    struct coordinator_loop *l = LIST_ENTRY(t, struct coordinator_loop, follow);
+    l->follow_posted = false;
+    follow_image(l);
+}
+
+// This turn's replies are already sent, so the work is left to the next turn.
+static void turn_end_cb(struct node_hook *hook)
+{
+    struct coordinator_loop *l = LIST_ENTRY(hook, struct coordinator_loop, turn_end);
+    if (is_behind(l) && !l->follow_posted) {
+        l->follow_posted = true;
+        node_loop_post(l->data->requests.loop, &l->follow);
+    }
+}
+
+static void stop_cb(struct node_task *t)
+{
+    struct coordinator_loop *l = LIST_ENTRY(t, struct coordinator_loop, stop);
+    l->stopped = true;
+    resign_lost(l);
+}
+
+struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
+                                       const char *commit_timeout_key)
+{
+    struct coordinator *c = mem_zalloc(sizeof *c + b->loops_count * sizeof *c->loops);
+    c->broker = b;
+    c->type = type;
+    c->pool = node_pool_create(b->node, type->name, 1);
+    c->commit_timeout_ms = config_resolve_long(&(struct config_chain){.file = b->settings.config},
+                                               CONFIG_KIND_BROKER, commit_timeout_key);
+    for (unsigned i = 0; i < b->loops_count; i++) {
+        struct coordinator_loop *l = &c->loops[i];
+        *l = (struct coordinator_loop){.coordinator = c,
+                                       .data = &b->loops[i],
+                                       .image = broker_image(b),
+                                       .turn_end.run = turn_end_cb,
+                                       .follow.run = follow_cb,
+                                       .stop.run = stop_cb};
+        hmap_init(&l->hosts, HMAP_U64);
+        node_loop_add_turn_end(l->data->requests.loop, &l->turn_end);
+    }
+    return c;
+}
+
+void coordinator_stop(struct coordinator *c)
+{
+    for (unsigned i = 0; i < c->broker->loops_count; i++)
+        node_loop_post(c->loops[i].data->requests.loop, &c->loops[i].stop);
+}
+
+void coordinator_free(struct coordinator *c)
+{
+    for (unsigned i = 0; c && i < c->broker->loops_count; i++) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&c->loops[i].hosts, &at));) {
+            struct host *h = slot->value;
+            host_cancel_wait(h); // a node that ends without coordinator_stop still has shards
+            if (h->shard)
+                c->type->destroy(h->shard);
+            partition_unref(h->partition);
+            mem_free(h);
+        }
+        hmap_fini(&c->loops[i].hosts);
+        image_unref(c->loops[i].image);
+    }
+    mem_free(c);
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs a coordinator's state machine (core/shard) for each partition of its topic that this broker leads.
+//
+// A shard lives on one data loop. A request is split by shard, handled on those loops, and answered on its
+// own loop once everything that the answer reflects is committed.
+#ifndef KRAFT_SERVER_COORDINATOR_H
+#define KRAFT_SERVER_COORDINATOR_H
+
+#include "core/server/partition/broker.h"
+#include "core/shard/shard.h"
+
+struct coordinator;
+
+// After broker_init. `commit_timeout_key` names the setting that limits how long an answer waits for
+// replication.
+struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
+                                       const char *commit_timeout_key);
+void coordinator_stop(struct coordinator *c); // resigns all shards; any thread, once
+void coordinator_free(
+    struct coordinator *c); // after the loops have ended and before broker_fini; NULL is allowed
+
+// Partitions of the coordinator's topic as the request sees them; 0 if it does not exist yet.
+int32_t coordinator_partitions(const struct coordinator *c, const struct request *rq);
+
+// One key of a request, such as a group.
+struct coordinator_item {
+    partition_id partition; // of the coordinator's topic
+    int16_t error;          // in: if set, the item is skipped. Out: its result
+    const char *message;    // explains `error`; may be NULL
+    int32_t next;           // private: the next item of the same shard
+};
+
+struct coordinator_item coordinator_item_for(const struct coordinator *c, const struct request *rq,
+                                             struct slice key);
+
+struct coordinator_op {
+    // A writing op is refused while the log cannot be written, and waits for all earlier writes of its shard.
+    // Any other op waits only for the call->position that `run` sets.
+    bool writes;
+    // A step for one item, on the shard's loop; `state` is rq->state. Items of different shards may run at
+    // the same time. Only an op with a single item may hold the call.
+    int16_t (*run)(struct shard *s, struct shard_call *call, void *state, int32_t item);
+    // Answers the request, on its loop. Besides the errors of `run`, an item can have NOT_COORDINATOR,
+    // COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE, even after `run` has filled in an answer.
+    void (*reply)(struct request *rq, const struct coordinator_item *items);
+};
+
+// `items` must be in the request's arena. May reply before it returns.
+void coordinator_submit(struct coordinator *c, struct request *rq, const struct coordinator_op *op,
+                        struct coordinator_item *items, int32_t count);
+
+#endif

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// Splits a request into one visit per shard, carries the visits to their loops and back, and replies.
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/metadata/image.h"
+#include "core/server/coordinator/host.h"
+
+#define NO_ITEM (-1)
+#define VISIT_BYTES_MIN (16U << 20) // a visit's share of the request's memory limit is at least this
+
+struct dispatch {
+    struct coordinator *coordinator;
+    struct request *rq;
+    const struct coordinator_op *op;
+    struct coordinator_item *items;
+    struct request_context ctx; // a copy, because the connection may close meanwhile
+    int32_t count;              // of visits
+    int32_t outstanding;        // visits that are not back, plus one while they are being sent
+    struct visit visits[];
+};
+
+int32_t coordinator_partitions(const struct coordinator *c, const struct request *rq)
+{
+    const struct image_topic *t = image_topic_named(request_image(rq), slice_str(c->type->topic));
+    return t ? topic_partition_count(t) : 0;
+}
+
+struct coordinator_item coordinator_item_for(const struct coordinator *c, const struct request *rq,
+                                             struct slice key)
+{
+    int32_t partitions = coordinator_partitions(c, rq);
+    return (struct coordinator_item){.partition =
+                                         partitions > 0 ? hash_coordinator_partition(key, partitions) : 0};
+}
+
+static void run_on(struct node_loop *loop, struct visit *v, void (*run)(struct node_task *t))
+{
+    v->task.run = run;
+    if (node_loop_is_current(loop))
+        run(&v->task);
+    else
+        node_loop_post(loop, &v->task);
+}
+
+static void count_down(struct dispatch *d)
+{
+    if (--d->outstanding > 0)
+        return;
+    d->op->reply(d->rq, d->items);
+    for (int32_t i = 0; i < d->count; i++)
+        arena_fini(&d->visits[i].arena);
+    mem_free(d);
+}
+
+static void returned_cb(struct node_task *t)
+{
+    count_down(LIST_ENTRY(t, struct visit, task)->dispatch);
+}
+
+void visit_finish(struct visit *v, int16_t error)
+{
+    struct dispatch *d = v->dispatch;
+    list_remove(&v->call.link);
+    for (int32_t i = v->first; error != KE_NONE && i != NO_ITEM; i = d->items[i].next) {
+        d->items[i].error = error;
+        d->items[i].message = NULL;
+    }
+    run_on(d->rq->loop->loop, v, returned_cb);
+}
+
+void visit_run(struct visit *v, struct shard *s)
+{
+    struct dispatch *d = v->dispatch;
+    for (int32_t i = v->first; i != NO_ITEM; i = d->items[i].next) {
+        v->call.message = NULL;
+        if (shard_call_is_full(&v->call))
+            d->items[i].error =
+                shard_refuse(&v->call, KE_INVALID_REQUEST, "The answer is too large; ask for less at once.");
+        else
+            d->items[i].error = d->op->run(s, &v->call, d->rq->state, i);
+        d->items[i].message = v->call.message;
+        shard_end_step(s);
+    }
+}
+
+static struct coordinator_loop *home_of(const struct visit *v)
+{
+    struct coordinator *c = v->dispatch->coordinator;
+    return &c->loops[(unsigned)v->partition % c->broker->loops_count];
+}
+
+static void arrived_cb(struct node_task *t)
+{
+    struct visit *v = LIST_ENTRY(t, struct visit, task);
+    struct host *h = coordinator_find_host(home_of(v), v->partition);
+    if (h)
+        host_accept(h, v);
+    else
+        visit_finish(v, KE_NOT_COORDINATOR);
+}
+
+// Links the items of each shard, in request order.
+static void plan_visits(struct dispatch *d, int32_t items_count)
+{
+    for (int32_t i = items_count - 1; i >= 0; i--) {
+        if (d->items[i].error != KE_NONE)
+            continue;
+        struct visit *v = d->visits;
+        while (v < d->visits + d->count && v->partition != d->items[i].partition)
+            v++;
+        if (v == d->visits + d->count)
+            d->visits[d->count++] = (struct visit){
+                .dispatch = d, .partition = d->items[i].partition, .first = NO_ITEM, .writes = d->op->writes};
+        d->items[i].next = v->first;
+        v->first = i;
+    }
+}
+
+void coordinator_submit(struct coordinator *c, struct request *rq, const struct coordinator_op *op,
+                        struct coordinator_item *items, int32_t count)
+{
+    size_t room = count > 1 ? (size_t)coordinator_partitions(c, rq) + 1 : 1;
+    struct dispatch *d = mem_alloc(sizeof *d + room * sizeof *d->visits);
+    *d = (struct dispatch){
+        .coordinator = c, .rq = rq, .op = op, .items = items, .ctx = shard_copy_context(rq->ctx, &rq->arena)};
+    plan_visits(d, count);
+    d->outstanding = d->count + 1;
+    for (int32_t i = 0; i < d->count; i++) {
+        struct visit *v = &d->visits[i];
+        size_t share = rq->arena.limit / (size_t)d->count;
+        arena_init(&v->arena);
+        v->arena.limit = share > VISIT_BYTES_MIN ? share : VISIT_BYTES_MIN;
+        v->call = (struct shard_call){.arena = d->count == 1 ? &rq->arena : &v->arena,
+                                      .ctx = &d->ctx,
+                                      .client_id = rq->client_id,
+                                      .version = rq->version};
+        run_on(home_of(v)->data->requests.loop, v, arrived_cb);
+    }
+    count_down(d);
+}

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds a shard from its partition's log, on a pool thread.
+//
+// It reads to the log end, not to the high watermark, which may lag behind what the previous leader
+// acknowledged. Reading is by offset, so the cleaner may replace segments meanwhile.
+#include <inttypes.h>
+
+#include "core/base/mem.h"
+#include "core/server/coordinator/host.h"
+
+#define READ_BYTES (256U << 10)
+#define RETRY_MS 1000
+#define FAILURE_LOG_PERIOD_US 60000000
+
+struct load {
+    struct node_job job;
+    struct host *host; // the pool thread reads only its `term`
+    const struct shard_type *type;
+    struct partition *partition; // one reference
+    unsigned term;
+    leader_epoch epoch;
+    int64_t started;
+    struct shard *shard;
+    struct hmap transactions; // producer id -> struct strbuf with its batches that await a marker
+    log_offset next, end;
+    int64_t records;
+    int err;
+    struct errmsg why;
+};
+
+static int replay_records(struct load *l, const uint8_t *batch)
+{
+    struct record_iter it;
+    struct record record;
+    int err = 0;
+    record_iter_init(&it, batch, NULL, NULL);
+    while (err == 0 && (err = record_iter_next(&it, &record, &l->why)) == 0) {
+        err = l->type->replay(l->shard, &record, &l->why);
+        shard_end_step(l->shard);
+        l->records++;
+    }
+    record_iter_fini(&it);
+    return err == ERR_NOTFOUND ? 0 : err;
+}
+
+// ---- transactional batches, found in logs that Apache Kafka wrote, count from their commit marker on
+
+static void defer(struct load *l, const uint8_t *batch)
+{
+    uint64_t producer = (uint64_t)batch_producer_id(batch);
+    struct strbuf *batches = hmap_get_u64(&l->transactions, producer);
+    if (!batches) {
+        batches = mem_zalloc(sizeof *batches);
+        hmap_put_u64(&l->transactions, producer, batches);
+    }
+    strbuf_add(batches, batch, batch_size(batch));
+}
+
+static bool is_commit_marker(const uint8_t *batch)
+{
+    struct record_iter it;
+    struct record record;
+    record_iter_init(&it, batch, NULL, NULL);
+    bool commit = record_iter_next(&it, &record, NULL) == 0 && control_type_of(record.key) == CONTROL_COMMIT;
+    record_iter_fini(&it);
+    return commit;
+}
+
+static int end_transaction(struct load *l, uint64_t producer, bool commit)
+{
+    struct strbuf *batches = hmap_remove_u64(&l->transactions, producer);
+    if (!batches)
+        return 0;
+    int err = 0;
+    for (struct batch_iter it = batch_iter_of(strbuf_slice(batches));
+         commit && err == 0 && batch_iter_next(&it);)
+        err = replay_records(l, it.batch);
+    strbuf_fini(batches);
+    mem_free(batches);
+    return err;
+}
+
+// ---- reading
+
+static int replay_batch(struct load *l, const uint8_t *batch)
+{
+    int err = batch_check_crc(batch, &l->why);
+    if (err != 0)
+        return err;
+    if (batch_is_control(batch))
+        return end_transaction(l, (uint64_t)batch_producer_id(batch), is_commit_marker(batch));
+    if (!batch_is_transactional(batch))
+        return replay_records(l, batch);
+    defer(l, batch);
+    return 0;
+}
+
+static int replay_range(struct load *l, const struct plog_range *range)
+{
+    uint8_t *bytes = mem_alloc(range->len);
+    int err = plog_range_copy(range, bytes);
+    struct batch_iter it = batch_iter_of(slice_of(bytes, range->len));
+    while (err == 0 && batch_iter_next(&it)) {
+        l->next = batch_base_offset(it.batch);
+        err = replay_batch(l, it.batch);
+    }
+    mem_free(bytes);
+    if (err == 0 && it.rest.len > 0)
+        err = ERR_CORRUPT;
+    if (err == 0)
+        l->next = range->next_offset;
+    return err;
+}
+
+// Updates the bounds and, if `range` is given, finds the next batches.
+static int locate(struct load *l, struct plog_range *range)
+{
+    struct partition *p = l->partition;
+    mutex_lock(&p->lock);
+    int err = partition_check_locked(p, l->epoch, true) == KE_NONE ? 0 : ERR_NOTLEADER;
+    l->end = p->state.log_end;
+    if (l->next < p->state.log_start)
+        l->next = p->state.log_start;
+    struct plog_read_args args = {
+        .offset = l->next, .bound = l->end, .max_bytes = READ_BYTES, .min_one = true};
+    if (err == 0 && range)
+        err = plog_read(p->log, &args, range, &l->why);
+    mutex_unlock(&p->lock);
+    return err;
+}
+
+static int replay_log(struct load *l)
+{
+    int err = locate(l, NULL);
+    if (err == 0 && l->end > 0 && partition_load(l->partition) != KE_NONE)
+        return ERR_IO;
+    while (err == 0 && l->next < l->end && l->term == l->host->term) {
+        struct plog_range range = {0};
+        err = locate(l, &range);
+        if (err != 0 || !range.file)
+            break;
+        err = replay_range(l, &range);
+        plog_range_release(&range);
+    }
+    return err;
+}
+
+static void load_work(struct node_job *job)
+{
+    struct load *l = LIST_ENTRY(job, struct load, job);
+    l->shard = l->type->create();
+    hmap_init(&l->transactions, HMAP_U64);
+    l->err = replay_log(l);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&l->transactions, &at));)
+        end_transaction(l, slot->key.u64, false);
+    hmap_fini(&l->transactions);
+}
+
+static void load_done(struct node_job *job)
+{
+    struct load *l = LIST_ENTRY(job, struct load, job);
+    struct host *h = l->host;
+    struct log_sink *log = h->loop->coordinator->broker->log;
+    if (l->term != h->term) {
+        l->type->destroy(l->shard);
+    } else if (l->err != 0) {
+        if (l->err != ERR_NOTLEADER &&
+            log_limit_allow(&h->failures, node_now(host_loop(h)), FAILURE_LOG_PERIOD_US, 1, NULL))
+            log_error(log, l->type->name,
+                      "the coordinator cannot load its log and will retry; move the leadership to a healthy "
+                      "replica",
+                      "topic=%s partition=%d offset=%" PRId64 " reason=%s", l->type->topic, h->index, l->next,
+                      l->why.text[0] ? l->why.text : err_text(l->err));
+        l->type->destroy(l->shard);
+        host_retry_after(h, RETRY_MS + host_now(h) - l->started);
+    } else {
+        if (l->records > 0)
+            log_info(log, l->type->name, "coordinator loaded",
+                     "partition=%d epoch=%d records=%" PRId64 " ms=%" PRId64, h->index, h->epoch, l->records,
+                     host_now(h) - l->started);
+        host_activate(h, l->shard, l->end);
+    }
+    partition_unref(l->partition);
+    mem_free(l);
+}
+
+void host_load(struct host *h)
+{
+    struct load *l = mem_alloc(sizeof *l);
+    *l = (struct load){
+        .job = {.work = load_work, .done = load_done, .loop = host_loop(h)},
+        .host = h,
+        .type = h->loop->coordinator->type,
+        .partition = partition_ref(h->partition),
+        .term = h->term,
+        .epoch = h->epoch,
+        .started = host_now(h),
+    };
+    node_pool_run(h->loop->coordinator->broker->pool_long, &l->job);
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// Appends a shard's journal to its partition and releases the answers that have become committed.
+//
+// All steps of a turn share one append. The host waits for one offset at a time, the log end as of when the
+// wait began, and that wait has no timeout: an answer that gives up does not make the write go away.
+#include "core/server/coordinator/host.h"
+
+#include "core/server/partition/data_plane.h"
+
+#define RETRY_MS 100
+
+static void stall(struct host *h, int16_t cause)
+{
+    const struct coordinator *c = h->loop->coordinator;
+    bool deposed = cause == KE_NOT_LEADER_OR_FOLLOWER;
+    if (!h->stalled && !deposed && h->log_end > 0)
+        log_warn(c->broker->log, c->type->name,
+                 "the coordinator cannot write and refuses changes until it can",
+                 "topic=%s partition=%d error=%s", c->type->topic, h->index, kafka_error_name(cause));
+    host_begin_step(h);
+    h->stalled = deposed ? KE_NOT_COORDINATOR : KE_COORDINATOR_NOT_AVAILABLE;
+    for (struct list_node *n; (n = list_first(&h->waiting));)
+        visit_finish(LIST_ENTRY(n, struct visit, call.link), h->stalled);
+    host_retry_after(h, RETRY_MS);
+}
+
+static bool is_under_min_isr(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    bool under = p->state.role == REPLICA_LEADER && partition_state_under_min_isr(&p->state);
+    mutex_unlock(&p->lock);
+    return under;
+}
+
+bool host_can_write(struct host *h)
+{
+    if (!h->stalled && is_under_min_isr(h->partition))
+        stall(h, KE_NOT_ENOUGH_REPLICAS);
+    return !h->stalled;
+}
+
+// ---- waiting for the commit
+
+static void release_committed(struct host *h)
+{
+    h->committed = h->awaited;
+    LIST_FOR_EACH_SAFE(it, &h->waiting)
+    {
+        struct visit *v = LIST_ENTRY(it, struct visit, call.link);
+        if (v->call.position <= h->committed)
+            visit_finish(v, v->call.error);
+    }
+}
+
+// The high watermark only advances with enough replicas, so what is below it stays committed when the ISR
+// shrinks.
+static bool is_below_high_watermark(struct host *h)
+{
+    struct partition *p = h->partition;
+    mutex_lock(&p->lock);
+    bool below = p->state.epoch == h->epoch && h->ack.last_offset < p->state.high_watermark;
+    mutex_unlock(&p->lock);
+    return below;
+}
+
+// Handles the result of `ack`, which may go on to wait for the disk.
+static int16_t end_wait(struct host *h)
+{
+    if (h->ack.error == KE_NOT_ENOUGH_REPLICAS_AFTER_APPEND && is_below_high_watermark(h))
+        h->ack.error = KE_NONE;
+    if (h->ack.error == KE_NONE && !h->syncing && h->sync_position > h->committed) {
+        h->syncing = true;
+        if (partition_await_flush(h->partition, &h->ack))
+            return KE_NONE;
+    }
+    h->ack.partition = NULL;
+    if (h->ack.error == KE_NONE)
+        release_committed(h);
+    return h->ack.error;
+}
+
+static int16_t start_wait(struct host *h)
+{
+    if (h->ack.partition || h->committed == h->written)
+        return KE_NONE;
+    h->awaited = h->written;
+    h->syncing = false;
+    h->ack = (struct partition_ack){
+        .waiter = &h->waiter, .partition = h->partition, .last_offset = h->log_end - 1, .epoch = h->epoch};
+    if (partition_await_ack(h->partition, &h->ack))
+        return KE_NONE;
+    return end_wait(h);
+}
+
+static void wake_cb(struct waiter *w)
+{
+    struct host *h = LIST_ENTRY(w, struct host, waiter);
+    if (!h->ack.partition || !partition_ack_is_done(h->partition, &h->ack))
+        return;
+    int16_t error = end_wait(h);
+    if (error == KE_NONE)
+        error = start_wait(h);
+    if (error != KE_NONE)
+        stall(h, error);
+}
+
+void host_cancel_wait(struct host *h)
+{
+    if (h->ack.partition)
+        partition_forget_ack(h->partition, &h->ack);
+    h->ack.partition = NULL;
+}
+
+// ---- appending
+
+static int16_t append_journal(struct host *h)
+{
+    struct journal *journal = &h->shard->journal;
+    struct batch_iter it = batch_iter_of(journal_batches(journal));
+    struct wake_list wakes = {.count = 0};
+    int16_t error = journal->failed ? KE_RECORD_LIST_TOO_LARGE : KE_NONE;
+    size_t appended = 0;
+    while (error == KE_NONE && batch_iter_next(&it)) {
+        struct append_entry e = {.batch = (uint8_t *)it.batch,
+                                 .size = it.size,
+                                 .acks = -1,
+                                 .only_in_epoch = true,
+                                 .epoch = h->epoch};
+        partition_append(h->partition, &e, data_plane_wall(h->loop->data->data), &wakes);
+        error = e.error;
+        if (error != KE_NONE)
+            break;
+        appended += it.size;
+        h->written += (uint64_t)batch_count(it.batch);
+        h->log_end = e.last_offset + 1;
+        if (e.flush_due)
+            h->sync_position = h->written;
+    }
+    wake_list_send(&wakes);
+    journal_consume(journal, appended);
+    return error;
+}
+
+void host_flush(struct host *h)
+{
+    const struct coordinator *c = h->loop->coordinator;
+    int16_t error = append_journal(h);
+    if (error == KE_RECORD_LIST_TOO_LARGE || error == KE_MESSAGE_TOO_LARGE) {
+        log_error(
+            c->broker->log, c->type->name,
+            "a change is larger than a batch or segment may be; it is dropped and the coordinator reloads",
+            "topic=%s partition=%d", c->type->topic, h->index);
+        host_unload(h, KE_COORDINATOR_NOT_AVAILABLE);
+        host_retry_after(h, RETRY_MS);
+        return;
+    }
+    int16_t wait_error = start_wait(h);
+    if (error == KE_NONE)
+        error = wait_error;
+    if (error == KE_NONE && h->stalled && is_under_min_isr(h->partition))
+        error = KE_NOT_ENOUGH_REPLICAS;
+    if (error != KE_NONE) {
+        stall(h, error);
+    } else if (h->stalled) {
+        host_begin_step(h);
+        h->stalled = KE_NONE;
+        host_arm_timer(h);
+    }
+}
+
+static void flush_cb(struct node_task *t)
+{
+    struct host *h = LIST_ENTRY(t, struct host, flush);
+    h->flush_posted = false;
+    if (h->shard)
+        host_flush(h);
+}
+
+void host_flush_soon(struct host *h)
+{
+    if (!h->flush_posted)
+        node_loop_post(host_loop(h), &h->flush);
+    h->flush_posted = true;
+}
+
+void host_init_writer(struct host *h)
+{
+    h->flush.run = flush_cb;
+    h->waiter.home = h->loop->data->data;
+    h->waiter.wake = wake_cb;
+}

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'coordinator.c',
+  'dispatch.c',
+  'host.c',
+  'host_load.c',
+  'host_write.c',
+)

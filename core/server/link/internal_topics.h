@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// How the cluster's own topics are created on first use.
+#ifndef KRAFT_SERVER_INTERNAL_TOPICS_H
+#define KRAFT_SERVER_INTERNAL_TOPICS_H
+
+#include "core/config/values.h"
+#include "core/protocol/gen/create_topics_request.h"
+
+// If `topic->name` is an internal topic, sets its partitions, replication factor and configs from the
+// broker's settings.
+void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
+                              const struct config_values *config, struct arena *arena);
+
+#endif

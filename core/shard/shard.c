@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// A shard's life cycle and the calls it holds and answers.
+#include "core/shard/shard.h"
+
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+
+#define SCRATCH_KEEP_BYTES (16U << 10) // a broker has many shards, so each keeps little
+
+void shard_init(struct shard *s)
+{
+    *s = (struct shard){0};
+    journal_init(&s->journal);
+    s->journal.position = SHARD_POSITION_LOADED;
+    list_init(&s->held);
+    list_init(&s->answered);
+    list_init(&s->jobs);
+    arena_init(&s->scratch);
+}
+
+void shard_fini(struct shard *s)
+{
+    for (struct list_node *n; (n = list_pop(&s->jobs));) {
+        struct shard_job *job = LIST_ENTRY(n, struct shard_job, link);
+        job->finish(NULL, job);
+    }
+    journal_fini(&s->journal);
+    arena_fini(&s->scratch);
+    mem_free(s->timers);
+}
+
+void shard_end_step(struct shard *s)
+{
+    journal_boundary(&s->journal);
+    if (s->scratch.used > SCRATCH_KEEP_BYTES) {
+        arena_fini(&s->scratch);
+        arena_init(&s->scratch);
+    } else if (s->scratch.used > 0) {
+        arena_reset(&s->scratch);
+    }
+}
+
+struct uuid shard_random_id(struct shard *s)
+{
+    struct uuid id;
+    uint64_t bits[2];
+    do {
+        bits[0] = hash_u64(++s->random[0]);
+        bits[1] = hash_u64(bits[0] ^ s->random[1]);
+    } while (!uuid_from_random((const uint8_t *)bits, &id));
+    return id;
+}
+
+void shard_hold(struct shard *s, struct shard_call *call)
+{
+    list_add_tail(&s->held, &call->link);
+}
+
+void shard_answer(struct shard *s, struct shard_call *call, int16_t error)
+{
+    call->error = error;
+    call->position = s->journal.position;
+    list_remove(&call->link);
+    list_add_tail(&s->answered, &call->link);
+}
+
+struct request_context shard_copy_context(const struct request_context *ctx, struct arena *arena)
+{
+    struct request_context copy = *ctx;
+    copy.principal_type = arena_dup_slice(arena, ctx->principal_type);
+    copy.principal_name = arena_dup_slice(arena, ctx->principal_name);
+    copy.client_host = arena_dup_slice(arena, ctx->client_host);
+    copy.listener_name = arena_dup_slice(arena, ctx->listener_name);
+    return copy;
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+// The inputs and outputs of a coordinator's state machine for one partition of an internal topic.
+//
+// A state machine (core/group) has no clock, thread or file. Its driver (core/server/coordinator, or a test)
+// sets the inputs, runs a step, and then takes the outputs: records, answered calls, timers and jobs.
+// A step changes the state at once; the driver holds back its answers until its records are committed.
+#ifndef KRAFT_SHARD_SHARD_H
+#define KRAFT_SHARD_SHARD_H
+
+#include "core/base/list.h"
+#include "core/base/logline.h"
+#include "core/security/context.h"
+#include "core/shard/journal.h"
+
+struct config_values;
+struct image;
+struct image_delta;
+struct shard;
+
+// A request being handled. Everything its answer points to must be in `arena` or in the request.
+struct shard_call {
+    struct list_node link;             // in the shard's `held` or `answered` list, later in the driver's
+    struct arena *arena;               // lives until the answer is sent
+    const struct request_context *ctx; // who asks
+    struct slice client_id;            // nullable
+    int16_t version;                   // of the API
+    int16_t error;                     // out: enum kafka_error for the call as a whole
+    const char *message;               // out: explains `error`; may be NULL
+    uint64_t position;                 // out: the answer waits until this journal position is committed
+};
+
+// Zero it before first use.
+struct shard_timer {
+    void (*fire)(struct shard *s, struct shard_timer *t);
+    int64_t due;   // on the shard's clock
+    uint32_t slot; // 1-based position in the heap; 0: not running
+};
+
+// Slow work that runs on another thread and must not touch the state.
+struct shard_job {
+    struct list_node link;                  // in the shard's `jobs`
+    bool (*advance)(struct shard_job *job); // does a small piece; false when none is left
+    void (*finish)(struct shard *s,
+                   struct shard_job *job); // a step that frees the job; `s` is NULL if canceled
+};
+
+struct shard {
+    // Inputs.
+    const struct image *image;          // borrowed for the step
+    const struct config_values *config; // the broker's static configuration; may be NULL
+    struct log_sink *log;               // may be NULL
+    node_id broker;                     // this broker
+    int64_t now;                        // monotonic milliseconds
+    time_ms wall;                       // wall clock
+    uint64_t random[2];                 // seed of generated ids
+
+    // Outputs.
+    struct journal journal;      // records to append
+    struct list held;            // calls that a later step will answer
+    struct list answered;        // calls whose answer is ready
+    struct list jobs;            // jobs to start
+    struct shard_timer **timers; // binary heap by `due`
+    uint32_t timers_count, timers_cap;
+
+    struct arena scratch; // reset after each step
+};
+
+// A kind of state machine. Its state is a struct that embeds `struct shard`.
+struct shard_type {
+    const char *name;  // component in log lines
+    const char *topic; // the internal topic that stores it
+    struct shard *(*create)(void);
+    void (*destroy)(struct shard *s); // held calls are the driver's to fail
+    // Applies a stored record while loading; no input is set yet. ERR_CORRUPT if it cannot be decoded.
+    int (*replay)(struct shard *s, const struct record *record, struct errmsg *msg);
+    void (*activate)(struct shard *s); // the first step after loading
+    void (*image_changed)(struct shard *s, const struct image_delta *delta);
+};
+
+// The journal position that stands for everything the shard loaded from its log.
+#define SHARD_POSITION_LOADED 1
+
+void shard_init(struct shard *s);
+void shard_fini(struct shard *s);
+void shard_end_step(struct shard *s);
+struct uuid shard_random_id(struct shard *s);
+
+void shard_hold(struct shard *s, struct shard_call *call);
+// Answers a call, held or not, once everything written so far is committed.
+void shard_answer(struct shard *s, struct shard_call *call, int16_t error);
+struct request_context shard_copy_context(const struct request_context *ctx, struct arena *arena);
+
+// Sets the call's message and returns `error`.
+static inline int16_t shard_refuse(struct shard_call *call, int16_t error, const char *message)
+{
+    call->message = message;
+    return error;
+}
+
+// Whether the answer has outgrown its memory limit, as when a request names one large item many times.
+static inline bool shard_call_is_full(const struct shard_call *call)
+{
+    return call->arena->limit > 0 && call->arena->used > call->arena->limit;
+}
+
+// Starts or restarts a timer.
+void shard_timer_start(struct shard *s, struct shard_timer *t, int64_t after_ms,
+                       void (*fire)(struct shard *s, struct shard_timer *t));
+void shard_timer_stop(struct shard *s, struct shard_timer *t); // does nothing if it is not running
+int64_t shard_next_due(const struct shard *s);                 // INT64_MAX without timers
+bool shard_fire_timer(struct shard *s); // runs the earliest due timer as one step; false if none is due
+
+static inline bool shard_timer_running(const struct shard_timer *t)
+{
+    return t->slot != 0;
+}
+
+#endif
