@@ -277,6 +277,12 @@ static int decode_struct(const struct kp_message_type *t, unsigned program, uint
     const struct kp_op *op = kp__ops_plain(t, p);
     memset(s, 0, t->structs[p->type].size);
     for (const struct kp_op *end = op + p->plain; op < end; op++) {
+        unsigned code = op->code & (KP_KIND_MASK | KP_ARRAY);
+        if (kp__is_plain_integer(code) && kp_reader_left(r) >= sizeof(int64_t)) {
+            decode_fixed(code, s + op->offset, r->pos);
+            r->pos += kp__element_size(t, code, 0);
+            continue;
+        }
         int rc = decode_value(t, op, s + op->offset, r);
         if (rc)
             return rc;

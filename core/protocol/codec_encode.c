@@ -85,7 +85,8 @@ static void put_slice(struct writer *w, uint8_t code, struct slice s)
     put_bytes(w, s);
 }
 
-static void put_fixed(struct writer *w, unsigned kind, const uint8_t *at)
+static inline __attribute__((always_inline)) void put_fixed(struct writer *w, unsigned kind,
+                                                            const uint8_t *at)
 {
     switch (kind) {
     case KP_BOOL:
@@ -227,8 +228,13 @@ static void encode_struct(const struct kp_message_type *t, unsigned program, con
 {
     const struct kp_program *p = &t->programs[program];
     const struct kp_op *op = kp__ops_plain(t, p);
-    for (const struct kp_op *end = op + p->plain; op < end; op++)
-        encode_value(t, op, s + op->offset, w);
+    for (const struct kp_op *end = op + p->plain; op < end; op++) {
+        unsigned code = op->code & (KP_KIND_MASK | KP_ARRAY);
+        if (kp__is_plain_integer(code))
+            put_fixed(w, code, s + op->offset);
+        else
+            encode_value(t, op, s + op->offset, w);
+    }
     if (p->flexible)
         encode_tags(t, p, s, w);
 }

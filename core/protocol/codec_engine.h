@@ -67,7 +67,31 @@ static inline const char *kp__field_name(const struct kp_message_type *t, unsign
 }
 
 // Bytes of one value of a kind in C; for KP_STRUCT of the struct of program `sub`.
-size_t kp__element_size(const struct kp_message_type *t, unsigned kind, unsigned sub);
+static inline size_t kp__element_size(const struct kp_message_type *t, unsigned kind, unsigned sub)
+{
+    static const uint8_t sizes[] = {
+        [KP_BOOL] = sizeof(bool),
+        [KP_INT8] = 1,
+        [KP_INT16] = 2,
+        [KP_UINT16] = 2,
+        [KP_INT32] = 4,
+        [KP_UINT32] = 4,
+        [KP_INT64] = 8,
+        [KP_FLOAT64] = 8,
+        [KP_UUID] = sizeof(struct uuid),
+        [KP_STRING] = sizeof(struct slice),
+        [KP_BYTES] = sizeof(struct slice),
+        [KP_RECORDS] = sizeof(struct kp_records),
+    };
+    return kind == KP_STRUCT ? t->structs[t->programs[sub].type].size : sizes[kind];
+}
+
+// Most fields are a single int32 or int64. Loops over fields handle those in line, without the general
+// switch.
+static inline bool kp__is_plain_integer(unsigned code)
+{
+    return code == KP_INT32 || code == KP_INT64;
+}
 
 // Value of a number or bool field as 64 bits; not for KP_FLOAT64.
 int64_t kp__load_number(const uint8_t *at, unsigned kind);

@@ -5,29 +5,16 @@
 
 #include "core/base/assert.h"
 
-size_t kp__element_size(const struct kp_message_type *t, unsigned kind, unsigned sub)
-{
-    static const uint8_t sizes[] = {
-        [KP_BOOL] = sizeof(bool),
-        [KP_INT8] = 1,
-        [KP_INT16] = 2,
-        [KP_UINT16] = 2,
-        [KP_INT32] = 4,
-        [KP_UINT32] = 4,
-        [KP_INT64] = 8,
-        [KP_FLOAT64] = 8,
-        [KP_UUID] = sizeof(struct uuid),
-        [KP_STRING] = sizeof(struct slice),
-        [KP_BYTES] = sizeof(struct slice),
-        [KP_RECORDS] = sizeof(struct kp_records),
-    };
-    return kind == KP_STRUCT ? t->structs[t->programs[sub].type].size : sizes[kind];
-}
-
 void kp__store_number(uint8_t *at, unsigned kind, int64_t value)
 {
     // The machine is little-endian (core/base/bytes.h): the low bytes of the value are those of the field.
-    memcpy(at, &value, kp__element_size(NULL, kind, 0));
+    // The usual sizes are constants, which saves a call.
+    if (kind == KP_INT32)
+        memcpy(at, &value, sizeof(int32_t));
+    else if (kind == KP_INT64)
+        memcpy(at, &value, sizeof(int64_t));
+    else
+        memcpy(at, &value, kp__element_size(NULL, kind, 0));
 }
 
 int64_t kp__load_number(const uint8_t *at, unsigned kind)
@@ -83,8 +70,12 @@ void kp__field_init(const struct kp_message_type *t, const struct kp_field *f, u
 void kp__struct_defaults(const struct kp_message_type *t, const struct kp_struct_type *s, uint8_t *at)
 {
     const struct kp_field *f = t->fields + s->first;
-    for (unsigned i = 0; i < s->count; i++)
-        kp__field_init(t, &f[i], at + f[i].offset);
+    for (unsigned i = 0; i < s->count; i++) {
+        if (kp__is_plain_integer(f[i].code))
+            kp__store_number(at + f[i].offset, f[i].code, f[i].value);
+        else
+            kp__field_init(t, &f[i], at + f[i].offset);
+    }
 }
 
 const uint64_t kp_zeros[KP_ZEROS_BYTES / 8];
@@ -94,7 +85,8 @@ static bool struct_is_default(const struct kp_message_type *t, const struct kp_s
 {
     const struct kp_field *f = t->fields + s->first;
     for (unsigned i = 0; i < s->count; i++)
-        if (!kp__field_is_default(t, &f[i], at + f[i].offset))
+        if (kp__is_plain_integer(f[i].code) ? kp__load_number(at + f[i].offset, f[i].code) != f[i].value
+                                            : !kp__field_is_default(t, &f[i], at + f[i].offset))
             return false;
     return kp__unknown_of(s, at) == NULL;
 }
