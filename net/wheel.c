@@ -14,6 +14,10 @@
 #define MASK (WHEEL_SLOTS - 1)
 #define SPAN_MAX                                                                                             \
     ((1ull << (BITS * WHEEL_LEVELS)) - 1) // longer timers stand in the last slot and are put in again
+#define LOOK_MAX 16                       // timers of a slot that are compared; a loop with more is not idle
+
+static uint64_t next_step(const struct wheel *w);
+static uint64_t next_due(struct wheel *w);
 
 void wheel_init(struct wheel *w, uint64_t now_ms)
 {
@@ -61,7 +65,8 @@ void wheel_start(struct wheel *w, struct node_timer *t, uint64_t due_ms)
         wheel_stop(w, t);
     t->due_ms = due_ms;
     place(w, t);
-    w->count++;
+    if (w->count++ == 0 || due_ms < w->wake_ms)
+        w->wake_ms = due_ms;
 }
 
 void wheel_stop(struct wheel *w, struct node_timer *t)
@@ -104,10 +109,10 @@ static void cascade(struct wheel *w, unsigned level)
 void wheel_advance(struct wheel *w, uint64_t now_ms)
 {
     while (w->now_ms < now_ms) {
-        uint64_t next = wheel_next_ms(w);
+        uint64_t next = next_step(w);
         if (next > now_ms) {
             w->now_ms = now_ms;
-            return;
+            break;
         }
         w->now_ms = next;
         for (unsigned level = WHEEL_LEVELS - 1; level > 0; level--)
@@ -121,6 +126,7 @@ void wheel_advance(struct wheel *w, uint64_t now_ms)
             t->fire(t);
         }
     }
+    w->wake_ms = next_due(w);
 }
 
 // Distance from `from` (exclusive) to the next used slot of a level, 1..256; 0: none.
@@ -146,7 +152,45 @@ static unsigned distance(const struct wheel *w, unsigned level, unsigned from)
     return 0;
 }
 
+// The earliest due time in a slot above level 0, or `start`, the slot's own time, if it holds many timers.
+static uint64_t earliest_of(const struct node_timer *t, uint64_t start)
+{
+    uint64_t best = UINT64_MAX;
+    for (unsigned n = 0; t && n < LOOK_MAX; n++, t = t->next)
+        best = t->due_ms < best ? t->due_ms : best;
+    return t ? start : best;
+}
+
+// Unlike next_step it skips cascades and slots of stopped timers, for which an idle loop need not wake up.
+static uint64_t next_due(struct wheel *w)
+{
+    uint64_t best = UINT64_MAX;
+    for (unsigned level = 0; level < WHEEL_LEVELS; level++) {
+        uint64_t digit = w->now_ms >> (BITS * level);
+        for (unsigned d; (d = distance(w, level, digit & MASK)) != 0;) {
+            unsigned slot = (digit + d) & MASK;
+            if (w->slots[level][slot]) {
+                uint64_t at = (digit + d) << (BITS * level);
+                if (level > 0 && level < WHEEL_LEVELS - 1)
+                    at = earliest_of(w->slots[level][slot], at);
+                best = at < best ? at : best;
+                break;
+            }
+            w->used[level][slot / 64] &= ~(1ull << (slot % 64));
+        }
+    }
+    return best;
+}
+
 uint64_t wheel_next_ms(const struct wheel *w)
+{
+    if (!w->count)
+        return UINT64_MAX;
+    return w->wake_ms > w->now_ms ? w->wake_ms : w->now_ms + 1;
+}
+
+// The next time at which a slot fires or cascades.
+static uint64_t next_step(const struct wheel *w)
 {
     if (!w->count)
         return UINT64_MAX;

@@ -13,6 +13,7 @@ struct wheel {
     struct node_timer *slots[WHEEL_LEVELS][WHEEL_SLOTS]; // newest first
     uint64_t used[WHEEL_LEVELS][WHEEL_SLOTS / 64];       // bit per slot that may hold timers
     struct node_timer *firing;                           // detached, being fired
+    uint64_t wake_ms;                                    // while timers run: none is due before it
     size_t count;                                        // timers that run
 };
 

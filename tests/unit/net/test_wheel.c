@@ -99,11 +99,23 @@ static void a_past_time_fires_at_the_next_step(void **state)
     assert_int_equal(timers[0].fired, 1);
 }
 
+static void an_idle_loop_wakes_only_when_a_timer_is_due(void **state)
+{
+    struct node_timer stopped = {0}, running = {0};
+    wheel_init(&w, 1000);
+    wheel_start(&w, &stopped, 1100);
+    wheel_start(&w, &running, 3000);
+    wheel_stop(&w, &stopped);
+    wheel_advance(&w, 1001);
+    assert_int_equal(wheel_next_ms(&w), 3000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(timers_fire_exactly_when_due_in_order),
         cmocka_unit_test(a_past_time_fires_at_the_next_step),
+        cmocka_unit_test(an_idle_loop_wakes_only_when_a_timer_is_due),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
