@@ -14,11 +14,14 @@ typedef struct kp_fetch_response_partition_data partition_answer;
 
 // Takes the bytes of a range into the answer. A read error leaves it empty: the client asks again and sees
 // the directory's state.
-static void take_bytes(struct request *rq, struct plog_range *range, partition_answer *a)
+static void take_bytes(struct request *rq, const struct partition_read *r, partition_answer *a)
 {
+    const struct plog_range *range = &r->range;
     struct rope *rope = arena_alloc(&rq->arena, sizeof *rope);
     rope_init(rope);
-    if (range->len >= SENDFILE_FROM_BYTES && rq->listener->security_protocol == 0) {
+    if (r->memory != NULL) {
+        rope_add_chunk(rope, r->memory, range->pos, range->len);
+    } else if (range->len >= SENDFILE_FROM_BYTES && rq->listener->security_protocol == 0) {
         rope_add_file(rope, &range->file->rope, range->pos, range->len);
     } else {
         struct chunk *c = chunk_alloc(range->len);
@@ -68,7 +71,7 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         list_aborted(rq, r, a);
     }
     if (r->error == KE_NONE && fetch_slot_has_records(s)) {
-        take_bytes(rq, &s->read.range, a);
+        take_bytes(rq, r, a);
     }
 }
 

@@ -7,6 +7,7 @@ server_sources += files(
   'fetch_session.c',
   'image_applier.c',
   'image_configs.c',
+  'log_tail.c',
   'partition.c',
   'partition_append.c',
   'partition_cache.c',

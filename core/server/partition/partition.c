@@ -107,15 +107,26 @@ void partition_wake_acks_locked(struct partition *p, struct wake_list *wl)
     }
 }
 
+static void drop_tail(struct partition *p)
+{
+    if (p->tail.len > 0) {
+        log_tail_drop(&p->tail, &p->manager->tails);
+    }
+}
+
 void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, struct wake_list *wl)
 {
     plog_set_high_watermark(p->log, p->state.high_watermark);
+    if (p->state.high_watermark == p->state.log_end) {
+        drop_tail(p);
+    }
     partition_wake_acks_locked(p, wl);
     watches_signal(&p->watches, WATCH_HIGH_WATERMARK, bytes, wl);
 }
 
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl)
 {
+    drop_tail(p);
     for (struct list_node *n; (n = list_first(&p->acks)) != NULL;) {
         end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
     }

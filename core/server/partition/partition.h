@@ -15,6 +15,7 @@
 #include "core/base/uuid.h"
 #include "core/protocol/gen/errors.h"
 #include "core/replica/partition_state.h"
+#include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
 #include "storage/log.h"
@@ -39,6 +40,7 @@ struct partition {
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
     struct partition_state state; // role, ISR, offsets
+    struct log_tail tail;         // as leader: uncommitted batches
     struct list watches;          // partition_watch: parked fetches
     struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
     struct list flushes;          // partition_ack: appends that wait for the disk, by offset
@@ -140,6 +142,7 @@ struct partition_read {
     leader_epoch diverging_epoch; // -1 none
     log_offset diverging_end;     // end offset of that epoch
     struct plog_range range;      // bytes; release it. len 0: nothing
+    struct chunk *memory;         // followers only: `range` lies in it instead of a file; release it
     struct plog_aborted *aborted; // mem_alloc, NULL none
     unsigned aborted_count;       // number of them
 };

@@ -8,7 +8,7 @@
 #include "core/server/partition/data_plane.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
-#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/replica_internal.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
 
@@ -52,6 +52,9 @@ static void write_out(struct stretch *s)
         for (unsigned i = 0; i < s->count; i++) {
             s->written += s->entries[i]->size;
             s->entries[i]->flush_due = result.flush_due;
+        }
+        if (p->manager != NULL && (p->state.others_count > 0 || p->tail.len > 0)) {
+            log_tail_append(&p->tail, &p->manager->tails, s->bytes, s->count);
         }
     }
     s->count = 0;

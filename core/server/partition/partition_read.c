@@ -48,6 +48,19 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
     return false;
 }
 
+static bool read_tail(const struct partition *p, const struct partition_read_args *args,
+                      struct partition_read *out)
+{
+    size_t pos = log_tail_find(&p->tail, args->offset);
+    size_t len = p->tail.len - pos;
+    if (len == 0 || len > args->max_bytes) {
+        return false;
+    }
+    out->memory = chunk_ref(p->tail.chunk);
+    out->range = (struct plog_range){.pos = pos, .len = len, .next_offset = p->state.log_end};
+    return true;
+}
+
 static void read_bytes(struct partition *p, const struct partition_read_args *args,
                        struct partition_read *out)
 {
@@ -56,7 +69,7 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
                                .nowait = !args->wait};
-    if (args->max_bytes == 0 && !args->min_one) {
+    if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out))) {
         return;
     }
     int err = plog_read(p->log, &r, &out->range, NULL);

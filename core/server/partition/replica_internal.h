@@ -78,6 +78,7 @@ struct replica_manager {
     struct hmap topics;                     // topic id -> topic_replicas
     struct hmap stored;                     // name -> stored_log; used by the applying thread only
     struct replica_observer *observers;     // constant from the first image on
+    atomic_int tails;                       // partitions whose log_tail holds memory
     atomic_uint removals;                   // partitions that left `topics` so far
     struct stranded *stranded;              // closed with the manager
     bool seen_image;                        // the first image was applied

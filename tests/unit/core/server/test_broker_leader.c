@@ -209,6 +209,23 @@ static void a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once(
     assert_int_equal(response(&follower)->high_watermark, 2);
 }
 
+static void uncommitted_batches_are_served_from_memory_and_equal_the_log(void **state)
+{
+    produce(0, 1);
+    produce(0, 1);
+    assert_int_equal(f.broker.replicas->tails, 1);
+    struct slice sent = fetch_from(&follower, 1)->records.bytes;
+    (void)fetch_from(&follower, 2);
+    assert_int_equal(f.broker.replicas->tails, 0);
+    assert_true(sent.len > 0 && slice_equal(sent, fetch_from(&consumer, 1)->records.bytes));
+    produce(0, 1);
+    produce(0, 2000); // too large to keep, so the batch before it must not be served alone
+    assert_true(fetch_from(&follower, 2)->records.bytes.len > LOG_TAIL_BYTES_MAX);
+    produce(0, 1);
+    fixture_change(&f, hand_over);
+    assert_int_equal(f.broker.replicas->tails, 0);
+}
+
 static void a_fetch_does_not_read_idle_partitions(void **state)
 {
     time_ms first_read = partition(1)->state.others[0].last_fetch_ms;
@@ -399,6 +416,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         LEADER_TEST(followers_wake_at_the_log_end_and_consumers_at_the_high_watermark),
         LEADER_TEST(a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once),
+        LEADER_TEST(uncommitted_batches_are_served_from_memory_and_equal_the_log),
         LEADER_TEST(a_fetch_does_not_read_idle_partitions),
         LEADER_TEST(an_abandoned_session_stops_watching_after_one_change),
         LEADER_TEST(partitions_that_do_not_fit_a_response_take_turns),
