@@ -83,11 +83,15 @@ static bool same_metadata(const struct image *img, const void *answer)
     int32_t serving = 0;
     for (const struct image_broker *b = image_broker_next(img, NULL); b; b = image_broker_next(img, b))
         serving += !b->fenced;
-    bool same = m->brokers_count == serving && m->topics_count == image_topic_count(img);
+    bool same = m->topics_count == image_topic_count(img);
     for (int32_t i = 0; same && i < m->brokers_count; i++) {
         const struct image_broker *b = image_broker(img, m->brokers[i].node_id);
-        same = b && !b->fenced;
+        // A dead broker that holds replicas stays listed for a moment (suspects.h).
+        same = b && (!b->fenced ||
+                     (!b->in_controlled_shutdown && image_set_count(img, IMAGE_SET_REPLICA, b->id) > 0));
+        serving -= same && !b->fenced;
     }
+    same = same && serving == 0;
     for (int32_t i = 0; same && i < m->topics_count; i++) {
         const struct kp_metadata_response_metadata_response_topic *x = &m->topics[i];
         const struct image_topic *t = image_topic_named(img, x->name);

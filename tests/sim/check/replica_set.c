@@ -62,8 +62,7 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
         broker_id other = partition_replicas(p)[i];
         if (v.loss >= DAMAGE_UNFLUSHED && replica_set_must_hold(r, other))
             v.unsafe = "may have lost records that another in-sync or eligible replica holds";
-        else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK &&
-                 !uuid_is_reserved(partition_directory(p, i)))
+        else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK && (r->filled & bit(other)))
             v.unsafe = "has lost its log, while another replica has one";
     }
     return v;
@@ -84,6 +83,7 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
         if (!(replicas & bit(id)) || ((id == p->leader || (joined & bit(id))) && is_back_damaged(r, img, id)))
             r->of[id].damage = DAMAGE_NONE;
     r->isr = isr;
+    r->filled = (r->filled | isr) & replicas;
     r->elr = bits(partition_elr(p), p->elr_count);
     r->leader = p->leader;
     if (p->leader >= 0)
