@@ -13,7 +13,7 @@
 #define KEPT_BLOCKS 4u        // of each thing that goes by itself
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-#define CONNS_OF_NODE 8u      // from and to another node
+#define CONNS_OF_NODE 12u     // from and to another node: Raft, controller channels, fetchers, presence
 
 struct leaks {
     struct sim *sim;
