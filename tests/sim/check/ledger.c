@@ -276,6 +276,7 @@ static void acked(struct sim_ledger *l, const struct sim_note *n)
         return;
     if ((plan_is_replicated(l->sim->plan) && n->acks != -1) || sim_ledger_is_outdated(p, n))
         return;
+    p->replicas.filled |= p->replicas.isr;
     if (!p->served_us)
         p->served_us = world_now(l->sim->world);
     for (uint32_t i = 0; i < n->count; i++) {

@@ -83,7 +83,7 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
         if (!(replicas & bit(id)) || ((id == p->leader || (joined & bit(id))) && is_back_damaged(r, img, id)))
             r->of[id].damage = DAMAGE_NONE;
     r->isr = isr;
-    r->filled = (r->filled | isr) & replicas;
+    r->filled &= replicas;
     r->elr = bits(partition_elr(p), p->elr_count);
     r->leader = p->leader;
     if (p->leader >= 0)

@@ -23,7 +23,7 @@ struct replica_set {
     broker_id leader;      // as committed; -1: none
     broker_id last_leader; // the most recent one; 0 before the first record
     uint32_t isr, elr;     // bits by broker id
-    uint32_t filled;       // replicas that have been in the ISR
+    uint32_t filled;       // replicas that were in the ISR when a record was acknowledged
     struct {
         enum replica_damage damage; // the worst since it was last in sync
         broker_epoch epoch;         // of the last process that ran before that
