@@ -20,8 +20,7 @@ static void go_offline(struct partition_change *change, broker_id id, struct rec
 
 static void lose_log(struct partition_change *change, broker_id id, struct record_list *records)
 {
-    change->unclean = id;
-    partition_change__remove_from_isr(change, id);
+    partition_change__retire(change, id, true);
     if (change->p->leader != LEADER_NONE)
         return;
     lost_log_mark(records, change->topic, change->index, id);

@@ -18,9 +18,7 @@ static void leave_isr(struct controller *c, struct image_walk *w, broker_id id, 
 {
     struct partition_change b;
     partition_change__init(&b, c, w->topic, w->index, w->partition);
-    b.removed = unclean ? LEADER_NONE : id;
-    b.unclean = unclean ? id : LEADER_NONE;
-    partition_change__remove_from_isr(&b, id);
+    partition_change__retire(&b, id, unclean);
     (void)partition_change__finish(&b, records);
 }
 

@@ -94,7 +94,8 @@ struct partition_change {
     bool zk_epoch_bump;              // metadata.version below 3.6-IV0: a smaller ISR bumps the leader epoch
     broker_id removed;               // broker that must not lead now; -1 none
     broker_id added;                 // broker that may lead although the image does not say so; -1 none
-    broker_id unclean;               // broker that came back without its data: out of ISR, ELR; -1 none
+    broker_id *unclean;              // brokers that may have lost records: kept out of the ELR
+    int32_t unclean_count;           // of them
     broker_id *replicas, *isr, *elr, *last_elr, *removing, *adding; // targets, in the arena
     int32_t replicas_count, isr_count, elr_count, last_elr_count, removing_count, adding_count; // sizes
     int8_t recovery;                                                                            // target
@@ -104,6 +105,8 @@ void partition_change__init(struct partition_change *b, struct controller *c, co
                             partition_id index, const struct image_partition *p);
 void partition_change__set_isr(struct partition_change *b, const broker_id *ids, int32_t count);
 void partition_change__remove_from_isr(struct partition_change *b, broker_id id);
+// Takes the broker out of ISR and leadership, and with `unclean` out of the ELR too.
+void partition_change__retire(struct partition_change *b, broker_id id, bool unclean);
 void partition_change__set_directory(struct partition_change *b, broker_id id, struct uuid dir);
 // Whether the broker may lead the partition: registered, unfenced, not shutting down, directory online, not
 // `removed`.

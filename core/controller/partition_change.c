@@ -36,7 +36,7 @@ void partition_change__init(struct partition_change *b, struct controller *c, co
                             partition_id index, const struct image_partition *p)
 {
     *b = (struct partition_change){.c = c, .topic = t, .p = p, .index = index, .recovery = p->recovery};
-    b->removed = b->added = b->unclean = LEADER_NONE;
+    b->removed = b->added = LEADER_NONE;
     b->zk_epoch_bump = controller__mv(c)->level < METADATA_VERSION_NO_EPOCH_BUMP_ON_SHRINK;
     b->election = controller__unclean_allowed(c, t) ? ELECTION_UNCLEAN : ELECTION_ONLINE;
     b->replicas = list_copy(b, partition_replicas(p), b->replicas_count = p->replicas_count);
@@ -67,6 +67,14 @@ void partition_change__remove_from_isr(struct partition_change *b, broker_id id)
     b->isr_count = list_without(b->isr, b->isr_count, id);
 }
 
+void partition_change__retire(struct partition_change *b, broker_id id, bool unclean)
+{
+    b->removed = id;
+    b->unclean = &b->removed;
+    b->unclean_count = unclean ? 1 : 0;
+    partition_change__remove_from_isr(b, id);
+}
+
 void partition_change__set_directory(struct partition_change *b, broker_id id, struct uuid dir)
 {
     if (!b->directories) {
@@ -82,7 +90,7 @@ void partition_change__set_directory(struct partition_change *b, broker_id id, s
 bool partition_change__acceptable(const struct partition_change *b, broker_id id)
 {
     const struct image_broker *broker = image_broker(b->c->image, id);
-    if (!broker || id == b->removed || id == b->unclean)
+    if (!broker || id == b->removed)
         return false;
     if (id != b->added && !image_broker_active(broker))
         return false;
@@ -98,7 +106,7 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 static int32_t effective_min_isr(const struct partition_change *b)
 {
     int32_t min = controller__min_isr(b->c, b->topic);
-    return min < b->replicas_count ? min : b->replicas_count;
+    return min < b->p->replicas_count ? min : b->p->replicas_count;
 }
 
 static void add_once(broker_id *ids, int32_t *count, broker_id id)
@@ -121,7 +129,8 @@ static void populate_elr(struct partition_change *b)
     broker_id *elr = list_copy(b, NULL, all);
     for (int32_t i = 0; i < all; i++) {
         broker_id id = i < b->elr_count ? b->elr[i] : old_isr[i - b->elr_count];
-        if (!contains(b->isr, b->isr_count, id) && id != b->unclean)
+        if (!contains(b->isr, b->isr_count, id) && !contains(b->unclean, b->unclean_count, id) &&
+            contains(b->replicas, b->replicas_count, id))
             add_once(elr, &count, id);
     }
     b->elr = elr;
@@ -155,8 +164,7 @@ static bool may_lead(const struct partition_change *b, broker_id id)
 static bool valid_leader(const struct partition_change *b, broker_id id)
 {
     bool eligible =
-        contains(b->isr, b->isr_count, id) ||
-        (controller__elr_enabled(b->c->image) && b->isr_count == 0 && contains(b->elr, b->elr_count, id));
+        contains(b->isr, b->isr_count, id) || (b->isr_count == 0 && contains(b->elr, b->elr_count, id));
     return eligible && may_lead(b, id);
 }
 
@@ -214,7 +222,7 @@ static void try_election(struct partition_change *b, struct kp_partition_change_
         b->isr_count = 1;
         b->recovery = RECOVERY_RECOVERING;
         b->elr_count = 0; // what they have may no longer be what the new leader has
-    } else if (!contains(b->isr, b->isr_count, leader)) {
+    } else if (contains(b->elr, b->elr_count, leader)) {
         b->isr[0] = leader;
         b->isr_count = 1;
         b->elr_count = list_without(b->elr, b->elr_count, leader);
@@ -315,12 +323,14 @@ static void write_lists(struct partition_change *b, struct kp_partition_change_r
         r->adding_replicas = b->adding;
         r->adding_replicas_count = b->adding_count;
     }
-    if (elr && !same_list(b->elr, b->elr_count, partition_elr(p), p->elr_count)) {
+    if (!elr && controller__mv(b->c)->level >= METADATA_VERSION_ELR)
+        b->elr_count = 0; // left over from before the feature was turned off
+    if (!same_list(b->elr, b->elr_count, partition_elr(p), p->elr_count)) {
         r->eligible_leader_replicas = b->elr;
         r->eligible_leader_replicas_count = b->elr_count;
     }
-    if (elr)
-        remember_leader(b, r->leader == LEADER_NO_CHANGE ? p->leader : r->leader);
+    if (elr && r->leader != LEADER_NO_CHANGE)
+        remember_leader(b, r->leader);
     if (elr && !same_list(b->last_elr, b->last_elr_count, partition_last_elr(p), p->last_elr_count)) {
         r->last_known_elr = b->last_elr;
         r->last_known_elr_count = b->last_elr_count;

@@ -64,6 +64,12 @@ static void put_partition(struct image *img, const struct image_topic *t, partit
         own->count = index + 1;
 }
 
+// A stock controller may record "no leader" as the last known leader.
+static int32_t known_leaders(const int32_t *ids, int32_t count)
+{
+    return count == 1 && ids[0] == LEADER_NONE ? 0 : count;
+}
+
 int replay__partition(struct image *img, const struct kp_partition_record *r, int16_t version,
                       struct errmsg *msg)
 {
@@ -86,7 +92,7 @@ int replay__partition(struct image *img, const struct kp_partition_record *r, in
         .removing_count = r->removing_replicas_count,
         .adding_count = r->adding_replicas_count,
         .elr_count = r->eligible_leader_replicas_count,
-        .last_elr_count = r->last_known_elr_count,
+        .last_elr_count = known_leaders(r->last_known_elr, r->last_known_elr_count),
         .directories_count = r->directories_count,
         .leader = r->leader,
         .epoch = r->leader_epoch,
@@ -164,7 +170,8 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     set_list(&d.removing, &d.removing_count, r->removing_replicas, r->removing_replicas_count);
     set_list(&d.adding, &d.adding_count, r->adding_replicas, r->adding_replicas_count);
     set_list(&d.elr, &d.elr_count, r->eligible_leader_replicas, r->eligible_leader_replicas_count);
-    set_list(&d.last_elr, &d.last_elr_count, r->last_known_elr, r->last_known_elr_count);
+    set_list(&d.last_elr, &d.last_elr_count, r->last_known_elr,
+             known_leaders(r->last_known_elr, r->last_known_elr_count));
     if (r->leader != LEADER_NO_CHANGE) {
         d.leader = r->leader;
         d.epoch++;

@@ -81,6 +81,8 @@ static int topics_elect(struct admin *a)
         q.topic_partitions = &topic;
         q.topic_partitions_count = 1;
     }
+    if (args_flag(&a->args, "dry-run"))
+        return topics_elect_preview(a, name, only, q.election_type == ELECT_UNCLEAN);
     q.timeout_ms = a->client->opts.timeout_ms;
     int rc = admin_call(a, KP_API_ELECT_LEADERS, &q, &r);
     if (rc)
@@ -225,6 +227,7 @@ static int log_dirs(struct admin *a)
 static const struct args_option elect_options[] = {
     {"topic", "NAME", "the topic (default: all)"},
     {"partition", "N", "the partition (default: all)"},
+    {"dry-run", NULL, "show which leaders would change, and change nothing"},
     {"unclean", NULL, "elect an out-of-sync replica if no other is left; may lose acknowledged records"},
     {0},
 };

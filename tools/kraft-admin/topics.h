@@ -25,5 +25,7 @@ int offsets_of(struct admin *a, const struct kp_metadata_response_metadata_respo
 // The same without printing. Returns 0 or the last connection error; the rows of other leaders are filled.
 int offsets_try(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                 int64_t timestamp, bool read_committed, struct partition_offset **out);
+// Prints what an election would do. `topic` NULL: all topics; `only` -1: all partitions.
+int topics_elect_preview(struct admin *a, const char *topic, int32_t only, bool unclean);
 
 #endif

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['brokers', 'configs', 'partitions', 'random', 'topics']
+foreach name : ['brokers', 'configs', 'election_vectors', 'elections', 'partitions', 'random', 'topics']
   test('controller_' + name, executable('test_controller_' + name, 'test_' + name + '.c',
       include_directories: root_inc, dependencies: [controller_dep, cmocka_dep]), suite: 'quick')
 endforeach

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS"""
+import functools
+import sys
+import time
+
+import confluent_kafka
+
+
+def report(sent, error, message):
+    if not error:
+        print(message.partition(), sent, time.monotonic_ns(), flush=True)
+
+
+def main(bootstrap, topic, partitions):
+    producer = confluent_kafka.Producer({'bootstrap.servers': bootstrap})
+    while True:
+        for partition in range(int(partitions)):
+            producer.produce(topic, b'v', partition=partition, on_delivery=functools.partial(report, time.monotonic_ns()))
+        due = time.monotonic() + 0.005
+        while (left := due - time.monotonic()) > 0:
+            producer.poll(max(left, 0.001))
+
+
+if __name__ == '__main__':
+    main(*sys.argv[1:])

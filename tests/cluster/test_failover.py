@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Elections among real processes: kills, restarts, empty disks, leader balance."""
+import json
+import shutil
+
+import kraft
+import quorum
+import replicated
+import wire
+
+NO_EXPIRY = {'broker.session.timeout.ms': 600000}  # whatever happens within a test is not the session's doing
+
+
+def leader(node):
+    return replicated.partitions(node, 't')[0].leader
+
+
+def start(cluster, **extra):
+    brokers = replicated.start(cluster, brokers=2, extra=NO_EXPIRY | extra)
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch())
+    return brokers
+
+
+def replace_disk(cluster, node):
+    shutil.rmtree(node.data)
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+
+
+def elect(node, *options):
+    return json.loads(kraft.admin(node.address, 'topics', 'elect', '--topic', 't', '--output', 'json', *options).stdout)
+
+
+def test_a_broker_with_an_empty_disk_catches_up_and_gets_its_leadership_back(cluster):
+    brokers = start(cluster, **{'auto.leader.rebalance.enable': 'true', 'leader.imbalance.check.interval.seconds': 1})
+    brokers[11].stop()
+    assert brokers.produce('t', wire.batch()) == 1
+    replace_disk(cluster, brokers[11])
+    brokers[11].start()
+    kraft.wait_for('preferred leader', lambda: leader(brokers[11]) == 11)
+    assert brokers.produce('t', wire.batch()) == 2
+
+
+def test_the_last_leader_does_not_erase_its_followers_after_losing_its_disk(cluster):
+    brokers = start(cluster)
+    stored = brokers.wait_equal('t', [11, 12])
+    brokers[12].stop()
+    brokers[11].stop()
+    replace_disk(cluster, brokers[11])
+    brokers[11].start()
+    controller = brokers.controllers[0]
+    kraft.wait_for('warning', lambda: 'a replica lost its log' in controller.log_tail())
+    brokers[12].start()
+    assert leader(brokers[12]) == -1
+    elect(brokers[12], '--unclean')
+    assert brokers.wait_leader('t').id == 12
+    assert brokers.wait_equal('t', [11, 12]) == stored
+    assert 'unclean election of an out-of-sync replica' in controller.log_tail()
+
+
+def test_the_last_known_leader_takes_over_after_all_replicas_were_killed(cluster):
+    brokers = start(cluster)
+    for node in brokers.nodes:
+        node.kill()
+    for node in brokers.nodes:
+        node.start()
+    brokers.wait_isr('t', [11, 12])
+    assert brokers.produce('t', wire.batch()) == 1
+    assert 'unclean election of the last known leader' in brokers.controllers[0].log_tail()
+
+
+def test_a_dry_run_predicts_the_election_and_changes_nothing(cluster):
+    brokers = start(cluster)
+    assert elect(brokers[12], '--dry-run') == []
+    brokers[11].stop()
+    assert [row['candidates'] for row in elect(brokers[12], '--dry-run')] == [[]]
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    assert [(row['leader'], row['candidates']) for row in elect(brokers[12], '--dry-run')] == [(12, [11])]
+    assert elect(brokers[12]) == [{'topic': 't', 'partition': 0}]
+
+
+def test_a_killed_node_may_return_at_once_on_another_port(cluster):
+    node = cluster.single(extra=NO_EXPIRY)
+    node.kill()
+    node.port = kraft.free_ports(1)[0]
+    node.write_config()
+    node.start()
+    assert 'DUPLICATE' not in node.log_tail(100)
+
+
+def test_min_insync_replicas_in_a_brokers_file_is_not_lowered_silently(cluster):
+    (controller,), (broker,) = quorum.build(cluster, 1, 1)
+    broker.extra = {'min.insync.replicas': 2}
+    broker.write_config()
+    controller.start()
+    broker.start()
+    described = kraft.admin(broker.address, 'configs', 'describe', '--all-brokers').stdout
+    assert 'min.insync.replicas 2' in ' '.join(described.replace('=', ' ').split())
+    kraft.admin(broker.address, 'configs', 'alter', '--all-brokers', '--set', 'min.insync.replicas=1')
+    kraft.wait_for('warning', lambda: 'cluster=1 file=2' in broker.log_tail())

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lost logs, the cluster's min.insync.replicas, leader balance, even placement and the upgrade gate.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/assign_replicas_to_dirs_request.h"
+#include "core/protocol/gen/assign_replicas_to_dirs_response.h"
+#include "core/protocol/gen/update_features_request.h"
+#include "core/protocol/gen/update_features_response.h"
+#include "tests/unit/core/controller/cluster.h"
+
+static int start(void **state)
+{
+    struct cluster *k = *state = malloc(sizeof *k);
+    cluster_init(k);
+    cluster_brokers(k, 1, 3);
+    cluster_create_on(k, "t", (int32_t[]){1, 2, 3}, 3);
+    return 0;
+}
+
+static int stop(void **state)
+{
+    cluster_fini(*state);
+    free(*state);
+    return 0;
+}
+
+static broker_id leader(const struct cluster *k)
+{
+    return cluster_part(k, "t", 0)->leader;
+}
+
+static int enable(struct cluster *k, const char *feature)
+{
+    struct kp_update_features_request_feature_update_key update = {
+        .feature = slice_str(feature), .max_version_level = 1, .upgrade_type = 1};
+    struct kp_update_features_request in = {.feature_updates = &update, .feature_updates_count = 1};
+    struct kp_update_features_response out;
+    controller_update_features(cluster_op(k), &in, 2, &out, &k->records);
+    cluster_commit(k);
+    return out.error_code;
+}
+
+static struct kp_broker_registration_request *new_process(struct cluster *k, broker_id id)
+{
+    return cluster_registration(k, id, 1000 + (uint64_t)image_offset(k->img), NULL);
+}
+
+static void join(struct cluster *k, const struct kp_broker_registration_request *in)
+{
+    assert_int_equal(cluster_register(k, in), KE_NONE);
+    assert_false(cluster_beat(k, in->broker_id, false, false).is_fenced);
+}
+
+// ---- lost logs ------------------------------------------------------------------------------------------
+static void assign(struct cluster *k, broker_id id, struct uuid dir)
+{
+    struct kp_assign_replicas_to_dirs_request_partition_data partition = {0};
+    struct kp_assign_replicas_to_dirs_request_topic_data topic = {
+        .topic_id = topic_id(image_topic_named(k->img, SLICE_LIT("t"))),
+        .partitions = &partition,
+        .partitions_count = 1};
+    struct kp_assign_replicas_to_dirs_request_directory_data directory = {
+        .id = dir, .topics = &topic, .topics_count = 1};
+    struct kp_assign_replicas_to_dirs_request in = {.broker_id = id,
+                                                    .broker_epoch = image_broker(k->img, id)->epoch,
+                                                    .directories = &directory,
+                                                    .directories_count = 1};
+    struct kp_assign_replicas_to_dirs_response out;
+    controller_assign_replicas_to_dirs(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    controller_expire_sessions(cluster_op(k), &k->records);
+    cluster_commit(k);
+}
+
+static void return_with_new_disk(struct cluster *k, broker_id id)
+{
+    struct kp_broker_registration_request *in = new_process(k, id);
+    in->log_dirs[0] = uuid_number(9000 + (uint64_t)id);
+    join(k, in);
+    assign(k, id, in->log_dirs[0]);
+}
+
+static void all_die_leader_last(struct cluster *k)
+{
+    for (broker_id id = 3; id >= 1; id--)
+        cluster_gone(k, id);
+}
+
+static uint32_t elect_unclean(struct cluster *k)
+{
+    (void)controller_elect_unclean(cluster_op(k), &k->records);
+    cluster_commit(k);
+    return k->records.count;
+}
+
+static void the_last_isr_member_does_not_lead_from_an_empty_disk(void **state)
+{
+    struct cluster *k = *state;
+    all_die_leader_last(k);
+    return_with_new_disk(k, 1);
+    assert_int_equal(elect_unclean(k), 0);
+    join(k, new_process(k, 2));
+    assert_int_equal(leader(k), LEADER_NONE);
+    k->opts.unclean_election = true;
+    assert_int_equal(elect_unclean(k), 1);
+    assert_int_equal(leader(k), 2);
+    assert_int_equal(elect_unclean(k), 1); // deletes the mark
+    assert_int_equal(elect_unclean(k), 0);
+}
+
+static void nor_does_the_last_known_leader(void **state)
+{
+    assert_int_equal(enable(*state, FEATURE_ELR), KE_NONE);
+    the_last_isr_member_does_not_lead_from_an_empty_disk(state);
+}
+
+static void nor_one_whose_directory_was_never_reported(void **state)
+{
+    assign(*state, 1, UUID_DIR_UNASSIGNED);
+    nor_does_the_last_known_leader(state);
+}
+
+static void an_empty_replica_leads_where_unclean_elections_are_allowed(void **state)
+{
+    struct cluster *k = *state;
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "unclean.leader.election.enable", " True");
+    all_die_leader_last(k);
+    return_with_new_disk(k, 1);
+    assert_int_equal(leader(k), 1);
+}
+
+static void a_partition_starts_again_once_every_log_is_lost(void **state)
+{
+    struct cluster *k = *state;
+    all_die_leader_last(k);
+    for (broker_id id = 1; id <= 3; id++) {
+        assert_int_equal(leader(k), LEADER_NONE);
+        return_with_new_disk(k, id);
+    }
+    assert_int_equal(leader(k), 1);
+}
+
+// ---- min.insync.replicas --------------------------------------------------------------------------------
+static void restart_with_min_isr(struct cluster *k, broker_id id, int16_t min_isr)
+{
+    struct kp_broker_registration_request *in = new_process(k, id);
+    in->features[in->features_count - 1].name = SLICE_LIT(FEATURE_MIN_ISR);
+    in->features[in->features_count - 1].max_supported_version = min_isr;
+    join(k, in);
+}
+
+static bool min_isr_is(const struct cluster *k, const char *value)
+{
+    return slice_equal_str(
+        image_config_value(k->img, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT("min.insync.replicas")),
+        value);
+}
+
+static void min_isr_follows_the_highest_file_until_an_operator_sets_it(void **state)
+{
+    struct cluster *k = *state;
+    restart_with_min_isr(k, 2, 2);
+    assert_int_equal(enable(k, FEATURE_ELR), KE_NONE);
+    assert_true(min_isr_is(k, "2"));
+    restart_with_min_isr(k, 3, 3);
+    assert_true(min_isr_is(k, "3"));
+    restart_with_min_isr(k, 3, 1);
+    assert_true(min_isr_is(k, "2"));
+    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
+    restart_with_min_isr(k, 3, 3);
+    assert_true(min_isr_is(k, "1"));
+}
+
+static void changing_min_isr_while_all_replicas_are_down_leaves_a_candidate(void **state)
+{
+    struct cluster *k = *state;
+    restart_with_min_isr(k, 4, 2);
+    assert_int_equal(enable(k, FEATURE_ELR), KE_NONE);
+    all_die_leader_last(k);
+    restart_with_min_isr(k, 4, 1);
+    (void)cluster_beat(k, 1, false, false);
+    assert_int_equal(leader(k), 1);
+    assert_int_equal(cluster_part(k, "t", 0)->elr_count, 0);
+}
+
+// ---- balance and placement ------------------------------------------------------------------------------
+static void a_broker_gets_its_leaders_back_only_after_the_grace_time(void **state)
+{
+    struct cluster *k = *state;
+    k->opts.balance_grace_ms = 5000;
+    k->c.now = 60000000;
+    join(k, new_process(k, 1));
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){1, 2, 3}, 3)).error_code, KE_NONE);
+    for (int second = 1; second <= 5; second++) {
+        assert_int_equal(leader(k), 2);
+        k->c.now += 1000000;
+        (void)controller_balance_leaders(cluster_op(k), &k->records);
+        cluster_commit(k);
+    }
+    assert_int_equal(leader(k), 1);
+}
+
+static void every_broker_of_equal_racks_gets_the_same_share(void **state)
+{
+    struct cluster *k = *state;
+    cluster_brokers(k, 4, 6);
+    cluster_create_on(k, "u", (int32_t[]){4, 5, 6}, 3);
+    for (int topics = 1; topics <= 50; topics++) {
+        assert_int_equal(cluster_create(k, arena_printf(&k->arena, "t%d", topics), 18, 3), KE_NONE);
+        for (broker_id id = 1; id <= 6; id++)
+            assert_int_equal(image_set_count(k->img, IMAGE_SET_REPLICA, id), 1 + 9 * topics);
+    }
+}
+
+// ---- the upgrade gate -----------------------------------------------------------------------------------
+static struct kp_broker_registration_request *first_release(struct cluster *k, broker_id id)
+{
+    struct kp_broker_registration_request *in = new_process(k, id);
+    in->features_count--;
+    return in;
+}
+
+static void an_old_broker_closes_the_gate_while_it_is_stopped_too(void **state)
+{
+    struct cluster *k = *state;
+    join(k, first_release(k, 4));
+    cluster_gone(k, 4);
+    struct kp_create_topics_response_creatable_topic_result r =
+        cluster_create_with(k, cluster_topic(k, "a", 1, 2));
+    assert_int_equal(r.error_code, KE_INVALID_REPLICATION_FACTOR);
+    assert_memory_equal(r.error_message.data, "Broker 4 runs an older", 22);
+    assert_int_equal(cluster_create(k, "__consumer_offsets", 1, 1), KE_POLICY_VIOLATION);
+    assert_int_equal(enable(k, "group.version"), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(cluster_create(k, "single", 1, 1), KE_NONE);
+    join(k, new_process(k, 4));
+    assert_int_equal(cluster_create(k, "a", 1, 2), KE_NONE);
+    assert_int_equal(enable(k, "group.version"), KE_NONE);
+}
+
+static void a_stock_broker_with_the_same_ranges_leaves_the_gate_open(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *in = first_release(k, 4);
+    in->features[in->features_count] = in->features[0]; // Kafka 4.4 lists the first one last
+    in->features++;
+    join(k, in);
+    assert_int_equal(cluster_create(k, "a", 1, 4), KE_NONE);
+    assert_false(release_cluster_can(k->img, CAPABILITY_OWN_RECORDS, NULL));
+}
+
+int main(void)
+{
+#define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
+    const struct CMUnitTest tests[] = {
+        T(the_last_isr_member_does_not_lead_from_an_empty_disk),
+        T(nor_does_the_last_known_leader),
+        T(nor_one_whose_directory_was_never_reported),
+        T(an_empty_replica_leads_where_unclean_elections_are_allowed),
+        T(a_partition_starts_again_once_every_log_is_lost),
+        T(min_isr_follows_the_highest_file_until_an_operator_sets_it),
+        T(changing_min_isr_while_all_replicas_are_down_leaves_a_candidate),
+        T(a_broker_gets_its_leaders_back_only_after_the_grace_time),
+        T(every_broker_of_equal_racks_gets_the_same_share),
+        T(an_old_broker_closes_the_gate_while_it_is_stopped_too),
+        T(a_stock_broker_with_the_same_ranges_leaves_the_gate_open),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
