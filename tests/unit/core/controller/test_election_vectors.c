@@ -125,7 +125,8 @@ static const char *describe(struct cluster *k, partition_id index)
     const struct image_partition *p = cluster_part(k, "t", index), *before = cluster_part(k, "t", 2);
     unsigned elr = 0;
     for (int32_t i = 0; i < p->replicas_count; i++)
-        if (partition_has_replica(before, p->ids[i]) && broker_list_has(broker_list_of(partition_elr(p), p->elr_count), p->ids[i]))
+        if (partition_has_replica(before, p->ids[i]) &&
+            broker_list_has(broker_list_of(partition_elr(p), p->elr_count), p->ids[i]))
             elr |= 1U << i;
     const char *text = arena_printf(
         a, "leader=%d epoch=%d recovery=%d replicas=%s isr=%s elr=%#x last=%s adding=%s removing=%s",
@@ -149,8 +150,7 @@ static bool agrees(const json_t *vector)
     cluster_init(&k);
     set_up(&k, vector);
     change(&k, vector);
-    const char *ours = describe(&k, 0),
-               *theirs = describe(&k, 1);
+    const char *ours = describe(&k, 0), *theirs = describe(&k, 1);
     bool same = strcmp(ours, theirs) == 0;
     if (!same)
         print_message("case %d\n  Kraft: %s\n  Kafka: %s\n", number(vector, "case"), ours, theirs);
