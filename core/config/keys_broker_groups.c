@@ -213,7 +213,7 @@ static const struct config_key keys[] = {
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_INT,
      .flags = CONFIG_OBEYED,
-     .doc = "Partitions of __consumer_offsets when it is made."},
+     .doc = "Partitions of __consumer_offsets when it is created."},
     {.name = "offsets.topic.replication.factor",
      .value = "3",
      .valid = "[1,...]",
@@ -227,6 +227,6 @@ static const struct config_key keys[] = {
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_INT,
      .flags = CONFIG_OBEYED,
-     .doc = "Segment size of __consumer_offsets when it is made."},
+     .doc = "Segment size of __consumer_offsets when it is created."},
 };
 const struct config_table config__broker_groups = CONFIG_TABLE(keys);

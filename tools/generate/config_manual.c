@@ -12,35 +12,64 @@ static const char *const dynamics[] = {"file only", "one broker", "cluster or on
 static const char intro[] =
     "# Configuration\n"
     "\n"
-    "<!-- Made by tools/generate/config_manual.c from the table in core/config. Change the table, then build "
-    "`config-manual` and\n"
-    "run it into this file; a test compares the two. -->\n"
+    "<!-- Generated from core/config: build/tools/config-manual > docs/configuration.md -->\n"
     "\n"
-    "A node reads `server.properties`, Java's properties format with Kafka's keys. On top of the file come "
-    "environment variables, on\n"
-    "top of these `--override key=value` of the command line; the later one wins.\n"
+    "Kraft reads Kafka's `server.properties` with Kafka's keys. Environment variables override the file,\n"
+    "and `--override key=value` overrides both. `kraft-server --check-config FILE` validates the result.\n"
     "\n"
-    "A variable's name is `KAFKA_` or `KRAFT_` and the key in upper case, with `_` for a dot, `__` for an "
-    "underscore and `___` for a dash:\n"
-    "`KAFKA_LOG_RETENTION_MS` is `log.retention.ms`. Where both are there, `KRAFT_` wins. Variables of "
-    "Kafka's own scripts (`KAFKA_HEAP_OPTS` and\n"
-    "the like) are left alone.\n"
+    "Kraft serves only PLAINTEXT listeners and has no access control. It refuses to start with another\n"
+    "security protocol or with `authorizer.class.name`, so that nobody relies on missing protection.\n"
     "\n"
-    "A key that nobody knows is warned about, with the nearest known one; so is one that Kafka 4.0 removed, "
-    "with what replaced it. A\n"
-    "value that cannot be, or keys that do not fit together, keep the node from starting: the message says "
-    "what to write instead.\n"
-    "`kraft-server --check-config FILE` checks a file and ends.\n"
+    "## The file and the environment\n"
     "\n"
-    "Which value holds, strongest first: for a broker key the dynamic config of the broker, the dynamic "
-    "default of the cluster, the\n"
-    "file (environment and overrides included), the default. For a topic key the topic's own config, then "
-    "the chain of the broker key behind it.\n"
-    "Retention and roll times may be given in several units: ms win over minutes, minutes over hours.\n"
+    "The file uses Java's properties format: ISO-8859-1, with `\\uXXXX` for other characters. A UTF-8\n"
+    "byte order mark and CRLF line endings are accepted. UTF-16 is refused.\n"
     "\n"
-    "This release serves PLAINTEXT listeners and has no access control: it refuses to start with other "
-    "listeners or with\n"
-    "`authorizer.class.name`, so that no door stands open that was believed to be shut.\n";
+    "A variable's name is `KAFKA_` or `KRAFT_` followed by the key in upper case, with `_` for a dot,\n"
+    "`__` for an underscore and `___` for a dash: `KAFKA_LOG_RETENTION_MS` sets `log.retention.ms`.\n"
+    "`KRAFT_` wins if both are set. Variables of Kafka's scripts, such as `KAFKA_HEAP_OPTS`, are ignored.\n"
+    "\n"
+    "An invalid value or a conflict between keys prevents startup. An unknown key, a key that Kafka 4.0\n"
+    "removed, a repeated key and a repeated list element cause a warning.\n"
+    "\n"
+    "## Config providers\n"
+    "\n"
+    "With `config.providers=env,file,dir`, a value may contain these references:\n"
+    "\n"
+    "| reference | replaced by | Kafka class |\n"
+    "|---|---|---|\n"
+    "| `${env:NAME}` | an environment variable | `EnvVarConfigProvider` |\n"
+    "| `${file:PATH:KEY}` | a key of another properties file | `FileConfigProvider` |\n"
+    "| `${dir:PATH:NAME}` | the content of the file PATH/NAME | `DirectoryConfigProvider` |\n"
+    "\n"
+    "Any other alias needs the full class name in `config.providers.ALIAS.class`. Kraft honors the\n"
+    "parameters `allowed.paths` and `allowlist.pattern` (a POSIX extended regular expression).\n"
+    "References are resolved once, at startup, and never in dynamic configs. A reference that cannot be\n"
+    "resolved prevents startup.\n"
+    "\n"
+    "## Host names and addresses\n"
+    "\n"
+    "| host in `listeners` | Kraft listens on | advertised by default |\n"
+    "|---|---|---|\n"
+    "| empty | all IPv4 and IPv6 addresses | the machine's fully qualified name |\n"
+    "| `0.0.0.0` or `[::]` | all IPv4 and IPv6 addresses | a broker must set `advertised.listeners` |\n"
+    "| a name | every local address of that name | the name |\n"
+    "| an address | that address | the address |\n"
+    "\n"
+    "Nodes reach the voters of a static quorum at the addresses in `controller.quorum.voters`. Kraft\n"
+    "resolves a name for each new connection and tries its addresses in turn. If a name does not\n"
+    "resolve, the node logs a warning about every 30 seconds and keeps trying. That includes the names\n"
+    "in `listeners`. For a Kubernetes StatefulSet, set `publishNotReadyAddresses: true` on the headless\n"
+    "service, because pods must find each other before they can become ready.\n"
+    "\n"
+    "## Dynamic configs\n"
+    "\n"
+    "For a broker key, the first of these that is set applies: the broker's dynamic config, the cluster's\n"
+    "dynamic default, the static configuration, the built-in default. A topic config overrides its\n"
+    "broker key. For retention and roll times, milliseconds win over minutes, and minutes over hours.\n"
+    "\n"
+    "An unknown dynamic broker key is stored but has no effect. The active controller logs a warning,\n"
+    "and DescribeConfigs hides the value. [Log levels](tools.md#log-levels) also change at run time.\n";
 
 static void print_value(const char *value)
 {
@@ -59,14 +88,14 @@ static void print_obeyed(enum config_kind kind, const char *title)
 {
     bool broker = kind == CONFIG_KIND_BROKER;
     printf("\n## %s\n\n| key | type | default | allowed | %s | meaning |\n|---|---|---|---|---|---|\n", title,
-           broker ? "may change" : "broker key behind it");
+           broker ? "update mode" : "default from");
     for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
         if (!(k->flags & CONFIG_OBEYED) || (k->flags & CONFIG_INTERNAL)) {
             continue;
         }
         printf("| `%s` | %s | ", k->name, types[k->type]);
         if (k->flags & CONFIG_REQUIRED) {
-            fputs("must be given", stdout);
+            fputs("required", stdout);
         } else {
             print_value(k->value);
         }
@@ -97,15 +126,14 @@ static void print_idle(enum config_kind kind, const char *title)
 int main(void)
 {
     fputs(intro, stdout);
-    print_obeyed(CONFIG_KIND_BROKER, "Keys of a node");
-    print_obeyed(CONFIG_KIND_TOPIC, "Keys of a topic");
-    fputs("\n## Known keys without effect in this release\n\nTheir values are checked, stored and shown as "
-          "Kafka does. A node says at its start which of "
-          "them its file sets.\n",
+    print_obeyed(CONFIG_KIND_BROKER, "Node keys");
+    print_obeyed(CONFIG_KIND_TOPIC, "Topic keys");
+    fputs("\n## Accepted keys without effect\n\nKraft validates, stores and describes these keys but does "
+          "not act on them. At startup a node logs which of them it was given.\n",
           stdout);
-    print_idle(CONFIG_KIND_BROKER, "Of a node");
-    print_idle(CONFIG_KIND_TOPIC, "Of a topic");
-    print_idle(CONFIG_KIND_GROUP, "Of a group");
-    print_idle(CONFIG_KIND_CLIENT_METRICS, "Of client metrics");
+    print_idle(CONFIG_KIND_BROKER, "Node");
+    print_idle(CONFIG_KIND_TOPIC, "Topic");
+    print_idle(CONFIG_KIND_GROUP, "Group");
+    print_idle(CONFIG_KIND_CLIENT_METRICS, "Client metrics");
     return 0;
 }
