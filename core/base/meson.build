@@ -7,6 +7,7 @@ base_lib = static_library('base', files(
     'err.c',
     'hash.c',
     'hmap.c',
+    'loggers.c',
     'logline.c',
     'mem.c',
     'metrics.c',

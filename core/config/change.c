@@ -46,6 +46,17 @@ int config_check_entry(enum config_kind kind, bool cluster_default, struct slice
     return config_check(key, value, msg);
 }
 
+bool config_needs_listener(struct slice name)
+{
+    static const char *const prefixes[] = {"ssl.keystore.", "ssl.truststore.", "ssl.key.password"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        if (name.len >= strlen(prefixes[i]) && memcmp(name.data, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // ---- what must hold between keys
 
 struct pairs {
@@ -134,6 +145,9 @@ int config_check_resource(enum config_kind kind, bool cluster_default, const str
     for (size_t i = 0; i < count; i++) {
         int rc = config_check_entry(kind, cluster_default, pairs[i].name, pairs[i].value, msg);
         const struct config_key *key = config_find(kind, pairs[i].name);
+        if (!key && kind == CONFIG_KIND_BROKER) {
+            continue; // Kafka stores unknown broker keys for its plugins
+        }
         if (!rc && kind == CONFIG_KIND_GROUP) {
             rc = check_group_bound(&with, key, pairs[i].value, true, msg);
             rc = rc ? rc : check_group_bound(&with, key, pairs[i].value, false, msg);

@@ -62,3 +62,13 @@ struct slice config_normalize(const struct config_key *key, struct slice value, 
         return slice_str(arena_printf(arena, "%lld", (long long)number));
     return arena_dup_slice(arena, config_trim(value));
 }
+
+struct slice config_stored_value(enum config_kind kind, struct slice name, struct slice value,
+                                 struct arena *arena)
+{
+    const struct config_key *key = config_find(kind, name);
+    if (!key || key->type != CONFIG_LIST || config_check(key, value, NULL) != 0)
+        return value;
+    struct slice repeated, unique = config_list_unique(value, &repeated, arena);
+    return slice_is_null(repeated) ? value : unique;
+}

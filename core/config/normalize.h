@@ -13,4 +13,9 @@ struct slice config_normalize(const struct config_key *key, struct slice value, 
 // The list without repeated elements. *repeated receives one of those, or null.
 struct slice config_list_unique(struct slice list, struct slice *repeated, struct arena *arena);
 
+// What the controller stores for a value: the text as given, but a valid list without its repeats. Older
+// brokers would ignore "compact,compact" as invalid and delete the topic's records by age.
+struct slice config_stored_value(enum config_kind kind, struct slice name, struct slice value,
+                                 struct arena *arena);
+
 #endif

@@ -75,6 +75,9 @@ struct slice config_resolve_text(const struct config_chain *chain, enum config_k
 int config_check_entry(enum config_kind kind, bool cluster_default, struct slice name, struct slice value,
                        struct errmsg *msg);
 
+// Whether this is a key store or trust store setting without the listener prefix that a change requires.
+bool config_needs_listener(struct slice name);
+
 struct config_pair {
     struct slice name;  // key
     struct slice value; // not null

@@ -32,13 +32,14 @@ struct controller_random {
 
 // What config keys may say. core/config implements it; tests may give their own.
 struct controller_config_info {
-    bool known;     // the resource type has such a key
-    bool list;      // its type is a list: APPEND and SUBTRACT are allowed
-    bool read_only; // not alterable at run time
-    bool at_start;  // alterable in Kafka, but a node of this release would not see it
-    bool sensitive; // value is not shown
-    int8_t source;  // source of `value` as DescribeConfigs names it: 5 default, 4 server.properties, 3 or 2
-                    // dynamic broker
+    bool known;          // the resource type has such a key
+    bool list;           // its type is a list: APPEND and SUBTRACT are allowed
+    bool read_only;      // not alterable at run time
+    bool at_start;       // alterable in Kafka, but a node of this release would not see it
+    bool sensitive;      // value is not shown
+    bool needs_listener; // can be set only with a listener prefix, which the name lacks
+    int8_t source; // source of `value` as DescribeConfigs names it: 5 default, 4 server.properties, 3 or 2
+                   // dynamic broker
     struct slice value; // value that holds when the resource itself does not set it; may be null
 };
 struct config_validator {
@@ -185,8 +186,6 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
 // ---------------------------------------------------------------------------
 struct kp_incremental_alter_configs_request;
 struct kp_incremental_alter_configs_response;
-struct kp_alter_configs_request;
-struct kp_alter_configs_response;
 
 // IncrementalAlterConfigs (44).
 void controller_incremental_alter_configs(struct controller *c,
@@ -196,9 +195,9 @@ void controller_incremental_alter_configs(struct controller *c,
 // With ELR on, keeps the cluster's min.insync.replicas at the highest value in the nodes' files, unless an
 // operator has set it. A periodic call.
 void controller_follow_min_isr(struct controller *c, struct record_list *records);
-// AlterConfigs (33): what is not named goes back to its default.
-void controller_alter_configs(struct controller *c, const struct kp_alter_configs_request *in,
-                              struct kp_alter_configs_response *out, struct record_list *records);
+// AlterConfigs (33), converted to SET operations: what is not named goes back to its default.
+void controller_alter_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,
+                              struct kp_incremental_alter_configs_response *out, struct record_list *records);
 
 // ---- features, producer ids, quorum (controller_features.c, controller_producer_ids.c, controller_voters.c)
 // ------

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // IncrementalAlterConfigs and AlterConfigs: what a resource will have is judged as a whole before a record is
 // written.
+#include "core/config/normalize.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/alter_configs_request.h"
-#include "core/protocol/gen/alter_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 
@@ -12,12 +11,7 @@ enum operation { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
 
 #define MIN_ISR "min.insync.replicas"
 
-// One entry of a request, either verb.
-struct wish {
-    struct slice key;   // config key
-    struct slice value; // null for OP_DELETE
-    int8_t op;          // enum operation
-};
+typedef struct kp_incremental_alter_configs_request_alterable_config wish; // one entry of a request
 
 // Entries of a resource while they are being changed.
 struct entries {
@@ -131,45 +125,52 @@ static struct slice change_list(struct controller *c, struct slice now, struct s
 
 // ---- one wish
 // ------------------------------------------------------------------------------------------------
-static struct refusal apply(struct controller *c, int8_t type, const struct wish *w, struct entries *e)
+static struct refusal apply(struct controller *c, int8_t type, const wish *w, struct entries *e)
 {
     struct controller_config_info info = {.known = true, .list = true};
     const struct config_validator *v = c->opts->configs;
     if (v)
-        v->info(v->data, c->image, type, w->key, c->arena, &info);
-    if (info.at_start && w->op != OP_DELETE) // one that another release has set may stay and may go
+        v->info(v->data, c->image, type, w->name, c->arena, &info);
+    if (info.at_start &&
+        w->config_operation != OP_DELETE) // one that another release has set may stay and may go
         return controller__refuse(c, KE_INVALID_REQUEST,
                                   "'" SLICE_FMT
                                   "' cannot change while a node of this release runs: set it in "
                                   "the node's file and restart.",
-                                  SLICE_ARG(w->key));
-    switch (w->op) {
+                                  SLICE_ARG(w->name));
+    if (info.needs_listener && w->config_operation != OP_DELETE)
+        return controller__refuse(
+            c, KE_INVALID_REQUEST,
+            "This config can be updated only per listener: use listener.name.NAME." SLICE_FMT ".",
+            SLICE_ARG(w->name));
+    switch (w->config_operation) {
     case OP_SET:
         if (slice_is_null(w->value))
             return controller__refuse(c, KE_INVALID_REQUEST, "The value of '" SLICE_FMT "' is missing.",
-                                      SLICE_ARG(w->key));
-        set(e, w->key, w->value);
+                                      SLICE_ARG(w->name));
+        set(e, w->name, config_stored_value((enum config_kind)type, w->name, w->value, c->arena));
         return NO_REFUSAL;
     case OP_DELETE:
-        set(e, w->key, SLICE_NULL);
+        set(e, w->name, SLICE_NULL);
         return NO_REFUSAL;
     case OP_APPEND:
     case OP_SUBTRACT: {
         if (!info.list)
-            return controller__refuse(c, KE_INVALID_CONFIG, "'" SLICE_FMT "' is no list: nothing can be %s.",
-                                      SLICE_ARG(w->key),
-                                      w->op == OP_APPEND ? "appended to it" : "taken out of it");
+            return controller__refuse(
+                c, KE_INVALID_CONFIG, "'" SLICE_FMT "' is no list: nothing can be %s.", SLICE_ARG(w->name),
+                w->config_operation == OP_APPEND ? "appended to it" : "taken out of it");
         if (slice_is_null(w->value))
             return controller__refuse(c, KE_INVALID_REQUEST, "The value of '" SLICE_FMT "' is missing.",
-                                      SLICE_ARG(w->key));
-        struct slice now = value_of(e, w->key);
+                                      SLICE_ARG(w->name));
+        struct slice now = value_of(e, w->name);
         if (slice_is_null(now))
             now = slice_is_null(info.value) ? SLICE_LIT("") : info.value;
-        set(e, w->key, change_list(c, now, w->value, w->op == OP_APPEND));
+        set(e, w->name, change_list(c, now, w->value, w->config_operation == OP_APPEND));
         return NO_REFUSAL;
     }
     default:
-        return controller__refuse(c, KE_INVALID_REQUEST, "%d is not an operation on a config.", w->op);
+        return controller__refuse(c, KE_INVALID_REQUEST, "%d is not an operation on a config.",
+                                  w->config_operation);
     }
 }
 
@@ -301,7 +302,7 @@ static struct refusal too_many(struct controller *c)
                               CONTROLLER_RECORDS_MAX);
 }
 
-static struct refusal alter(struct controller *c, int8_t type, struct slice name, const struct wish *wishes,
+static struct refusal alter(struct controller *c, int8_t type, struct slice name, const wish *wishes,
                             int32_t count, bool replace, struct record_list *records)
 {
     struct refusal no = check_resource(c, type, name);
@@ -312,11 +313,11 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
     for (int32_t i = 0; i < count && no.code == KE_NONE; i++) {
-        if (wishes[i].key.len == 0)
+        if (wishes[i].name.len == 0)
             no = controller__refuse(c, KE_INVALID_REQUEST, "A config without a key.");
-        else if (controller__seen(&seen, wishes[i].key))
+        else if (controller__seen(&seen, wishes[i].name))
             no = controller__refuse(c, KE_INVALID_REQUEST, "Config '" SLICE_FMT "' is named twice.",
-                                    SLICE_ARG(wishes[i].key));
+                                    SLICE_ARG(wishes[i].name));
         else
             no = apply(c, type, &wishes[i], &next);
     }
@@ -347,15 +348,9 @@ static bool named_twice(struct controller *c, struct hmap *seen, int8_t type, st
     return false;
 }
 
-static struct wish *wishes_room(struct controller *c, int32_t count)
-{
-    return arena_alloc(c->arena, (size_t)(count > 0 ? count : 0) * sizeof(struct wish) + 1);
-}
-
-void controller_incremental_alter_configs(struct controller *c,
-                                          const struct kp_incremental_alter_configs_request *in,
-                                          struct kp_incremental_alter_configs_response *out,
-                                          struct record_list *records)
+static void alter_all(struct controller *c, const struct kp_incremental_alter_configs_request *in,
+                      bool replace, struct kp_incremental_alter_configs_response *out,
+                      struct record_list *records)
 {
     kp_incremental_alter_configs_response_init(out);
     int32_t count = in->resources_count > 0 ? in->resources_count : 0;
@@ -370,17 +365,13 @@ void controller_incremental_alter_configs(struct controller *c,
     }
     for (int32_t i = 0; i < count; i++) {
         const struct kp_incremental_alter_configs_request_alter_configs_resource *r = &in->resources[i];
-        struct wish *wishes = wishes_room(c, r->configs_count);
-        for (int32_t k = 0; k < r->configs_count; k++)
-            wishes[k] =
-                (struct wish){r->configs[k].name, r->configs[k].value, r->configs[k].config_operation};
         struct refusal no;
         if (named_twice(c, &seen, r->resource_type, r->resource_name, false))
             no = controller__refuse(c, KE_INVALID_REQUEST, "The resource is named twice in this request.");
         else if (configs > CONTROLLER_RECORDS_MAX)
             no = too_many(c);
         else
-            no = alter(c, r->resource_type, r->resource_name, wishes, r->configs_count, false, records);
+            no = alter(c, r->resource_type, r->resource_name, r->configs, r->configs_count, replace, records);
         out->responses[i].error_code = (int16_t)no.code;
         out->responses[i].error_message = no.text;
         out->responses[i].resource_type = r->resource_type;
@@ -391,38 +382,16 @@ void controller_incremental_alter_configs(struct controller *c,
         record_list_cut(records, 0);
 }
 
-void controller_alter_configs(struct controller *c, const struct kp_alter_configs_request *in,
-                              struct kp_alter_configs_response *out, struct record_list *records)
+void controller_incremental_alter_configs(struct controller *c,
+                                          const struct kp_incremental_alter_configs_request *in,
+                                          struct kp_incremental_alter_configs_response *out,
+                                          struct record_list *records)
 {
-    kp_alter_configs_response_init(out);
-    int32_t count = in->resources_count > 0 ? in->resources_count : 0;
-    out->responses = arena_zalloc(c->arena, (size_t)count * sizeof *out->responses + 1);
-    out->responses_count = count;
-    struct hmap seen;
-    hmap_init_for_peers(&seen, HMAP_SLICE);
-    int64_t configs = 0; // more than one batch holds are refused before any time is spent on them
-    for (int32_t i = 0; i < count; i++) {
-        (void)named_twice(c, &seen, in->resources[i].resource_type, in->resources[i].resource_name, true);
-        configs += in->resources[i].configs_count;
-    }
-    for (int32_t i = 0; i < count; i++) {
-        const struct kp_alter_configs_request_alter_configs_resource *r = &in->resources[i];
-        struct wish *wishes = wishes_room(c, r->configs_count);
-        for (int32_t k = 0; k < r->configs_count; k++)
-            wishes[k] = (struct wish){r->configs[k].name, r->configs[k].value, OP_SET};
-        struct refusal no;
-        if (named_twice(c, &seen, r->resource_type, r->resource_name, false))
-            no = controller__refuse(c, KE_INVALID_REQUEST, "The resource is named twice in this request.");
-        else if (configs > CONTROLLER_RECORDS_MAX)
-            no = too_many(c);
-        else
-            no = alter(c, r->resource_type, r->resource_name, wishes, r->configs_count, true, records);
-        out->responses[i].error_code = (int16_t)no.code;
-        out->responses[i].error_message = no.text;
-        out->responses[i].resource_type = r->resource_type;
-        out->responses[i].resource_name = r->resource_name;
-    }
-    hmap_fini(&seen);
-    if (in->validate_only)
-        record_list_cut(records, 0);
+    alter_all(c, in, false, out, records);
+}
+
+void controller_alter_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,
+                              struct kp_incremental_alter_configs_response *out, struct record_list *records)
+{
+    alter_all(c, in, true, out, records);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreateTopics and DeleteTopics.
+#include "core/config/normalize.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
@@ -185,6 +186,11 @@ static void answer_configs(struct controller *c, const struct image_config_entry
     const struct config_validator *v = c->opts->configs;
     if (v)
         v->each_key(v->data, CONFIG_RESOURCE_TOPIC, answer_key, &a);
+    for (int32_t i = 0; v && i < count; i++) { // internal keys are listed only when they are set
+        const struct config_key *key = config_find(CONFIG_KIND_TOPIC, own[i].key);
+        if (key && (key->flags & CONFIG_INTERNAL))
+            answer_key(&a, own[i].key);
+    }
 }
 
 // ---- making
@@ -201,7 +207,7 @@ static struct refusal topic_records(struct controller *c, const creatable_topic 
         config->resource_type = CONFIG_RESOURCE_TOPIC;
         config->resource_name = in->name;
         config->name = configs[i].key;
-        config->value = configs[i].value;
+        config->value = config_stored_value(CONFIG_KIND_TOPIC, configs[i].key, configs[i].value, c->arena);
     }
     for (int32_t i = 0; i < placed->count; i++)
         if (!controller__add_partition(c, records, id, i,
@@ -338,6 +344,9 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
                                    struct kp_delete_topics_response_deletable_topic_result *result,
                                    struct record_list *records)
 {
+    if (!c->opts->delete_topics)
+        return controller__refuse(c, version >= 3 ? KE_TOPIC_DELETION_DISABLED : KE_INVALID_REQUEST,
+                                  "Topics cannot be deleted here: delete.topic.enable is false.");
     bool by_name = !slice_is_null(name);
     if (by_name == !uuid_is_zero(id))
         return controller__refuse(c, KE_INVALID_REQUEST, "A topic is named either by its name or by its id.");
@@ -345,9 +354,6 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
     if (!t)
         return by_name ? controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION, "There is no such topic.")
                        : controller__refuse(c, KE_UNKNOWN_TOPIC_ID, "There is no topic with this id.");
-    if (!c->opts->delete_topics)
-        return controller__refuse(c, version >= 3 ? KE_TOPIC_DELETION_DISABLED : KE_INVALID_REQUEST,
-                                  "Topics cannot be deleted here: delete.topic.enable is false.");
     if (records->count >= CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION, "One request can delete at most %d topics.",
                                   CONTROLLER_RECORDS_MAX);

@@ -35,6 +35,6 @@ controller_lib = static_library('controller',
     'topic_growth.c',
   ),
   include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep])
 controller_dep = declare_dependency(link_with: controller_lib, include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep])

@@ -2,6 +2,7 @@
 // kraft-admin configs: describe and alter the configs of topics, brokers and groups.
 #include "tools/kraft-admin/configs.h"
 
+#include "core/config/key.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
@@ -35,7 +36,20 @@ static node_id broker_of(struct slice name)
     return name.len > 0 && id <= INT32_MAX ? (node_id)id : -1;
 }
 
-// A broker answers for its own configs only.
+// A broker describes and validates only its own configs and loggers. Stored configs of a broker that is down
+// can be changed through any other, and a controller listener, which has no Metadata API, is used directly.
+static int call_owner(struct admin *a, int8_t type, struct slice name, int api, const void *q, void *r)
+{
+    struct kclient_conn *conn;
+    node_id id =
+        type == CONFIG_RESOURCE_BROKER || type == CONFIG_RESOURCE_BROKER_LOGGER ? broker_of(name) : -1;
+    int rc = id < 0 ? ERR_UNSUPPORTED : kclient_node(a->client, id, &conn, &a->err);
+    if (rc == 0)
+        return kclient_call(conn, api, -1, q, r, &a->arena, &a->err);
+    bool stored = type == CONFIG_RESOURCE_BROKER && api == KP_API_INCREMENTAL_ALTER_CONFIGS;
+    return stored || rc == ERR_UNSUPPORTED ? admin_call(a, api, q, r) : rc;
+}
+
 static int describe(struct admin *a, int8_t type, struct slice name, bool documentation,
                     struct kp_describe_configs_response *r)
 {
@@ -49,9 +63,7 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
     q.resources = &resource;
     q.resources_count = 1;
     q.include_documentation = documentation;
-    node_id broker = type == CONFIG_RESOURCE_BROKER ? broker_of(name) : -1;
-    int rc = broker >= 0 ? admin_call_node(a, broker, KP_API_DESCRIBE_CONFIGS, -1, &q, r)
-                         : admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, r);
+    int rc = call_owner(a, type, name, KP_API_DESCRIBE_CONFIGS, &q, r);
     if (rc)
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r->results_count; i++)
@@ -84,6 +96,7 @@ static bool resource_of(struct admin *a, int8_t *type, const char **name)
         int8_t type;
     } kinds[] = {{"topic", CONFIG_RESOURCE_TOPIC},
                  {"broker", CONFIG_RESOURCE_BROKER},
+                 {"broker-logger", CONFIG_RESOURCE_BROKER_LOGGER},
                  {"group", CONFIG_RESOURCE_GROUP},
                  {"client-metrics", CONFIG_RESOURCE_CLIENT_METRICS}};
     int found = 0;
@@ -99,7 +112,9 @@ static bool resource_of(struct admin *a, int8_t *type, const char **name)
         found++;
     }
     if (found != 1)
-        (void)admin_usage(a, "one of --topic, --broker, --all-brokers, --group, --client-metrics is needed");
+        (void)admin_usage(
+            a,
+            "one of --topic, --broker, --all-brokers, --broker-logger, --group, --client-metrics is needed");
     return found == 1;
 }
 
@@ -140,6 +155,13 @@ static int configs_describe(struct admin *a)
 
 // ---- changing
 
+static void warn_unknown(const struct admin *a, struct slice key)
+{
+    const char *similar = config_nearest(CONFIG_KIND_BROKER, key);
+    fprintf(stderr, "kraft-admin %s: warning: unknown broker config " SLICE_FMT "%s%s\n", a->verb,
+            SLICE_ARG(key), similar ? "; did you mean " : "", similar ? similar : "");
+}
+
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
 {
     struct kp_incremental_alter_configs_request q;
@@ -161,6 +183,8 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
         c->name = slice_of(text, (size_t)(equals - text));
         c->config_operation = OP_SET;
         c->value = slice_str(equals + 1);
+        if (type == CONFIG_RESOURCE_BROKER && !config_find(CONFIG_KIND_BROKER, c->name))
+            warn_unknown(a, c->name);
     }
     next = 0;
     for (const char *text; (text = args_each(&a->args, unset, &next));) {
@@ -171,7 +195,7 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
     q.resources = &resource;
     q.resources_count = 1;
     q.validate_only = args_flag(&a->args, "dry-run");
-    int rc = admin_call(a, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    int rc = call_owner(a, type, resource.resource_name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r.responses_count; i++)
@@ -203,6 +227,7 @@ static int configs_alter(struct admin *a)
     {"topic", "NAME", "select a topic"}, \
     {"broker", "ID", "select one broker"}, \
     {"all-brokers", NULL, "select the defaults for all brokers"}, \
+    {"broker-logger", "ID", "select the log levels of one node"}, \
     {"group", "ID", "select a group"}, \
     {"client-metrics", "NAME", "select a client metrics subscription"}
 // clang-format on

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "core/base/hmap.h"
+#include "core/base/loggers.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/server/server.h"
@@ -37,6 +38,7 @@ enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 struct program {
     struct options options;       // command line
     struct log_lines log;         // where lines go
+    struct loggers loggers;       // filters them
     struct server_config *config; // configuration
     struct meta_dirs *dirs;       // what the directories say
     struct node *node;            // the world
@@ -58,7 +60,7 @@ static void warn(void *data, const char *text)
     if (p->options.check_config)
         printf("warning: %s\n", text);
     else if (!p->options.health)
-        log_warn(&p->log.sink, "config", text, "%s", "");
+        log_warn(&p->loggers.sink, "config", text, "%s", "");
 }
 
 static int read_config(struct program *p, struct errmsg *msg)
@@ -108,7 +110,7 @@ static unsigned data_loops(const struct server_config *c)
 static void on_running(void *data)
 {
     struct program *p = data;
-    log_info(&p->log.sink, "server", "serving", "node=%d", p->config->id);
+    log_info(&p->loggers.sink, "server", "serving", "node=%d", p->config->id);
 }
 
 static void on_stopped(void *data)
@@ -121,7 +123,7 @@ static void reopen_task(struct node_task *t)
 {
     struct program *p = (struct program *)(void *)((char *)t - offsetof(struct program, reopen));
     log_lines_reopen(&p->log);
-    log_info(&p->log.sink, "server", "log file opened anew", "%s", "");
+    log_info(&p->loggers.sink, "server", "log file opened anew", "%s", "");
 }
 
 static int create(struct program *p, struct errmsg *msg)
@@ -133,7 +135,7 @@ static int create(struct program *p, struct errmsg *msg)
     files = files < OPEN_FILES_MAX ? files : OPEN_FILES_MAX;
     struct net_options net = {
         .descriptors_kept = files + OTHER_FILES,
-        .log = &p->log.sink,
+        .log = &p->loggers.sink,
         .frame_memory_bytes = c->frame_memory_bytes,
         .user_timeout_ms = LINK_DEAD_MS,
         .receive_buffer_bytes = c->receive_buffer_bytes > 0 ? (uint32_t)c->receive_buffer_bytes : 0,
@@ -148,7 +150,7 @@ static int create(struct program *p, struct errmsg *msg)
         ids[i] = directory_id(p->dirs, c->log_dirs[i]);
     struct server_opts o = {.node = p->node,
                             .fs = vfs_posix(),
-                            .log = &p->log.sink,
+                            .log = &p->loggers.sink,
                             .config = c,
                             .data_loops = data_loops(c),
                             .open_files_max = files,
@@ -168,12 +170,12 @@ static int create(struct program *p, struct errmsg *msg)
 static int run(struct program *p)
 {
     struct errmsg msg = {.text = ""};
-    log_info(&p->log.sink, "server", "starting", "version=%s node=%d roles=%s%s%s cluster=%s", KRAFT_VERSION,
-             p->config->id, p->config->is_broker ? "broker" : "",
+    log_info(&p->loggers.sink, "server", "starting", "version=%s node=%d roles=%s%s%s cluster=%s",
+             KRAFT_VERSION, p->config->id, p->config->is_broker ? "broker" : "",
              p->config->is_broker && p->config->is_controller ? "," : "",
              p->config->is_controller ? "controller" : "", p->dirs->cluster_id);
     if (create(p, &msg) != 0) {
-        log_error(&p->log.sink, "server", "cannot start", "reason=%s", msg.text);
+        log_error(&p->loggers.sink, "server", "cannot start", "reason=%s", msg.text);
         if (p->server) { // what was opened is closed in order, so that the next start finds a clean stop
             node_shutdown(p->node, 0);
             server_free(p->server);
@@ -185,12 +187,12 @@ static int run(struct program *p)
     p->reopen.run = reopen_task;
     node_on_signal(p->node, SIGHUP, server_signal_loop(p->server), &p->reopen);
     int sig = node_run_until_signal(p->node);
-    log_info(&p->log.sink, "server", "stopping", "signal=%d", sig);
+    log_info(&p->loggers.sink, "server", "stopping", "signal=%d", sig);
     server_stop(p->server);
     (void)node_run_until_signal(p->node); // returns when the server has stopped its work
     node_shutdown(p->node, FLUSH_MS);
     server_free(p->server);
-    log_info(&p->log.sink, "server", "stopped", "node=%d", p->config->id);
+    log_info(&p->loggers.sink, "server", "stopped", "node=%d", p->config->id);
     return EXIT_OK;
 }
 
@@ -209,6 +211,7 @@ int main(int argc, char **argv)
         (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s", p->options.log_file, strerror(err));
         return fail(EXIT_USAGE, &msg);
     }
+    loggers_init(&p->loggers, &p->log.sink);
     if (read_config(p, &msg) != 0)
         return fail(EXIT_USAGE, &msg);
     if (p->options.check_config) {
@@ -219,7 +222,7 @@ int main(int argc, char **argv)
         return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
     if (check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
-    listener_names_await(p->config, &p->log.sink);
+    listener_names_await(p->config, &p->loggers.sink);
     int status = run(p);
     server_config_free(p->config);
     mem_free(p->dirs);

@@ -15,6 +15,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
+#include "core/server/api/config_resource.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
@@ -102,11 +103,14 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
         to->configs_count--; // shown only where it is set
 }
 
+static void make_room(struct describing *d, described_resource *out, size_t count)
+{
+    out->configs = arena_alloc(&d->rq->arena, (count + 1) * sizeof *out->configs);
+}
+
 static void describe_all_keys(struct describing *d, const asked_resource *r, const struct config_chain *chain,
                               described_resource *out)
 {
-    size_t count = config_key_count((enum config_kind)r->resource_type);
-    out->configs = arena_alloc(&d->rq->arena, (count + 1) * sizeof *out->configs);
     for (const struct config_key *k = NULL; (k = config_key_next((enum config_kind)r->resource_type, k));) {
         struct slice name = slice_str(k->name);
         if (is_asked(r, name))
@@ -114,52 +118,67 @@ static void describe_all_keys(struct describing *d, const asked_resource *r, con
     }
 }
 
-// Only what is set on it: the default of all brokers, and keys that are no key of the table (listener
-// prefixes).
-static void describe_set_keys(struct describing *d, const asked_resource *r, const struct config_chain *chain,
-                              const struct image_config *set, described_resource *out)
+// Adds a broker key that `source` sets, unless describe_all_keys or a stronger source lists it. The value of
+// an unknown key is hidden because it may be a plugin's secret.
+static void add_set_key(struct describing *d, const asked_resource *r, const struct config_chain *chain,
+                        struct slice name, enum config_source source, described_resource *out)
 {
-    out->configs =
-        arena_alloc(&d->rq->arena, ((size_t)(set ? set->entries_count : 0) + 1) * sizeof *out->configs);
-    for (int32_t i = 0; set && i < set->entries_count; i++) {
-        const struct config_key *k = config_find((enum config_kind)r->resource_type, set->entries[i].key);
-        if (k && is_asked(r, set->entries[i].key))
-            add_key(d, chain, k, set->entries[i].key, out);
-    }
+    const struct config_key *k = config_find(CONFIG_KIND_BROKER, name);
+    if (!is_asked(r, name) || (k && r->resource_name.len > 0 && slice_equal_str(name, k->name)))
+        return;
+    if ((source > CONFIG_SOURCE_DYNAMIC_BROKER && chain->broker.get &&
+         chain->broker.get(chain->broker.data, name).data) ||
+        (source > CONFIG_SOURCE_DYNAMIC_CLUSTER && chain->cluster.get &&
+         chain->cluster.get(chain->cluster.data, name).data))
+        return;
+    const struct config_key unknown = {.name = arena_printf(&d->rq->arena, SLICE_FMT, SLICE_ARG(name)),
+                                       .kind = CONFIG_KIND_BROKER,
+                                       .type = CONFIG_PASSWORD};
+    add_key(d, chain, k ? k : &unknown, name, out);
+    if (!k)
+        out->configs[out->configs_count - 1].config_type = 0; // UNKNOWN
 }
 
 static void describe_broker(struct describing *d, const asked_resource *r, described_resource *out)
 {
-    struct config_chain chain;
-    char *own = arena_printf(&d->rq->arena, "%d", d->config->id);
-    chain =
-        image_configs(d->image, &d->config->values, d->config->id, CONFIG_RESOURCE_BROKER, r->resource_name);
-    if (r->resource_name.len == 0) {
-        chain.broker = (struct config_layer){NULL, NULL};
-        describe_set_keys(d, r, &chain, image_config(d->image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")), out);
-    } else if (!slice_equal_str(r->resource_name, own)) {
+    const struct config_values *file = &d->config->values;
+    char *id = arena_printf(&d->rq->arena, "%d", d->config->id);
+    bool named = r->resource_name.len > 0;
+    if (named && !slice_equal_str(r->resource_name, id)) {
         refuse(out, KE_INVALID_REQUEST,
                arena_printf(&d->rq->arena,
-                            "Unexpected broker id, expected %s or empty string, but received " SLICE_FMT, own,
+                            "Unexpected broker id, expected %s or empty string, but received " SLICE_FMT, id,
                             SLICE_ARG(r->resource_name)));
-    } else {
-        describe_all_keys(d, r, &chain, out);
+        return;
     }
+    struct config_chain chain =
+        image_configs(d->image, file, d->config->id, CONFIG_RESOURCE_BROKER, r->resource_name);
+    const struct image_config *own =
+        named ? image_config(d->image, CONFIG_RESOURCE_BROKER, r->resource_name) : NULL;
+    const struct image_config *all = image_config(d->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""));
+    size_t own_count = own ? (size_t)own->entries_count : 0, all_count = all ? (size_t)all->entries_count : 0;
+    make_room(d, out,
+              own_count + all_count + (named ? config_key_count(CONFIG_KIND_BROKER) + file->count : 0));
+    if (named)
+        describe_all_keys(d, r, &chain, out);
+    else
+        chain.broker = (struct config_layer){NULL, NULL};
+    for (size_t i = 0; i < own_count; i++)
+        add_set_key(d, r, &chain, own->entries[i].key, CONFIG_SOURCE_DYNAMIC_BROKER, out);
+    for (size_t i = 0; i < all_count; i++)
+        add_set_key(d, r, &chain, all->entries[i].key, CONFIG_SOURCE_DYNAMIC_CLUSTER, out);
+    for (size_t i = 0; named && i < file->count; i++)
+        add_set_key(d, r, &chain, file->items[i]->key, CONFIG_SOURCE_FILE, out);
 }
 
-// DescribeConfigs on the topic or group, else on the cluster.
-static enum kafka_error judge(struct describing *d, const asked_resource *r)
+static void describe_loggers(struct describing *d, const asked_resource *r, described_resource *out)
 {
-    bool topic = r->resource_type == CONFIG_RESOURCE_TOPIC, group = r->resource_type == CONFIG_RESOURCE_GROUP;
-    if (authorize(d->rq->ctx, ACL_DESCRIBE_CONFIGS,
-                  topic   ? ACL_TOPIC
-                  : group ? ACL_GROUP
-                          : ACL_CLUSTER,
-                  topic || group ? r->resource_name : ACL_CLUSTER_NAME))
-        return KE_NONE;
-    return topic   ? KE_TOPIC_AUTHORIZATION_FAILED
-           : group ? KE_GROUP_AUTHORIZATION_FAILED
-                   : KE_CLUSTER_AUTHORIZATION_FAILED;
+    int32_t kept = 0;
+    config_loggers_describe(d->rq, out);
+    for (int32_t i = 0; i < out->configs_count; i++)
+        if (is_asked(r, out->configs[i].name))
+            out->configs[kept++] = out->configs[i];
+    out->configs_count = kept;
 }
 
 static void describe(struct describing *d, const asked_resource *r, described_resource *out)
@@ -168,7 +187,8 @@ static void describe(struct describing *d, const asked_resource *r, described_re
     kp_describe_configs_response_describe_configs_result_init(out);
     out->resource_type = r->resource_type;
     out->resource_name = r->resource_name;
-    enum kafka_error error = judge(d, r);
+    enum kafka_error error =
+        config_resource_authorize(d->rq, ACL_DESCRIBE_CONFIGS, r->resource_type, r->resource_name);
     if (error != KE_NONE) {
         refuse(out, error, kafka_error_text(error));
         return;
@@ -187,6 +207,9 @@ static void describe(struct describing *d, const asked_resource *r, described_re
     case CONFIG_RESOURCE_BROKER:
         describe_broker(d, r, out);
         return;
+    case CONFIG_RESOURCE_BROKER_LOGGER:
+        describe_loggers(d, r, out);
+        return;
     case CONFIG_RESOURCE_GROUP:
     case CONFIG_RESOURCE_CLIENT_METRICS:
         if (r->resource_name.len == 0) {
@@ -199,6 +222,7 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         return;
     }
     chain = image_configs(d->image, &d->config->values, d->config->id, r->resource_type, r->resource_name);
+    make_room(d, out, config_key_count((enum config_kind)r->resource_type));
     describe_all_keys(d, r, &chain, out);
 }
 

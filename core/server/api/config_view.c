@@ -33,6 +33,7 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     out->list = k->type == CONFIG_LIST;
     out->read_only = config_is_read_only(k);
     out->at_start = k->flags & CONFIG_AT_START;
+    out->needs_listener = config_needs_listener(key);
     out->sensitive = config_is_sensitive(k);
     out->source = (int8_t)answer.source;
     out->value = arena_dup_slice(arena, answer.value);

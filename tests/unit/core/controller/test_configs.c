@@ -8,8 +8,6 @@
 
 #include "core/protocol/gen/add_raft_voter_request.h"
 #include "core/protocol/gen/add_raft_voter_response.h"
-#include "core/protocol/gen/alter_configs_request.h"
-#include "core/protocol/gen/alter_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
@@ -184,11 +182,9 @@ static void more_configs_than_a_batch_holds_are_refused_unseen(void **state)
     int32_t each = CONTROLLER_RECORDS_MAX / 2 + 1;
     struct kp_incremental_alter_configs_request_alterable_config *configs =
         arena_zalloc(&k->arena, (size_t)each * sizeof *configs);
-    struct kp_alter_configs_request_alterable_config *old =
-        arena_zalloc(&k->arena, (size_t)each * sizeof *old);
     for (int32_t i = 0; i < each; i++) {
-        configs[i].name = old[i].name = slice_str(arena_printf(&k->arena, "key%d", i));
-        configs[i].value = old[i].value = SLICE_LIT("1");
+        configs[i].name = slice_str(arena_printf(&k->arena, "key%d", i));
+        configs[i].value = SLICE_LIT("1");
     }
     struct kp_incremental_alter_configs_request_alter_configs_resource two[] = {
         {.resource_type = CONFIG_RESOURCE_TOPIC,
@@ -205,18 +201,8 @@ static void more_configs_than_a_batch_holds_are_refused_unseen(void **state)
     controller_incremental_alter_configs(cluster_op(k), &in, &out, &k->records);
     assert_int_equal(out.responses[0].error_code, KE_POLICY_VIOLATION);
     assert_int_equal(out.responses[1].error_code, KE_POLICY_VIOLATION);
-    struct kp_alter_configs_request_alter_configs_resource old_two[] = {
-        {.resource_type = CONFIG_RESOURCE_TOPIC,
-         .resource_name = SLICE_LIT("t"),
-         .configs = old,
-         .configs_count = each},
-        {.resource_type = CONFIG_RESOURCE_BROKER,
-         .resource_name = SLICE_LIT("1"),
-         .configs = old,
-         .configs_count = each}};
-    struct kp_alter_configs_request old_in = {.resources = old_two, .resources_count = 2};
-    struct kp_alter_configs_response old_out;
-    controller_alter_configs(cluster_op(k), &old_in, &old_out, &k->records);
+    struct kp_incremental_alter_configs_response old_out;
+    controller_alter_configs(cluster_op(k), &in, &old_out, &k->records);
     assert_int_equal(old_out.responses[1].error_code, KE_POLICY_VIOLATION);
     assert_int_equal(looked_at, 0);
     assert_int_equal(k->records.count, 0);
@@ -249,14 +235,15 @@ static void the_old_verb_resets_what_is_not_named(void **state)
     assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "a", SET, "1"), KE_NONE);
     assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "b", SET, "2"), KE_NONE);
     assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "c", SET, "3"), KE_NONE);
-    struct kp_alter_configs_request_alterable_config two[] = {
+    struct kp_incremental_alter_configs_request_alterable_config two[] = {
         {.name = SLICE_LIT("c"), .value = SLICE_LIT("4")}, {.name = SLICE_LIT("a"), .value = SLICE_LIT("1")}};
-    struct kp_alter_configs_request_alter_configs_resource resource = {.resource_type = CONFIG_RESOURCE_TOPIC,
-                                                                       .resource_name = SLICE_LIT("t"),
-                                                                       .configs = two,
-                                                                       .configs_count = 2};
-    struct kp_alter_configs_request in = {.resources = &resource, .resources_count = 1};
-    struct kp_alter_configs_response out;
+    struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = CONFIG_RESOURCE_TOPIC,
+        .resource_name = SLICE_LIT("t"),
+        .configs = two,
+        .configs_count = 2};
+    struct kp_incremental_alter_configs_request in = {.resources = &resource, .resources_count = 1};
+    struct kp_incremental_alter_configs_response out;
     controller_alter_configs(cluster_op(k), &in, &out, &k->records);
     cluster_commit(k);
     assert_int_equal(out.responses[0].error_code, KE_NONE);
