@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/filter.h"
+#include "core/record/keys.h"
 #include "storage/compaction_impl.h"
 
 #define KEYS_AHEAD 64 // hashed and prefetched before the first is looked up, to overlap the cache misses
@@ -99,25 +100,33 @@ static void keys_open(struct key_reader *k, struct compaction *c, const uint8_t 
     k->rc = 0;
 }
 
-// Reads the next few keys. False when there are none left.
+// Reads the keys of the next few records. False at the end and on errors.
 static bool keys_read(struct key_reader *k, const struct compaction *c, struct errmsg *msg)
 {
-    struct record r;
-    k->count = 0;
-    while (k->rc == 0 && k->count < KEYS_AHEAD && (k->rc = record_iter_next(&k->records, &r, msg)) == 0) {
-        if (r.offset_delta <= k->last_delta || r.offset_delta > batch_last_offset_delta(k->records.batch)) {
-            k->rc = err_set(msg, ERR_CORRUPT, "record offset %lld is out of order", (long long)r.offset);
-        } else if (slice_is_null(r.key)) {
-            k->keyless++;
-        } else {
-            struct hash128 key = hash128_seeded(r.key.data, r.key.len, c->options.seed);
-            __builtin_prefetch(offset_map_home(&c->map, key));
-            k->keys[k->count++] =
-                (struct offset_slot){key, (uint64_t)(r.offset + 1) & INT64_MAX, slice_is_null(r.value)};
+    struct record_key records[KEYS_AHEAD];
+    unsigned count, keyed = 0;
+    k->rc = record_iter_next_keys(&k->records, records, KEYS_AHEAD, &count, msg);
+    log_offset base = batch_base_offset(k->records.batch);
+    int32_t delta_max = batch_last_offset_delta(k->records.batch);
+    for (const struct record_key *r = records; r < records + count; r++) {
+        if (r->offset_delta <= k->last_delta || r->offset_delta > delta_max) {
+            k->rc = err_set(msg, ERR_CORRUPT, "offset delta %d is out of order", r->offset_delta);
+            return false;
         }
-        k->last_delta = r.offset_delta;
+        k->last_delta = r->offset_delta;
+        if (!slice_is_null(r->key))
+            k->keys[keyed++] =
+                (struct offset_slot){hash128_seeded(r->key.data, r->key.len, c->options.seed),
+                                     (uint64_t)(base + r->offset_delta + 1) & INT64_MAX, r->tombstone};
     }
-    return k->count > 0;
+    for (unsigned i = 0; i < keyed; i++) { // in a loop of their own, so that the page walks overlap too
+        const struct offset_slot *home = offset_map_home(&c->map, k->keys[i].key);
+        __builtin_prefetch(home);
+        __builtin_prefetch(home + 1);
+    }
+    k->count = keyed;
+    k->keyless += count - keyed;
+    return k->rc == 0;
 }
 
 static int keys_close(struct key_reader *k)

@@ -20,7 +20,7 @@ uint64_t hash_bytes_seeded(const void *data, size_t len, uint64_t seed)
     return XXH3_64bits_withSeed(len ? data : "", len, seed);
 }
 
-struct hash128 hash128_seeded(const void *data, size_t len, uint64_t seed)
+__attribute__((flatten)) struct hash128 hash128_seeded(const void *data, size_t len, uint64_t seed)
 {
     XXH128_hash_t h = XXH3_128bits_withSeed(len ? data : "", len, seed);
     return (struct hash128){h.low64, h.high64};

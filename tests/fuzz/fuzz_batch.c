@@ -6,6 +6,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/keys.h"
 #include "core/record/validate.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -30,6 +31,14 @@ static void iterate(const uint8_t *batch)
         count++;
     }
     MUST(count <= batch_count(batch));
+    record_iter_fini(&it);
+    struct record_key keys[8];
+    unsigned keys_count;
+    record_iter_init(&it, batch, NULL, &limits);
+    while (record_iter_next_keys(&it, keys, 8, &keys_count, NULL) == 0) {
+        count -= (int32_t)keys_count;
+    }
+    MUST(count <= 0); // the key reader checks less, so it gets at least as far
     record_iter_fini(&it);
 }
 
