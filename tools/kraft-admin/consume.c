@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin consume: records of a topic to standard output.
 //
-// Every leader has one fetch in flight; answers are taken in turn. No group is joined and nothing is
-// committed.
+// Every leader has one fetch in flight; answers are taken in turn. With --group, offsets are committed
+// between two rounds of fetches, once the records are written out.
+#include <poll.h>
 #include <unistd.h>
 
 #include "core/base/base64.h"
@@ -11,6 +12,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/record/batch.h"
 #include "core/record/builder.h"
+#include "tools/kraft-admin/group_member.h"
 #include "tools/kraft-admin/topics.h"
 
 #define FETCH_VERSION_MAX 12      // the last version that names topics
@@ -18,6 +20,9 @@
 #define FETCH_BYTES (32 << 20)    // of one fetch
 #define PARTITION_BYTES (4 << 20) // of one partition in a fetch
 #define LEADERS_MAX 256           // brokers that are asked in one round
+#define COMMIT_EVERY_MS 1000      // and a heartbeat
+
+static volatile sig_atomic_t interrupted; // by SIGINT or SIGTERM, in a group
 
 enum format { FORMAT_VALUE, FORMAT_KEY_VALUE, FORMAT_JSON };
 
@@ -25,6 +30,7 @@ struct source_partition {
     int32_t index;     // in the topic
     int32_t leader;    // broker to ask; -1: none
     int64_t next;      // offset of the next record to print
+    int64_t committed; // by this member in this generation; -1: nothing yet
     bool at_end;       // the last answer ended at the log's end
     int64_t *aborted;  // producer ids whose open transaction is aborted; owned
     int aborted_count; // of them
@@ -43,6 +49,8 @@ struct consume {
     int64_t last_ms;                  // when the last record came
     bool exit_eof, committed;         // options
     struct codec_cache *cache;        // for unpacking
+    struct group_member *member;      // NULL without --group
+    int64_t heartbeat_ms;             // when the last one was sent
 };
 
 // ---- printing
@@ -301,6 +309,11 @@ static bool is_idle(const struct consume *c)
     return c->timeout_ms >= 0 && kclient_now_ms() - c->last_ms >= c->timeout_ms;
 }
 
+static bool only_follows(const struct consume *c)
+{
+    return !c->exit_eof && c->timeout_ms < 0 && !args_flag(&c->a->args, "timeout");
+}
+
 // Waits and looks up the leaders again. A consumer that only follows the topic never gives up.
 static int find_leaders(struct consume *c, int64_t *lost_since)
 {
@@ -317,7 +330,7 @@ static int find_leaders(struct consume *c, int64_t *lost_since)
     if (rc == 0)
         rc =
             err_set(&c->a->err, ERR_AGAIN, SLICE_FMT ": some partitions have no leader", SLICE_ARG(c->topic));
-    if (rc == ERR_NOTFOUND || c->exit_eof || c->timeout_ms >= 0 || args_flag(&c->a->args, "timeout"))
+    if (rc == ERR_NOTFOUND || !only_follows(c))
         return admin_failed(c->a, rc);
     fprintf(stderr, "kraft-admin consume: still retrying: %s\n", c->a->err.text);
     *lost_since = 0;
@@ -332,11 +345,37 @@ static bool at_end(const struct consume *c)
     return true;
 }
 
+static int commit(struct consume *c)
+{
+    json_t *table = group_hold(&c->member->client, json_object());
+    for (int32_t i = 0; i < c->sources_count; i++) {
+        struct source_partition *s = &c->sources[i];
+        if (s->next != s->committed)
+            json_object_set_new(group_row(table, c->member->topic, s->index), "new_offset",
+                                json_integer(s->next));
+        s->committed = s->next;
+    }
+    int status = member_commit(c->member, table);
+    group_release(&c->member->client);
+    return status;
+}
+
+static int keep_membership(struct consume *c)
+{
+    if (c->sources_count == 0) // no fetch has waited
+        (void)poll(NULL, 0, FETCH_WAIT_MS);
+    if (kclient_now_ms() - c->heartbeat_ms < COMMIT_EVERY_MS)
+        return ADMIN_OK;
+    c->heartbeat_ms = kclient_now_ms();
+    int status = commit(c);
+    return status || c->member->rebalancing ? status : member_heartbeat(c->member);
+}
+
 static int consume_loop(struct consume *c)
 {
     int64_t lost_since = 0; // since when a partition has no leader
     c->last_ms = kclient_now_ms();
-    while (c->left > 0) {
+    while (c->left > 0 && !interrupted && !(c->member && c->member->rebalancing)) {
         int status = fetch_round(c);
         arena_reset(&c->a->arena);
         if (status || (status = admin_flush(c->a)))
@@ -346,12 +385,84 @@ static int consume_loop(struct consume *c)
             lost |= c->sources[i].leader < 0;
         if ((c->exit_eof && at_end(c)) || (!lost && is_idle(c)))
             break;
+        if (c->member && c->left > 0 && (status = keep_membership(c)))
+            return status;
         if (!lost)
             lost_since = 0;
         else if ((status = find_leaders(c, &lost_since)))
             return status;
     }
     return ADMIN_OK;
+}
+
+static void drop_sources(struct consume *c)
+{
+    for (int32_t i = 0; i < c->sources_count; i++)
+        mem_free(c->sources[i].aborted);
+    mem_free(c->sources);
+    c->sources = NULL;
+    c->sources_count = 0;
+}
+
+// ---- in a group
+
+static void note_interrupt(int number)
+{
+    interrupted = 1;
+}
+
+// A second signal always ends the process at once.
+static void handle_interrupts(void (*handler)(int number))
+{
+    struct sigaction action = {.sa_handler = handler, .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+}
+
+// Reads the partitions of one generation. While it waits to join there is nothing to commit.
+static int consume_generation(struct consume *c, int64_t place, bool *again)
+{
+    json_t *assigned;
+    int status = member_join(c->member, place, c->committed, &assigned);
+    if (status)
+        return status;
+    c->sources = mem_calloc(json_object_size(assigned), sizeof *c->sources);
+    for (void *it = json_object_iter(assigned); it; it = json_object_iter_next(assigned, it)) {
+        const json_t *row = json_object_iter_value(it);
+        c->sources[c->sources_count++] =
+            (struct source_partition){.index = (int32_t)field_number(row, "partition"),
+                                      .leader = -1,
+                                      .next = field_number(row, "new_offset"),
+                                      .committed = -1};
+    }
+    handle_interrupts(note_interrupt);
+    status = consume_loop(c);
+    *again = c->member->rebalancing;
+    if (status == ADMIN_OK)
+        status = commit(c);
+    handle_interrupts(SIG_DFL);
+    drop_sources(c);
+    return status;
+}
+
+static int consume_in_group(struct consume *c, int64_t place)
+{
+    struct group_member member;
+    json_t *partitions;
+    int status = member_open(&member, c->a, (const char *)c->topic.data);
+    if (status == ADMIN_OK && (args_flag(&c->a->args, "partition") || strchr(member.topic, ':')))
+        status = admin_usage(c->a, "the group assigns the partitions; with --group, name only the topic");
+    if (status == ADMIN_OK)
+        status = group_select(&member.client, &partitions); // the topic must exist
+    member.client.retry_until = only_follows(c) ? &interrupted : NULL;
+    c->member = &member;
+    (void)signal(SIGPIPE,
+                 SIG_IGN); // behind `| head`, leave the group rather than hold it up for a session timeout
+    for (bool again = true; again && status == ADMIN_OK && !interrupted;)
+        status = consume_generation(c, place, &again);
+    c->member = NULL;
+    member_close(&member);
+    return status;
 }
 
 // ---- the verb
@@ -452,22 +563,21 @@ static int consume(struct admin *a)
     char *buffer = mem_alloc(output_bytes);
     setvbuf(stdout, buffer, _IOFBF, output_bytes);
     c.cache = codec_cache_create();
-    status = find_start(&c, only, offset, place);
-    arena_reset(&a->arena);
-    if (status == ADMIN_OK)
+    if (args_flag(&a->args, "group"))
+        status = consume_in_group(&c, place);
+    else if ((status = find_start(&c, only, offset, place)) == ADMIN_OK)
         status = consume_loop(&c);
     fflush(stdout);
     setvbuf(stdout, NULL, _IONBF, 0);
     mem_free(buffer);
     codec_cache_destroy(c.cache);
-    for (int32_t i = 0; i < c.sources_count; i++)
-        mem_free(c.sources[i].aborted);
-    mem_free(c.sources);
+    drop_sources(&c);
     return status;
 }
 
 static const struct args_option consume_options[] = {
     {"topic", "NAME", "the topic (required)"},
+    {"group", "ID", "join this consumer group: start at its committed offsets, and commit what is printed"},
     {"from-beginning", NULL, "start at the first record (default: only new records)"},
     {"partition", "N", "the partition (default: all)"},
     {"offset", "WHERE", "earliest, latest, or a number together with --partition"},

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin groups: the table of its commands, and those that delete something.
+#include "tools/kraft-admin/groups.h"
+
+#define DELETE_GROUPS_VERSION 2
+
+static int groups_delete(struct group_client *g)
+{
+    static const struct view view = {.line = "deleted group {group}"};
+    json_t *deleted = json_array(), *r;
+    int next = 0, status = ADMIN_OK;
+    while ((g->id = args_each(&g->a->args, "group", &next))) {
+        g->coordinator = -1;
+        int one = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
+                             json_pack("{s:[s]}", "groupsNames", g->id), &r);
+        if (group_error(r) == KE_NON_EMPTY_GROUP)
+            one = admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
+        if (one || (one = group_check(g, r)))
+            status = one;
+        else
+            json_array_append_new(deleted, json_pack("{s:s}", "group", g->id));
+    }
+    (void)admin_print(g->a, deleted, &view);
+    return status;
+}
+
+static int groups_delete_offsets(struct group_client *g)
+{
+    static const struct view view = {.line = "deleted the offset of {topic}-{partition}"};
+    json_t *table, *r;
+    if (!admin_need(g->a, "topic"))
+        return ADMIN_USAGE;
+    int status = group_select(g, &table);
+    if (status)
+        return status;
+    status = group_call(g, KP_API_OFFSET_DELETE, 0,
+                        json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
+    if (status)
+        return status;
+    status = group_check_rows(g, r, table);
+    (void)admin_print(g->a, json_incref(group_sorted(g, table, "topic")), &view);
+    return status;
+}
+
+// Adds the members with this member id or instance id, or all for NULL, to `leaving`. False if there is none.
+static bool select_members(const json_t *group, const char *id, json_t *leaving)
+{
+    bool found = false;
+    json_t *m;
+    for (size_t i = 0; (m = field_at(group, "members", i)); i++) {
+        const char *member_id = field_text(m, "member_id");
+        if (id && strcmp(id, member_id) != 0 && strcmp(id, field_text(m, "instance_id")) != 0)
+            continue;
+        json_object_set_new(leaving, member_id,
+                            json_pack("{s:s, s:O}", "memberId", member_id, "groupInstanceId",
+                                      json_object_get(m, "instance_id")));
+        found = true;
+    }
+    return found;
+}
+
+static int groups_remove_members(struct group_client *g)
+{
+    static const struct view view = {.line = "removed member {member_id}", .empty = "no member was removed"};
+    struct admin *a = g->a;
+    if (args_flag(&a->args, "all") == args_flag(&a->args, "member"))
+        return admin_usage(a, "give either --member or --all");
+    json_t *group, *leaving = group_hold(g, json_object()), *r = NULL, *m;
+    int next = 0, status = group_lookup(g, &group);
+    if (status || !group)
+        return status ? status : admin_refused(a, "group %s does not exist", g->id);
+    for (const char *id; (id = args_each(&a->args, "member", &next));)
+        if (!select_members(group, id, leaving))
+            return admin_refused(a, "group %s has no member %s; nothing was changed", g->id, id);
+    if (json_object_size(leaving) || select_members(group, NULL, leaving))
+        status = group_call(
+            g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
+            json_pack("{s:s, s:O}", "groupId", g->id, "members", group_sorted(g, leaving, "memberId")), &r);
+    if (status)
+        return status;
+    json_t *removed = json_array();
+    for (size_t i = 0; (m = field_at(r, "members", i)); i++)
+        if (group_error(m) == KE_NONE)
+            json_array_append_new(removed, json_pack("{s:s, s:O}", "member_id", field_text(m, "memberId"),
+                                                     "instance_id", json_object_get(m, "groupInstanceId")));
+    (void)admin_print(a, removed, &view);
+    return group_check(g, r);
+}
+
+// ---- commands
+
+static int run(struct admin *a, int (*command)(struct group_client *g))
+{
+    int next = 0, groups = 0;
+    while (args_each(&a->args, "group", &next))
+        groups++;
+    if (command != groups_list && !admin_need(a, "group"))
+        return ADMIN_USAGE;
+    if (command != groups_delete && groups > 1)
+        return admin_usage(a, "give only one --group");
+    struct group_client g;
+    int status = group_open(&g, a);
+    if (status == ADMIN_OK)
+        status = command(&g);
+    group_close(&g);
+    return status;
+}
+
+static int run_list(struct admin *a)
+{
+    return run(a, groups_list);
+}
+
+static int run_describe(struct admin *a)
+{
+    return run(a, groups_describe);
+}
+
+static int run_reset_offsets(struct admin *a)
+{
+    return run(a, groups_reset_offsets);
+}
+
+static int run_delete(struct admin *a)
+{
+    return run(a, groups_delete);
+}
+
+static int run_delete_offsets(struct admin *a)
+{
+    return run(a, groups_delete_offsets);
+}
+
+static int run_remove_members(struct admin *a)
+{
+    return run(a, groups_remove_members);
+}
+
+static const struct args_option list_options[] = {
+    {"state", "STATE", "only groups in this state, such as Stable or Empty"},
+    {"type", "classic|consumer", "only groups of this protocol"},
+    {"lag", NULL, "add each group's lag in records and in time"},
+    {0},
+};
+static const struct args_option describe_options[] = {
+    {"group", "ID", "the group (required)"},
+    {"members", NULL, "show one row per member instead of one per partition"},
+    {"watch", NULL, "repeat until interrupted; JSON output has one document per line"},
+    {"interval", "SECONDS", "pause between two rounds of --watch (default: 2)"},
+    {0},
+};
+static const struct args_option reset_options[] = {
+    {"group", "ID", "the group (required); it must have no members"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated"},
+    {"all-topics", NULL, "all partitions that the group has offsets for"},
+    {"to-earliest", NULL, "to the start of the log"},
+    {"to-latest", NULL, "to the end of the log"},
+    {"to-current", NULL, "to the committed offset; with --export this saves the offsets"},
+    {"to-offset", "N", "to this offset"},
+    {"to-datetime", "TIME", "to the first record at or after an ISO 8601 time (default zone: UTC)"},
+    {"by-duration", "DURATION", "to the first record of the last 90s, 1h30m, 7d, PT1H..."},
+    {"shift-by", "N", "forward by N records, or back if N is negative"},
+    {"from-file", "FILE", "to the offsets in a file of TOPIC,PARTITION,OFFSET lines"},
+    {"dry-run", NULL, "show the new offsets and change nothing"},
+    {"export", NULL, "like --dry-run, in the format of --from-file"},
+    {0},
+};
+static const struct args_option delete_options[] = {
+    {"group", "ID", "the group (required); may be repeated"},
+    {0},
+};
+static const struct args_option delete_offsets_options[] = {
+    {"group", "ID", "the group (required)"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); may be repeated"},
+    {0},
+};
+static const struct args_option remove_members_options[] = {
+    {"group", "ID", "the group (required)"},
+    {"member", "ID", "a member id or group.instance.id; may be repeated"},
+    {"all", NULL, "all members"},
+    {0},
+};
+
+const struct admin_verb groups_verbs[] = {
+    {{.name = "groups list",
+      .purpose = "list consumer groups",
+      .options = list_options,
+      .example = "kraft-admin groups list --lag"},
+     run_list},
+    {{.name = "groups describe",
+      .purpose = "show a group's members, offsets and lag",
+      .options = describe_options,
+      .example = "kraft-admin groups describe --group billing --watch"},
+     run_describe},
+    {{.name = "groups reset-offsets",
+      .purpose = "move a group's committed offsets",
+      .options = reset_options,
+      .example =
+          "kraft-admin groups reset-offsets --group billing --topic orders --by-duration 2h --dry-run"},
+     run_reset_offsets},
+    {{.name = "groups delete",
+      .purpose = "delete empty groups with their offsets",
+      .options = delete_options,
+      .example = "kraft-admin groups delete --group billing"},
+     run_delete},
+    {{.name = "groups delete-offsets",
+      .purpose = "delete a group's offsets of topics it no longer reads",
+      .options = delete_offsets_options,
+      .example = "kraft-admin groups delete-offsets --group billing --topic orders"},
+     run_delete_offsets},
+    {{.name = "groups remove-members",
+      .purpose = "remove members before their session times out",
+      .options = remove_members_options,
+      .example = "kraft-admin groups remove-members --group billing --member billing-3"},
+     run_remove_members},
+    {.run = NULL},
+};

@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin groups list and describe: state, members, and lag in records and in time.
+#include <time.h>
+#include <unistd.h>
+
+#include "core/base/strbuf.h"
+#include "core/protocol/gen/consumer_protocol_assignment.h"
+#include "tools/kraft-admin/groups.h"
+#include "tools/kraft-admin/topics.h"
+
+#define LIST_GROUPS_VERSION 5
+#define DESCRIBE_GROUPS_VERSION 5 // an unknown group is "Dead", not an error
+#define CLEAR_SCREEN "\033[H\033[2J"
+
+// ---- members
+
+// Adds what a member is assigned, as a list and as text such as "orders:0,1 refunds:2".
+static void add_assignment(json_t *member, const json_t *topics, const char *name_key)
+{
+    struct strbuf text = {0};
+    json_t *list = json_array(), *topic, *p;
+    for (size_t i = 0; (topic = json_array_get(topics, i)); i++) {
+        json_array_append_new(list, json_pack("{s:s, s:O}", "topic", field_text(topic, name_key),
+                                              "partitions", json_object_get(topic, "partitions")));
+        strbuf_printf(&text, "%s%s", i ? " " : "", field_text(topic, name_key));
+        for (size_t k = 0; (p = field_at(topic, "partitions", k)); k++)
+            strbuf_printf(&text, "%c%lld", k ? ',' : ':', json_integer_value(p));
+    }
+    json_object_set_new(member, "assignment", list);
+    json_object_set_new(member, "assignment_text", json_string(strbuf_text(&text)));
+    strbuf_fini(&text);
+}
+
+static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
+{
+    const char *protocol_type = classic ? field_text(d, "protocolType") : "consumer";
+    json_t *members = group_hold(g, json_object()), *m;
+    for (size_t i = 0; (m = field_at(d, "members", i)); i++) {
+        json_t *member =
+            json_pack("{s:s, s:O?, s:s, s:s}", "member_id", field_text(m, "memberId"), "instance_id",
+                      json_object_get(m, classic ? "groupInstanceId" : "instanceId"), "client_id",
+                      field_text(m, "clientId"), "host", field_text(m, "clientHost"));
+        const json_t *topics = json_object_get(json_object_get(m, "assignment"), "topicPartitions");
+        if (classic && strcmp(protocol_type, "consumer") == 0)
+            topics = json_object_get(group_unpack(g, &kp_consumer_protocol_assignment_type,
+                                                  json_object_get(m, "memberAssignment")),
+                                     "assignedPartitions");
+        add_assignment(member, topics, classic ? "topic" : "topicName");
+        json_object_set_new(members, field_text(m, "memberId"), member);
+    }
+    return group_hold(g, json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:O}", "group", g->id, "type",
+                                   classic ? "classic" : "consumer", "protocol_type", protocol_type, "state",
+                                   field_text(d, "groupState"), "assignor",
+                                   field_text(d, classic ? "protocolData" : "assignorName"), "coordinator",
+                                   g->coordinator, "member_count", (int)json_object_size(members), "members",
+                                   group_sorted(g, members, "member_id")));
+}
+
+int group_lookup(struct group_client *g, json_t **out)
+{
+    json_t *r;
+    *out = NULL;
+    int status = group_call(g, KP_API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION,
+                            json_pack("{s:[s]}", "groups", g->id), &r);
+    bool classic = strcmp(field_text(field_at(r, "groups", 0), "groupState"), "Dead") != 0;
+    if (status == ADMIN_OK && !classic)
+        status =
+            group_call(g, KP_API_CONSUMER_GROUP_DESCRIBE, 0, json_pack("{s:[s]}", "groupIds", g->id), &r);
+    if (status || group_error(r) == KE_GROUP_ID_NOT_FOUND || group_error(r) == KE_UNSUPPORTED_VERSION)
+        return status;
+    *out = group_of(g, field_at(r, "groups", 0), classic);
+    return group_check(g, r);
+}
+
+// ---- lag
+
+static void add_owners(json_t *table, const json_t *group)
+{
+    json_t *member, *topic, *p;
+    for (size_t i = 0; (member = field_at(group, "members", i)); i++)
+        for (size_t k = 0; (topic = field_at(member, "assignment", k)); k++)
+            for (size_t n = 0; (p = field_at(topic, "partitions", n)); n++) {
+                json_t *row = group_row(table, field_text(topic, "topic"), json_integer_value(p));
+                json_object_set(row, "member_id", json_object_get(member, "member_id"));
+                json_object_set(row, "host", json_object_get(member, "host"));
+            }
+}
+
+static json_t *duration_text(int64_t ms)
+{
+    long long s = ms / 1000;
+    if (s < 60)
+        return ms ? json_sprintf("%.1fs", (double)ms / 1000) : json_string("0s");
+    if (s < 3600)
+        return json_sprintf("%lldm%02llds", s / 60, s % 60);
+    if (s < 86400)
+        return json_sprintf("%lldh%02lldm", s / 3600, s / 60 % 60);
+    return json_sprintf("%lldd%02lldh", s / 86400, s / 3600 % 24);
+}
+
+// -1 stands for unknown.
+static void set_lag(json_t *object, int64_t records, int64_t ms)
+{
+    json_object_set_new(object, "lag", records < 0 ? json_null() : json_integer(records));
+    json_object_set_new(object, "lag_ms", ms < 0 ? json_null() : json_integer(ms));
+    json_object_set_new(object, "lag_time", ms < 0 ? json_null() : duration_text(ms));
+}
+
+static int64_t distance(int64_t from, int64_t to)
+{
+    if (from < 0 || to < 0)
+        return -1;
+    return to > from ? to - from : 0;
+}
+
+static int64_t lag_of(const json_t *row)
+{
+    return distance(field_number(row, "committed_offset"), field_number(row, "end_offset"));
+}
+
+// The lag in time is the age of the first record that is not committed. A group has its partitions' worst.
+static void sum_lag(json_t *group, json_t *rows)
+{
+    json_t *unknown = json_pack("{s:n, s:n, s:n, s:n, s:n}", "committed_offset", "end_offset",
+                                "next_timestamp", "member_id", "host"),
+           *row;
+    int64_t now = group_wall_ms(), total = -1, worst_ms = -1;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
+        json_object_update_missing(row, unknown);
+        set_lag(row, lag, ms);
+        if (lag >= 0)
+            total = total < 0 ? lag : total + lag;
+        worst_ms = ms > worst_ms ? ms : worst_ms;
+    }
+    set_lag(group, total, worst_ms);
+    json_decref(unknown);
+}
+
+// Adds the lag to a group, and gives the rows that it is made of.
+static int add_lag(struct group_client *g, json_t *group, json_t **rows)
+{
+    json_t *table, *behind = group_hold(g, json_object());
+    int status = group_committed(g, &table);
+    add_owners(table, group);
+    if (status == ADMIN_OK)
+        status = group_list_offsets(
+            g, table, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
+    for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it))
+        if (lag_of(json_object_iter_value(it)) > 0)
+            json_object_set(behind, json_object_iter_key(it), json_object_iter_value(it));
+    if (status == ADMIN_OK)
+        status = group_list_offsets(
+            g, behind, &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
+    *rows = group_sorted(g, table, "topic");
+    sum_lag(group, *rows);
+    return status;
+}
+
+// ---- describe
+
+#define HEADLINE                                                                                             \
+    "group {group}: {state}, {member_count} member{member_count#}, {type} protocol, coordinator "            \
+    "{coordinator}, lag {lag|-} ({lag_time|-})"
+
+static const struct view offsets_view = {.line = HEADLINE,
+                                         .rows = "partitions",
+                                         .columns = {{"TOPIC", "{topic}"},
+                                                     {"PARTITION", "{partition}"},
+                                                     {"COMMITTED", "{committed_offset|-}"},
+                                                     {"END", "{end_offset|-}"},
+                                                     {"LAG", "{lag|-}"},
+                                                     {"TIME LAG", "{lag_time|-}"},
+                                                     {"HOST", "{host|-}"},
+                                                     {"MEMBER", "{member_id|-}"}}};
+static const struct view members_view = {.line = HEADLINE,
+                                         .rows = "members",
+                                         .columns = {{"MEMBER", "{member_id}"},
+                                                     {"INSTANCE", "{instance_id|-}"},
+                                                     {"CLIENT", "{client_id|-}"},
+                                                     {"HOST", "{host}"},
+                                                     {"ASSIGNMENT", "{assignment_text|-}"}}};
+
+static int describe_once(struct group_client *g, bool watch)
+{
+    struct admin *a = g->a;
+    json_t *group, *rows;
+    int status = group_lookup(g, &group);
+    if (status == ADMIN_OK && !group)
+        return admin_refused(a, "group %s does not exist; 'kraft-admin groups list' shows those that do",
+                             g->id);
+    if (status || (status = add_lag(g, group, &rows)))
+        return status;
+    json_object_set(group, "partitions", rows);
+    if (watch && !a->json && isatty(STDOUT_FILENO))
+        (void)fputs(CLEAR_SCREEN, stdout);
+    if (watch && a->json)
+        json_dumpf(group, stdout, JSON_COMPACT);
+    else
+        (void)admin_print(a, json_incref(group),
+                          args_flag(&a->args, "members") ? &members_view : &offsets_view);
+    if (watch)
+        putchar('\n');
+    return admin_flush(a);
+}
+
+int groups_describe(struct group_client *g)
+{
+    static const sig_atomic_t never = 0;
+    bool watch = args_flag(&g->a->args, "watch");
+    int64_t seconds;
+    if (!args_number(&g->a->args, "interval", 1, 86400, 2, &seconds))
+        return admin_usage(g->a, "%s", g->a->args.error);
+    int status;
+    while ((status = describe_once(g, watch)) == ADMIN_OK && watch) {
+        g->retry_until = &never;
+        group_release(g);
+        nanosleep(&(struct timespec){.tv_sec = seconds}, NULL);
+    }
+    return status;
+}
+
+// ---- list
+
+static int list_broker(struct group_client *g, node_id broker, json_t *groups)
+{
+    struct admin *a = g->a;
+    json_t *r, *listed;
+    int64_t since = 0;
+    do {
+        json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&a->args, "state"),
+                              "typesFilter", args_value(&a->args, "type"));
+        int rc = group_call_node(g, broker, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, &r);
+        if (rc)
+            return admin_failed(a, rc);
+    } while (group_error(r) == KE_COORDINATOR_LOAD_IN_PROGRESS && admin_retry(a, &since));
+    if (group_error(r))
+        return admin_refusal(a, slice_str(arena_printf(&a->arena, "broker %d", broker)), group_error(r),
+                             SLICE_NULL);
+    for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
+        json_object_set_new(groups, field_text(listed, "groupId"),
+                            json_pack("{s:s, s:s, s:s, s:s, s:i}", "group", field_text(listed, "groupId"),
+                                      "type", field_text(listed, "groupType"), "protocol_type",
+                                      field_text(listed, "protocolType"), "state",
+                                      field_text(listed, "groupState"), "coordinator", broker));
+    return ADMIN_OK;
+}
+
+int groups_list(struct group_client *g)
+{
+    struct admin *a = g->a;
+    bool lag = args_flag(&a->args, "lag");
+    int rc = kclient_refresh(a->client, &a->err), status = ADMIN_OK;
+    if (rc)
+        return admin_failed(a, rc);
+    json_t *found = group_hold(g, json_object()), *group, *rows;
+    for (size_t i = 0; i < a->client->brokers_count; i++) {
+        int one = list_broker(g, a->client->brokers[i].id, found);
+        status = one ? one : status;
+    }
+    json_t *groups = json_incref(group_sorted(g, found, "group"));
+    for (size_t i = 0; lag && status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
+        g->id = field_text(group, "group");
+        g->coordinator = (node_id)field_number(group, "coordinator");
+        status = add_lag(g, group, &rows);
+        group_release(g);
+    }
+    const struct view view = {.empty = status ? NULL : "no groups",
+                              .columns = {{"GROUP", "{group}"},
+                                          {"STATE", "{state}"},
+                                          {"TYPE", "{type}"},
+                                          {"PROTOCOL", "{protocol_type|-}"},
+                                          {"COORDINATOR", "{coordinator}"},
+                                          {lag ? "LAG" : NULL, "{lag|-}"},
+                                          {"TIME LAG", "{lag_time|-}"}}};
+    (void)admin_print(a, groups, &view);
+    return status;
+}
