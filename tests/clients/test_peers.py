@@ -2,12 +2,14 @@
 """kcat, confluent-kafka and the Java client: what each writes comes back equal, record by record, to each of them."""
 import filecmp
 import os
+import struct
 import subprocess
 
 import pytest
 
 import peers
 import records
+import replicated
 
 PEERS = ['kcat', 'confluent', 'java']
 
@@ -20,6 +22,15 @@ def peer(request):
 def by_peer(*names):
     cases = [pytest.param(name, marks=pytest.mark.slow if name == 'java' else ()) for name in names or PEERS]
     return pytest.mark.parametrize('peer', cases, indirect=True)
+
+
+def codec_of_fullest_batch(node, topic):
+    log, at, batches = replicated.log_bytes(node.data, topic), 0, []
+    while at < len(log):
+        length, attributes, count = struct.unpack_from('>8xi9xh34xi', log, at)
+        batches.append((count, attributes & 7))
+        at += 12 + length
+    return records.CODECS[max(batches)[1]]
 
 
 def what_it_sends(peer, count):
@@ -35,6 +46,7 @@ def test_20000_records_come_back_equal(node, peer, codec, acks):
     sent = what_it_sends(peer, 20000)
     peer.write(topic, sent, codec, acks)
     peers.same(peer.read(topic, len(sent)), sent)
+    assert codec_of_fullest_batch(node, topic) == codec  # clients leave tiny batches uncompressed
 
 
 @by_peer()

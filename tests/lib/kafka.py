@@ -13,19 +13,29 @@ TOOLS = 'org.apache.kafka.tools.'
 JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 
 
-def classpath():
-    os.makedirs(LIB, exist_ok=True)
-    with open(os.path.join(LIB, 'lock'), 'w') as lock:
+def fetch(project, lib):
+    """Copies the jars of the pom.xml in `project` to `lib`, once; returns their class path entry."""
+    os.makedirs(lib, exist_ok=True)
+    with open(os.path.join(lib, 'lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
-        if not any(n.startswith('kafka_2') for n in os.listdir(LIB)):
-            shutil.copy(os.path.join(HOME, 'pom.xml'), LIB)
-            subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={LIB}'], cwd=LIB, check=True)
-    return f'{LIB}/*:{HOME}'
+        if not any(n.startswith('kafka-clients') for n in os.listdir(lib)):
+            shutil.copy(os.path.join(project, 'pom.xml'), lib)
+            subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={lib}'], cwd=lib, check=True)
+    return f'{lib}/*'
+
+
+def classpath():
+    return f'{fetch(HOME, LIB)}:{HOME}'
+
+
+def command(*args, jars=None):
+    """The command that runs a class or source file; `jars` takes the place of the broker's and the tools' jars."""
+    return ['java', '-Xmx512m', *JVM, '-cp', f'{jars}:{HOME}' if jars else classpath(), *map(str, args)]
 
 
 def java(*args, check=True, timeout=60, **options):
     """Runs a class or source file; returns the finished process."""
-    done = subprocess.run(['java', '-Xmx512m', *JVM, '-cp', classpath(), *map(str, args)], capture_output=True, text=True, timeout=timeout, **options)
+    done = subprocess.run(command(*args), capture_output=True, text=True, timeout=timeout, **options)
     if check:
         assert done.returncode == 0, f'{args}: {done.stdout[-2000:]}{done.stderr[-2000:]}'
     return done
