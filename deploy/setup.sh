@@ -10,13 +10,13 @@ die() { printf '%s\n' "setup: $*" >&2; exit 1; }
 [ $# -eq 1 ] || die "usage: setup.sh build|test"
 case $1 in build | test) ;; *) die "usage: setup.sh build|test" ;; esac
 
-[ -r /etc/os-release ] || die "this script knows Debian 12 and 13; elsewhere install the packages that docs/building.md lists"
+[ -r /etc/os-release ] || die "this script knows Debian 12 and 13; elsewhere install the packages that docs/contributing.md lists"
 # shellcheck disable=SC1091
 . /etc/os-release
 suite=${VERSION_CODENAME:-unknown}
 case $suite in
 bookworm | trixie) ;;
-*) die "this script knows Debian 12 (bookworm) and 13 (trixie), this is '$suite'; install the packages that docs/building.md lists" ;;
+*) die "this script knows Debian 12 (bookworm) and 13 (trixie), this is '$suite'; install the packages that docs/contributing.md lists" ;;
 esac
 
 packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps
