@@ -163,6 +163,10 @@ struct plog_append_result {
 int plog_append(struct partition_log *log, const struct slice *batches, unsigned count, int flags,
                 time_ms now, struct plog_append_result *out, struct errmsg *msg);
 
+// Appends the whole, verified batches in `bytes` (may be empty) as a follower. An error may leave the first
+// ones appended.
+int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms now, struct errmsg *msg);
+
 // May this batch be appended by a leader? See producer_state.h. Batches without producer id are always
 // PRODUCER_OK.
 enum producer_verdict plog_check_producer(struct partition_log *log, const struct producer_batch *b,

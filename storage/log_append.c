@@ -330,6 +330,20 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     return 0;
 }
 
+int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms now, struct errmsg *msg)
+{
+    struct slice run[1024]; // batches of one write
+    int rc = 0;
+    for (size_t pos = 0; pos < bytes.len && rc == 0;) {
+        unsigned count = 0;
+        for (; count < sizeof run / sizeof *run && pos < bytes.len; pos += run[count++].len)
+            run[count] = slice_of(bytes.data + pos, batch_size(bytes.data + pos));
+        struct plog_append_result written;
+        rc = plog_append(log, run, count, PLOG_AS_FOLLOWER, now, &written, msg);
+    }
+    return rc;
+}
+
 int plog_reserve(struct partition_log *log, uint64_t bytes, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);

@@ -96,6 +96,7 @@ void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that i
 // Before a new log of this name comes to be: the checkpoint files must not have an older one's entries, which
 // the next start would take for its own. Writes them where they may, so all that are there must be open.
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg);
+int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 int log_dir__read_checkpoints(struct log_dir *d,
                               struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad

@@ -185,7 +185,7 @@ static void names_fini(struct names *n)
     mem_free(n->list);
 }
 
-static int remove_dir(struct log_dir *d, const char *name, struct errmsg *msg)
+int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     struct names files = {NULL, 0, 0, false};
@@ -209,7 +209,7 @@ int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *m
         (void)err_set(msg, first, "cannot list %s: %s", d->path, err_text(first));
     for (unsigned i = 0; i < dirs.count; i++) { // one that fails does not keep the others
         struct errmsg why;
-        int rc = remove_dir(d, dirs.list[i], &why);
+        int rc = log_dir__remove(d, dirs.list[i], &why);
         done += rc == 0;
         if (rc && first == 0)
             first = err_set(msg, rc, "%s", why.text);
@@ -226,5 +226,5 @@ int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id pa
     char name[2 * LOG_DIR_NAME_BYTES];
     if (!retired_name(name, topic, partition, uuid_text, LOG_DIR_DELETED))
         return err_set(msg, ERR_INVALID, "%s is no unique part of a name", uuid_text);
-    return remove_dir(d, name, msg);
+    return log_dir__remove(d, name, msg);
 }

@@ -77,6 +77,7 @@ struct partition_log {
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
     leader_epoch epoch_due;           // begun at the end while the log was not loaded; -1 none
     _Atomic bool on_disk;             // the partition's directory exists
+    bool future;                      // a copy that is not complete yet (log_future.h)
     bool no_producers;                // metadata log: no producer ids
     bool changed;                     // differs from what the manifest or the last close said
     bool metadata_written;            // partition.metadata is there
@@ -95,6 +96,9 @@ static inline void plog__store(_Atomic int64_t *a, log_offset v)
 
 void plog__dir(const struct partition_log *log,
                char buf[LAYOUT_PATH_BYTES]); // path of the partition's directory
+void plog__future_dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES]);
+struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args *args); // not attached
+void plog__free(struct partition_log *log);
 // `dir` is filled in and the place points to it.
 void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at);
 // The .log of a segment, counted; its path is made only where it must be opened.

@@ -9,6 +9,10 @@
 
 void plog__dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES])
 {
+    if (log->future) {
+        plog__future_dir(log, buf);
+        return;
+    }
     (void)snprintf(buf, LAYOUT_PATH_BYTES, "%s/%s-%d", log_dir_path(log->dir), log->topic,
                    (int)log->partition);
 }
@@ -57,7 +61,7 @@ void plog__unload(struct partition_log *log)
     log->loaded = NULL;
 }
 
-static void log_free(struct partition_log *log)
+void plog__free(struct partition_log *log)
 {
     plog__unload(log);
     log_config_unref(log->config);
@@ -66,7 +70,7 @@ static void log_free(struct partition_log *log)
     mem_free(log);
 }
 
-static struct partition_log *log_new(struct log_dir *dir, const struct plog_open_args *args)
+struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args *args)
 {
     struct partition_log *log = mem_zalloc(sizeof(*log));
     log->magic = PARTITION_LOG_MAGIC;
@@ -157,7 +161,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
                        (int)args->partition);
     struct log_dir_saved saved;
     log_dir__saved(dir, args->topic, args->partition, &saved);
-    struct partition_log *log = log_new(dir, args);
+    struct partition_log *log = plog__new(dir, args);
     int rc = 0;
     if (args->existing) {
         log->on_disk = true;
@@ -190,7 +194,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         log_dir_offline(dir, "cannot open %s-%d: %s", args->topic, (int)args->partition,
                         msg ? msg->text : err_text(rc));
     if (rc) {
-        log_free(log);
+        plog__free(log);
         return rc;
     }
     log_dir__attach(dir, log);
@@ -391,7 +395,7 @@ int plog_close(struct partition_log *log, struct errmsg *msg)
     }
     log_dir__note_closed(log->dir, log, rc == 0);
     log_dir__detach(log->dir, log);
-    log_free(log);
+    plog__free(log);
     return rc;
 }
 
@@ -399,7 +403,7 @@ void plog_drop(struct partition_log *log)
 {
     log_dir__note_closed(log->dir, log, false);
     log_dir__detach(log->dir, log);
-    log_free(log);
+    plog__free(log);
 }
 
 static int retire(struct partition_log *log, const char *uuid_text, enum log_dir_kind kind,
@@ -410,7 +414,7 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
     log_dir__detach(d, log);
-    log_free(log);
+    plog__free(log);
     if (on_disk)
         log_dir__note_gone(d, name);
     return on_disk ? log_dir_retire(d, name, uuid_text, kind, msg) : 0;

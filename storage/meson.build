@@ -18,6 +18,7 @@ storage_lib = static_library('storage', files(
     'log_dir_list.c',
     'log_files.c',
     'log_flush.c',
+    'log_future.c',
     'log_gaps.c',
     'log_open.c',
     'log_producers.c',

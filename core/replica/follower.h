@@ -9,10 +9,12 @@
 
 // What a follower sends in a fetch.
 struct follower_position {
-    leader_epoch epoch;      // the leader epoch it follows in
-    leader_epoch last_epoch; // newest epoch of its log; -1 none
-    log_offset log_start;    // first offset of its log
-    log_offset log_end;      // the fetch offset
+    leader_epoch epoch;        // the leader epoch it follows in
+    leader_epoch last_epoch;   // newest epoch of its log; -1 none
+    log_offset log_start;      // first offset of its log
+    log_offset log_end;        // the fetch offset
+    log_offset high_watermark; // as far as it knows
+    bool throttled;            // it is listed as a throttled follower and is not in the ISR
 };
 
 // One partition of a Fetch response. Nothing in it is trusted.

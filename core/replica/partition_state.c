@@ -112,6 +112,19 @@ int32_t partition_state_min_isr(const struct partition_state *s)
     return s->min_isr < s->replicas_count ? s->min_isr : s->replicas_count;
 }
 
+static bool waits_for(const struct partition_state *s, const struct replica_progress *o, time_ms now)
+{
+    bool keeps_up = o->eligible && o->kept_pace && now - o->caught_up_ms <= s->lag_ms_max &&
+                    o->epoch == o->registered_epoch;
+    return keeps_up || partition_state_in_maximal_isr(s, o->id);
+}
+
+bool partition_state_waits_for(const struct partition_state *s, broker_id id, time_ms now)
+{
+    const struct replica_progress *o = find_other(s, id);
+    return o != NULL && waits_for(s, o, now);
+}
+
 // KIP-966: nothing becomes visible while the ISR is below its minimum. Replicas that keep up count although
 // they are not in the ISR yet, so that joining it is not a race against a moving mark.
 static bool advance_high_watermark(struct partition_state *s, time_ms now)
@@ -123,9 +136,7 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     log_offset mark = s->log_end;
     for (int32_t i = 0; i < s->others_count; i++) {
         const struct replica_progress *o = &s->others[i];
-        bool keeps_up = o->eligible && o->caught_up_ms > 0 && now - o->caught_up_ms <= s->lag_ms_max &&
-                        o->epoch == o->registered_epoch;
-        if ((keeps_up || partition_state_in_maximal_isr(s, o->id)) && o->log_end < mark) {
+        if (o->log_end < mark && waits_for(s, o, now)) {
             mark = o->log_end;
         }
     }
@@ -271,11 +282,21 @@ bool partition_state_is_stale_broker(const struct partition_state *s, broker_id 
     return o != NULL && epoch >= 0 && epoch < o->registered_epoch;
 }
 
+// Producers must not wait for a returning follower only because it was in sync shortly before it left.
+static void forget_pace(struct replica_progress *o)
+{
+    o->kept_pace = false;
+    o->leader_end_at_fetch = -1;
+}
+
 void partition_state_set_broker(struct partition_state *s, broker_id id, bool eligible,
                                 broker_epoch registered_epoch)
 {
     struct replica_progress *o = find_other(s, id);
     if (o != NULL) {
+        if (o->eligible && !eligible) {
+            forget_pace(o);
+        }
         o->eligible = eligible;
         o->registered_epoch = registered_epoch;
     }
@@ -307,10 +328,15 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
     if (s->role != REPLICA_LEADER || o == NULL || offset > s->log_end || (epoch >= 0 && epoch < o->epoch)) {
         return false;
     }
+    if (epoch != o->epoch) {
+        forget_pace(o);
+    }
     // Caught up is judged by what was there at the fetch before: a follower that keeps pace under load stays.
     if (offset >= s->log_end) {
+        o->kept_pace = true;
         o->caught_up_ms = now;
     } else if (o->last_fetch_ms > 0 && offset >= o->leader_end_at_fetch && o->leader_end_at_fetch >= 0) {
+        o->kept_pace = true;
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
     o->epoch = epoch;

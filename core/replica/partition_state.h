@@ -26,6 +26,7 @@ enum replica_role {
 struct replica_progress {
     broker_id id;                   // whose
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
+    bool kept_pace;                 // it has caught up since it was last fenced or restarted
     broker_epoch epoch;             // broker epoch in its last fetch; -1 unknown
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
     log_offset log_end;             // offset of its last fetch; -1 unknown
@@ -152,6 +153,8 @@ void partition_state_drop_proposal(struct partition_state *s);
 
 bool partition_state_in_isr(const struct partition_state *s, broker_id id);         // committed
 bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id id); // committed and proposed
+// Whether the high watermark waits for this follower: it is in the maximal ISR, or keeps up and may join.
+bool partition_state_waits_for(const struct partition_state *s, broker_id id, time_ms now);
 // Members that an acks=all append needs: min(min.insync.replicas, replication factor).
 int32_t partition_state_min_isr(const struct partition_state *s);
 static inline bool partition_state_under_min_isr(const struct partition_state *s)

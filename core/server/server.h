@@ -31,6 +31,7 @@ struct server_opts {
     void (*running)(void *data); // serving: unfenced, or, without a broker role, the quorum is up; may be
                                  // NULL; any thread
     void (*stopped)(void *data); // server_stop is over; any thread
+    void (*restart)(void *data); // asks the owner to stop the server and create it again; may be NULL
     void *data;                  // first argument
 };
 

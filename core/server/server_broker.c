@@ -77,6 +77,14 @@ static void op_propose_isr(struct broker *b, struct partition *p)
     isr_proposals_add(s->proposals, p);
 }
 
+static bool op_restart(struct broker *b)
+{
+    struct server *s = b->ops_data;
+    if (s->opts.restart)
+        s->opts.restart(s->opts.data);
+    return s->opts.restart != NULL;
+}
+
 static node_id op_controller(struct broker *b)
 {
     struct server *s = b->ops_data;
@@ -88,6 +96,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .log_dir_offline = op_dir_offline,
                                       .assign_replica_dir = op_assign_dir,
                                       .propose_isr = op_propose_isr,
+                                      .restart = op_restart,
                                       .controller_id = op_controller};
 
 const struct broker_ops *server_broker_ops(void)
@@ -192,11 +201,23 @@ static void learn_controllers(struct server *s, const struct image *image)
     }
 }
 
+static void report_cordoned(struct server *s)
+{
+    struct uuid *ids = mem_calloc(s->config->log_dirs_count, sizeof *ids);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        if (replica_manager_dir_is_cordoned(s->broker.replicas, i) && !uuid_is_zero(s->log_dir_ids[i]))
+            ids[count++] = s->log_dir_ids[i];
+    broker_lifecycle_cordon(s->lifecycle, ids, count);
+}
+
 static void on_applied(void *data, struct image *image, const struct image_delta *delta)
 {
     struct server *s = data;
     if (delta->controllers_count > 0)
         learn_controllers(s, image);
+    if (!s->published || delta->configs_count > 0)
+        report_cordoned(s);
     if (!s->published)
         broker_start(&s->broker);
     image_unref(s->published);

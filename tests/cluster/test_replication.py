@@ -11,6 +11,7 @@ import wire
 
 ALL = [11, 12, 13]
 NOT_ENOUGH_REPLICAS = 19
+BROKER_RESOURCE = 4
 
 
 @pytest.mark.parametrize('configs', [{}, {'flush.messages': 1}], ids=['page-cache', 'flushed'])
@@ -102,3 +103,26 @@ def test_an_empty_follower_starts_inside_the_leaders_first_batch(cluster):
     with wire.Client(brokers.wait_leader('t').port) as client:
         assert client.list_offset('t', -2)[2] == 2
         kraft.wait_for('high watermark', lambda: client.list_offset('t', -1)[2] == 5)
+
+
+@pytest.mark.parametrize('side,broker', [('leader', 11), ('follower', 12)])
+def test_a_throttle_holds_back_only_replicas_that_are_out_of_sync(cluster, side, broker):
+    brokers = replicated.start(cluster, 2)
+    batch = wire.batch([bytes(1000)])
+    with wire.Client(brokers[11].port) as client:
+        assert client.alter_config(BROKER_RESOURCE, '', f'{side}.replication.throttled.rate', '1')[0] == wire.NONE
+        brokers.create_topic('t', [[11, 12]] * 2, {f'{side}.replication.throttled.replicas': f'0:{broker},1:99'})
+        for _ in range(3):
+            brokers.produce('t', batch)
+        assert len(replicated.log_bytes(brokers[12].data, 't')) == 3 * len(batch)
+        brokers[12].stop()
+        for partition in [0, 1] * 5:
+            brokers.produce('t', batch, partition)
+        brokers[12].start()
+        brokers.wait_isr('t', [11, 12], 1)
+        for _ in range(10):  # each takes a fetch that could carry partition 0 as well
+            brokers.produce('t', batch, 1)
+        assert len(replicated.log_bytes(brokers[12].data, 't')) <= 4 * len(batch)
+        assert client.alter_config(BROKER_RESOURCE, '', f'{side}.replication.throttled.rate', '100000')[0] == wire.NONE
+    brokers.wait_isr('t', [11, 12])
+    brokers.wait_equal('t', [11, 12])

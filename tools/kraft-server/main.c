@@ -44,6 +44,8 @@ struct program {
     struct node *node;            // the world
     struct server *server;        // the assembly
     struct node_task reopen;      // of SIGHUP
+    atomic_bool stopped;          // the server has stopped its work
+    bool restart;                 // it asked to be started again
 };
 
 static int fail(int status, const struct errmsg *msg)
@@ -116,6 +118,14 @@ static void on_running(void *data)
 static void on_stopped(void *data)
 {
     struct program *p = data;
+    atomic_store(&p->stopped, true);
+    node_request_stop(p->node);
+}
+
+static void on_restart(void *data)
+{
+    struct program *p = data;
+    log_info(&p->log.sink, "server", "restarting to reopen log directories", "node=%d", p->config->id);
     node_request_stop(p->node);
 }
 
@@ -160,6 +170,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .disk_replaced = p->options.disk_replaced,
                             .running = on_running,
                             .stopped = on_stopped,
+                            .restart = on_restart,
                             .data = p};
     hmap_set_secret(node_random_u64(p->node));
     err = server_create(&o, &p->server, msg);
@@ -189,7 +200,9 @@ static int run(struct program *p)
     int sig = node_run_until_signal(p->node);
     log_info(&p->loggers.sink, "server", "stopping", "signal=%d", sig);
     server_stop(p->server);
-    (void)node_run_until_signal(p->node); // returns when the server has stopped its work
+    p->restart = sig == 0;
+    while (node_run_until_signal(p->node) == 0 && !atomic_exchange(&p->stopped, false))
+        continue; // a restart was asked for meanwhile
     node_shutdown(p->node, FLUSH_MS);
     server_free(p->server);
     log_info(&p->loggers.sink, "server", "stopped", "node=%d", p->config->id);
@@ -224,6 +237,8 @@ int main(int argc, char **argv)
         return fail(EXIT_FAILED, &msg);
     listener_names_await(p->config, &p->loggers.sink);
     int status = run(p);
+    while (status == EXIT_OK && p->restart)
+        status = check_dirs(p, &msg) == 0 ? run(p) : fail(EXIT_FAILED, &msg);
     server_config_free(p->config);
     mem_free(p->dirs);
     return status;

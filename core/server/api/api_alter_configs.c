@@ -9,6 +9,7 @@
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/server/api/config_resource.h"
 #include "core/server/api/controller_api.h"
+#include "core/server/api/cordon_check.h"
 #include "core/server/partition/broker.h"
 
 #define WARNINGS_MAX 10 // about unknown keys, per request
@@ -80,6 +81,8 @@ static bool decide_locally(struct request *rq, const altered_resource *r, bool v
         out->error_code = (int16_t)config_loggers_alter(rq, r, validate_only, &out->error_message);
         return true;
     }
+    if (out->error_code == KE_NONE && rq->listener->broker)
+        out->error_code = cordon_check(rq->listener->broker, r, &out->error_message);
     return out->error_code != KE_NONE;
 }
 

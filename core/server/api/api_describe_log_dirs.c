@@ -7,6 +7,7 @@
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_manager.h"
 #include "storage/compaction.h"
 
@@ -20,6 +21,8 @@ struct found {
     struct slice topic;          // in the arena
     partition_id index;          // which
     int64_t size;                // bytes
+    bool future;                 // the copy that a move is making
+    int64_t lag;                 // offsets that such a copy is behind
     struct kp_unknown_tags tags; // Kraft's own fields
 };
 
@@ -79,7 +82,7 @@ static void look_at(void *data, struct partition *p)
     mutex_lock(&p->lock);
     struct slice topic = p->log != NULL ? slice_str(plog_topic(p->log)) : SLICE_NULL;
     if (p->log != NULL && is_wanted(f, topic, p->index)) {
-        if (f->count == f->cap) {
+        if (f->count + 2 > f->cap) {
             size_t cap = f->cap == 0 ? 64 : f->cap * 2;
             struct found *more = arena_alloc(&f->rq->arena, cap * sizeof *more);
             if (f->count > 0) {
@@ -92,6 +95,16 @@ static void look_at(void *data, struct partition *p)
                                               .topic = arena_dup_slice(&f->rq->arena, topic),
                                               .index = p->index,
                                               .size = (int64_t)plog_size(p->log)};
+        if (p->move != NULL && p->move->target != plog_dir(p->log)) {
+            int64_t lag = p->state.log_end - p->move->copied_end;
+            f->found[f->count] = (struct found){.dir = p->move->target,
+                                                .topic = f->found[f->count - 1].topic,
+                                                .index = p->index,
+                                                .size = (int64_t)p->move->copied_bytes,
+                                                .future = true,
+                                                .lag = lag > 0 ? lag : 0};
+            f->count++;
+        }
         const char *uncleanable = compaction_failure(p->log);
         if (uncleanable != NULL) {
             kp_tag_add(&f->found[f->count - 1].tags, KP_TAG_UNCLEANABLE_REASON, slice_str(uncleanable),
@@ -118,6 +131,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         a->error_code = KE_KAFKA_STORAGE_ERROR;
         return;
     }
+    a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
     if (log_dir_space(dir, &free_bytes, &total_bytes) == 0) {
@@ -141,6 +155,8 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         parts->partition_index = f->found[i].index;
         parts->partition_size = f->found[i].size;
         parts->unknown_tags = f->found[i].tags;
+        parts->is_future_key = f->found[i].future;
+        parts->offset_lag = f->found[i].lag;
         parts++;
         t->partitions_count++;
     }

@@ -59,7 +59,8 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
                             .diverging_epoch = {.epoch = r->diverging_epoch, .end_offset = r->diverging_end},
                             .current_leader = {.leader_id = -1, .leader_epoch = -1},
                             .snapshot_id = {.end_offset = -1, .epoch = -1},
-                            .aborted_transactions_count = s->item->partition != NULL ? -1 : 0,
+                            .aborted_transactions_count =
+                                s->item->partition != NULL || r->error == KE_NOT_LEADER_OR_FOLLOWER ? -1 : 0,
                             .preferred_read_replica = r->error == KE_NONE ? s->preferred : -1,
                             .records.bytes = slice_of("", 0)}; // empty, not null
     if (rq->version >= HINTS_FROM && leader_hints_wanted(r->error)) {

@@ -7,6 +7,7 @@
 #include "core/server/api/nearest_replica.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/data_plane.h"
+#include "core/server/partition/replica_manager.h"
 
 #define SLOTS_AT_FIRST 16 // most fetches of a session touch few partitions
 
@@ -189,6 +190,12 @@ struct fetch_tally fetch_slots_read(struct fetch_op *op)
 void fetch_slots_release(struct fetch_op *op)
 {
     for (int32_t i = 0; i < op->slots_count; i++) {
+        struct partition_read *r = &op->slots[i].read;
+        if (r->charged) { // it will be read and charged again
+            throttle_charge(replica_manager_throttle(op->broker->replicas, THROTTLE_LEADER),
+                            -(int64_t)r->range.len);
+            r->charged = false;
+        }
         if (!is_settled(&op->slots[i])) {
             release_read(&op->slots[i]);
         }

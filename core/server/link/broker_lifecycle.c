@@ -42,6 +42,8 @@ struct broker_lifecycle {
     struct node_timer shutdown_timer;      // looks at the two
     struct uuid offline[OFFLINE_DIRS_MAX]; // log directories that failed
     uint32_t offline_count;                // of them
+    struct uuid *cordoned;                 // log directories; NULL before the first image
+    uint32_t cordoned_count;               // of them
 };
 
 #define FROM(ptr, field)                                                                                     \
@@ -162,6 +164,10 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
     q.want_shut_down = lc->state == LC_STOPPING;
     q.offline_log_dirs = lc->offline;
     q.offline_log_dirs_count = (int32_t)lc->offline_count;
+    if (lc->cordoned && version >= 2) {
+        q.cordoned_log_dirs = lc->cordoned;
+        q.cordoned_log_dirs_count = (int32_t)lc->cordoned_count;
+    }
     return kp_broker_heartbeat_request_encode(&q, out, version);
 }
 
@@ -332,6 +338,17 @@ void broker_lifecycle_dir_offline(struct broker_lifecycle *lc, struct uuid dir)
         next_request(lc);
 }
 
+void broker_lifecycle_cordon(struct broker_lifecycle *lc, struct uuid *dirs, uint32_t count)
+{
+    bool changed = lc->cordoned &&
+                   (count != lc->cordoned_count || memcmp(dirs, lc->cordoned, count * sizeof *dirs) != 0);
+    mem_free(lc->cordoned);
+    lc->cordoned = dirs;
+    lc->cordoned_count = count;
+    if (changed)
+        broker_lifecycle_hurry(lc);
+}
+
 struct uuid broker_lifecycle_incarnation(const struct broker_lifecycle *lc)
 {
     return lc->opts.incarnation;
@@ -364,5 +381,6 @@ void broker_lifecycle_free(struct broker_lifecycle *lc)
         controller_channel_cancel(lc->opts.channel, &lc->request);
     node_timer_stop(lc->opts.loop, &lc->timer);
     node_timer_stop(lc->opts.loop, &lc->shutdown_timer);
+    mem_free(lc->cordoned);
     mem_free(lc);
 }

@@ -56,5 +56,7 @@ broker_epoch broker_lifecycle_epoch(const struct broker_lifecycle *lc); // -1 be
 // Hands over leaderships and leaves; `stopped` comes once, also when nobody answers for a while.
 void broker_lifecycle_shut_down(struct broker_lifecycle *lc);
 void broker_lifecycle_free(struct broker_lifecycle *lc); // after `stopped`, or with a failed node
+// The directories that heartbeats report as cordoned from now on (KIP-1066). Takes over `dirs` (mem_alloc).
+void broker_lifecycle_cordon(struct broker_lifecycle *lc, struct uuid *dirs, uint32_t count);
 
 #endif

@@ -62,6 +62,8 @@ static void interrupt_long_poll(struct fetcher *f)
 
 void fetcher_advance(struct fetcher *f)
 {
+    if (f->line.state == PEER_LINE_READY && !f->pending.active)
+        fetcher__apply_throttle(f);
     bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START);
     if (node_timer_running(&f->backoff) || (!asks && !fetcher__has(f, FOLLOWED_FETCHING)))
         return;
@@ -174,6 +176,7 @@ struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsig
     for (unsigned i = 0; i < FOLLOWED_STATES; i++)
         list_init(&f->in_state[i]);
     list_init(&f->changed);
+    list_init(&f->catching_up);
     arena_init(&f->arena);
     f->arena.limit = HEADERS_BYTES_MAX;
     return f;
@@ -183,6 +186,7 @@ void fetcher_destroy(struct fetcher *f)
 {
     disconnect(f);
     node_timer_stop(f->loop, &f->backoff);
+    node_timer_stop(f->loop, &f->throttle_timer);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&f->partitions, &at)) != NULL;)
         followed__free(slot->value);

@@ -6,7 +6,8 @@
 // buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
 //
 //   FETCHING --error, full disk--> DELAYED --timer--> FETCHING
-//   FETCHING --load, truncate, flush--> ON_DISK --done--> FETCHING
+//   FETCHING --load, truncate, flush, save the log start--> ON_DISK --done--> FETCHING
+//   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
 #ifndef KRAFT_SERVER_FETCHER_H
@@ -22,6 +23,7 @@ enum followed_state {
     FOLLOWED_STOPPED,
     FOLLOWED_FETCHING,
     FOLLOWED_DELAYED,
+    FOLLOWED_THROTTLED,
     FOLLOWED_ON_DISK,
     FOLLOWED_ASKING_END,
     FOLLOWED_ASKING_START,
@@ -31,18 +33,21 @@ enum followed_state {
 
 // A partition of a fetcher.
 struct followed {
-    struct partition_key key;     // which
-    struct fetcher *fetcher;      // whose
-    struct partition *partition;  // one reference; NULL when REMOVED
-    struct follower_position at;  // what the next fetch says
-    struct list_node link;        // in the fetcher's list for its state
-    struct list_node change_link; // in `changed`; the response in flight is then out of date for it
-    struct node_timer timer;      // ends DELAYED
-    struct disk_task *task;       // while ON_DISK
-    uint8_t state;                // enum followed_state
-    uint8_t failures;             // in a row, in this epoch; saturates
-    bool accepted;                // the leader has answered without an error in this epoch
-    bool in_session;              // the leader's session holds it
+    struct partition_key key;       // which
+    struct fetcher *fetcher;        // whose
+    struct partition *partition;    // one reference; NULL when REMOVED
+    struct follower_position at;    // what the next fetch says
+    struct list_node link;          // in the fetcher's list for its state
+    struct list_node change_link;   // in `changed`; the response in flight is then out of date for it
+    struct node_timer timer;        // ends DELAYED
+    struct disk_task *task;         // while ON_DISK
+    struct list_node throttle_link; // in `catching_up`
+    log_offset saved_start;         // the log start that a crash would keep
+    bool behind;                    // of the leader's high watermark, or not known
+    uint8_t state;                  // enum followed_state
+    uint8_t failures;               // in a row, in this epoch; saturates
+    bool accepted;                  // the leader has answered without an error in this epoch
+    bool in_session;                // the leader's session holds it
 };
 
 struct fetcher {
@@ -61,6 +66,9 @@ struct fetcher {
     size_t count;                          // of those that are not REMOVED
     struct list in_state[FOLLOWED_STATES]; // FETCHING: the least recently served first
     struct list changed;                   // what the next incremental fetch adds, updates or forgets
+    struct list catching_up;               // the FETCHING partitions that the throttle applies to
+    struct node_timer throttle_timer;      // ends THROTTLED
+    int32_t throttled_bytes_max;           // for each of them in the next fetch
     int32_t session_id;                    // 0 none
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
     struct {
@@ -92,11 +100,13 @@ struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partitio
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
 void followed__resume(struct followed *e); // fetches from where the log ends now
 void followed__retry(struct followed *e, const char *reason);
+void fetcher__apply_throttle(struct fetcher *f); // before each fetch
 void followed__free(struct followed *e);
 
-// fetcher_disk.c: work that waits for the disk. Both tasks end with followed__resume or followed__retry.
+// fetcher_disk.c: work that waits for the disk. All tasks end with followed__resume or followed__retry.
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
 void followed__start_flush(struct followed *e);
+void followed__start_checkpoint(struct followed *e);
 void followed__abandon_task(struct followed *e);
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A fetcher's work that waits for the disk: loading and truncating on the pool, and flushing.
+// A fetcher's work that waits for the disk: loading, truncating and checkpoints on the pool, and flushing.
 #include "core/server/link/fetcher.h"
 
 #include "core/base/mem.h"
@@ -74,6 +74,28 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
     t->action = *a;
     t->action.records = slice_of(t->records, kept);
     t->job = (struct node_job){.work = blocking_work, .done = blocking_done, .loop = e->fetcher->loop};
+    node_pool_run(e->fetcher->broker->pool_short, &t->job);
+}
+
+static void checkpoint_work(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (partition_persist_log_start(t->partition) != KE_NONE)
+        (void)err_set(&t->failure, ERR_IO, "the log start offset cannot be saved");
+}
+
+static void checkpoint_done(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (t->owner && !t->failure.text[0])
+        t->owner->saved_start = t->owner->at.log_start;
+    task_finish(t);
+}
+
+void followed__start_checkpoint(struct followed *e)
+{
+    struct disk_task *t = task_new(e, 0);
+    t->job = (struct node_job){.work = checkpoint_work, .done = checkpoint_done, .loop = e->fetcher->loop};
     node_pool_run(e->fetcher->broker->pool_short, &t->job);
 }
 

@@ -7,15 +7,16 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 
-#define VERSION_MIN 13        // topic ids
-#define VERSION_MAX 17        // later ones add fields for the metadata log only
-#define REPLICA_STATE_FROM 15 // the version that carries the broker epoch
-#define DISK_WAIT_MS 10       // long poll while a partition waits for the disk: Kafka cannot be interrupted
+#define VERSION_MIN 13         // topic ids
+#define HIGH_WATERMARK_FROM 18 // the version that carries the follower's high watermark (KIP-1166)
+#define REPLICA_STATE_FROM 15  // the version that carries the broker epoch
+#define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
 
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
     struct kp_fetch_request_fetch_partition *next_partition; // unused room
     int32_t *next_forgotten;                                 // unused room
+    bool with_high_watermark; // consumers read here, so the leader should report a new one at once
 };
 
 static void add_partition(struct fetch_builder *b, const struct followed *e)
@@ -36,6 +37,10 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     p->last_fetched_epoch = e->at.last_epoch;
     p->log_start_offset = e->at.log_start;
     p->partition_max_bytes = e->fetcher->broker->config->replica_fetch_max_bytes;
+    if (list_is_linked(&e->throttle_link) && e->fetcher->throttled_bytes_max < p->partition_max_bytes)
+        p->partition_max_bytes = e->fetcher->throttled_bytes_max;
+    if (b->with_high_watermark)
+        p->high_watermark = e->at.high_watermark;
 }
 
 static void forget_partition(struct fetch_builder *b, const struct followed *e)
@@ -98,8 +103,9 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->replica_id = c->id;
     }
     r->max_wait_ms = c->replica_fetch_wait_ms_max;
-    if (fetcher__has(f, FOLLOWED_ON_DISK) && r->max_wait_ms > DISK_WAIT_MS)
-        r->max_wait_ms = DISK_WAIT_MS;
+    if ((fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
+        r->max_wait_ms > SHORT_WAIT_MS)
+        r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
     r->max_bytes = c->replica_fetch_response_max_bytes;
     r->session_id = f->session_id;
@@ -108,12 +114,13 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
 
 void fetcher__send_fetch(struct fetcher *f)
 {
-    int16_t version = peer_line_version(&f->line, KP_API_FETCH, VERSION_MIN, VERSION_MAX);
+    int16_t version = peer_line_version(&f->line, KP_API_FETCH, VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
     if (version < 0) {
         fetcher__back_off(f, "it does not serve Fetch with topic ids");
         return;
     }
-    struct fetch_builder b;
+    struct fetch_builder b = {.with_high_watermark =
+                                  version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
     fill_header(f, &b.request, version);
     if (f->session_epoch == 0)
         mark_all_changed(f);
@@ -131,6 +138,7 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     struct followed *e = fetcher__find(f, topic_id, p->partition_index);
     if (!e || e->state != FOLLOWED_FETCHING || list_is_linked(&e->change_link))
         return;
+    e->accepted |= p->error_code == KE_NONE;
     struct follower_response response = {.error = p->error_code,
                                          .high_watermark = p->high_watermark,
                                          .log_start = p->log_start_offset,

@@ -78,6 +78,8 @@ struct broker_ops {
                                const struct uuid *dir);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
+    // Stops the node in order and starts it again in the same process. False: it cannot. Any thread.
+    bool (*restart)(struct broker *b);
     // Controller that we know of, -1 none. Any thread.
     node_id (*controller_id)(struct broker *b);
 };

@@ -103,7 +103,8 @@ static void read_settings(struct cleaner *c)
 
 static bool is_due_locked(struct partition *p, time_ms now, struct compaction_plan *plan)
 {
-    return p->log != NULL && !p->deleted && compaction_is_due(p->log, now, p->state.high_watermark, plan);
+    return p->log != NULL && !p->deleted && p->move == NULL &&
+           compaction_is_due(p->log, now, p->state.high_watermark, plan);
 }
 
 // ---- a pass, on the pool --------------------------------------------------------------------------------

@@ -45,6 +45,7 @@ struct partition {
     struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
     struct list flushes;          // partition_ack: appends that wait for the disk, by offset
     struct list_node flush_link;  // in the flusher's list of partitions
+    struct log_move *move;        // to another log directory; NULL none. Owned by the log mover
 };
 #define PARTITION_MAGIC 0x50415254u
 
@@ -132,6 +133,7 @@ struct partition_read {
     int16_t error;                // enum kafka_error
     bool cold;                    // bytes of `range` are not in memory: read ahead and ask again
     int32_t throttled_ms;         // a replication throttle holds the records back for this long; 0 not
+    bool charged;                 // `range` was charged to the leader's throttle
     bool older_segment;           // `range` ends with its segment, and there is more after it
     log_offset high_watermark;    // -1 on error
     log_offset last_stable;       // -1 on error

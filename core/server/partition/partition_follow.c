@@ -3,9 +3,16 @@
 // response of a former leader changes nothing.
 #include "core/server/partition/partition_follow.h"
 
+#include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_internal.h"
 
-#define RUN_BATCHES_MAX 1024 // batches of one write; bounds the stack
+// Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
+static bool is_offline(const struct partition *p, struct errmsg *why)
+{
+    const struct log_dir *dir = atomic_load(&p->dir);
+    return dir != NULL && log_dir_is_offline(dir) &&
+           err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE)) != 0;
+}
 
 static enum follow_result check(const struct partition *p, const struct follower_position *at,
                                 struct errmsg *why)
@@ -23,12 +30,17 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->last_epoch = plog_last_epoch(p->log);
     at->log_start = p->state.log_start;
     at->log_end = p->state.log_end;
+    at->high_watermark = p->state.high_watermark;
+    at->throttled = throttled_partitions_has(&p->rules->throttled_followers, p->index) &&
+                    !partition_state_in_isr(&p->state, p->state.self);
     return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
 }
 
 enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,
                                              struct errmsg *why)
 {
+    if (is_offline(p, why))
+        return FOLLOW_FAILED;
     mutex_lock(&p->lock);
     enum follow_result result = check(p, at, why);
     if (result == FOLLOW_READY)
@@ -37,26 +49,12 @@ enum follow_result partition_follow_position(struct partition *p, struct followe
     return result;
 }
 
-static int write_batches(struct partition_log *log, struct slice records, time_ms now, struct errmsg *why)
-{
-    struct slice run[RUN_BATCHES_MAX];
-    int err = 0;
-    for (size_t pos = 0; pos < records.len && err == 0;) {
-        unsigned count = 0;
-        for (; count < RUN_BATCHES_MAX && pos < records.len; pos += run[count++].len)
-            run[count] = slice_of(records.data + pos, batch_size(records.data + pos));
-        struct plog_append_result written;
-        err = plog_append(log, run, count, PLOG_AS_FOLLOWER, now, &written, why);
-    }
-    return err;
-}
-
 // The offsets are taken over even if the write fails: a higher log start may free a full disk.
 static int append(struct partition *p, const struct follower_action *a, time_ms now, struct wake_list *wl,
                   struct errmsg *why)
 {
     struct partition_state *s = &p->state;
-    int err = write_batches(p->log, a->records, now, why);
+    int err = plog_append_copied(p->log, a->records, now, why);
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
     if (start > s->log_start && plog_advance_start(p->log, start, NULL) == 0) {
@@ -100,6 +98,8 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
         plog_drop_empty_epochs(p->log);
     }
     log_truncation(p);
+    if (p->move != NULL && plog_end_offset(p->log) < p->move->truncated_to)
+        p->move->truncated_to = plog_end_offset(p->log);
     partition_state_truncated(&p->state, plog_end_offset(p->log));
     (void)partition_state_log_start(&p->state, plog_start_offset(p->log));
     partition_high_watermark_moved_locked(p, 0, wl);
@@ -107,10 +107,10 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
 }
 
 // An idle follower leaves its log unloaded.
-static bool would_block(const struct partition *p, const struct follower_action *a)
+static bool would_block(struct partition *p, const struct follower_action *a)
 {
     bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;
-    return a->step != FOLLOWER_APPEND || (uses_log && !plog_is_loaded(p->log) && p->state.log_end > 0);
+    return a->step != FOLLOWER_APPEND || (uses_log && partition_needs_load(p));
 }
 
 static enum follow_result carry_out(struct partition *p, struct follower_position *at,
@@ -129,6 +129,8 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
                                     const struct follower_action *a, time_ms now, struct wake_list *wl,
                                     struct errmsg *why)
 {
+    if (is_offline(p, why))
+        return FOLLOW_FAILED;
     mutex_lock(&p->lock);
     enum follow_result result = check(p, at, why);
     if (result == FOLLOW_READY)

@@ -4,7 +4,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/replica_internal.h"
 
 static void refuse(struct partition_read *out, int16_t error)
 {
@@ -91,6 +91,27 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
     }
 }
 
+// A follower that producers wait for is never throttled.
+static bool is_throttled(const struct partition *p, broker_id replica, time_ms now)
+{
+    return replica >= 0 && throttled_partitions_has(&p->rules->throttled_leaders, p->index) &&
+           !partition_state_waits_for(&p->state, replica, now);
+}
+
+static void read_throttled(struct partition *p, struct partition_read_args args, struct partition_read *out)
+{
+    struct throttle *throttle = &p->manager->throttles[THROTTLE_LEADER];
+    struct throttle_grant grant = throttle_ask(throttle, node_clock(p->manager->broker->node));
+    out->throttled_ms = grant.wait_ms;
+    if (grant.wait_ms > 0) {
+        return;
+    }
+    args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
+    read_bytes(p, &args, out);
+    out->charged = !out->cold;
+    throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
+}
+
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl)
 {
@@ -139,7 +160,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         refuse(out, error);
     } else {
         out->high_watermark = p->state.high_watermark;
-        if (args->offset < out->bound) {
+        out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
+        if (args->offset < out->bound && is_throttled(p, args->replica, now)) {
+            read_throttled(p, *args, out);
+        } else if (args->offset < out->bound) {
             read_bytes(p, args, out);
         }
     }

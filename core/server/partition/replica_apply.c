@@ -32,7 +32,7 @@ static bool step_end(struct applying *a)
     return !a->abandoned;
 }
 
-static void random_hex(struct replica_manager *m, char out[33])
+void replica_random_hex(struct replica_manager *m, char out[33])
 {
     static const char digits[] = "0123456789abcdef";
     uint8_t bytes[16];
@@ -62,8 +62,14 @@ static unsigned find_unread_dir(const struct replica_manager *m)
     return i < m->dirs_count && replica_manager_dir_is_online(m, i) ? m->dirs_count : i;
 }
 
-// The image's directory where it names one of ours, else the one with the fewest partitions.
-static unsigned choose_dir(struct replica_manager *m, struct uuid wanted)
+static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b)
+{
+    return a->cordoned != b->cordoned ? b->cordoned : a->partitions < b->partitions;
+}
+
+// The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
+// one with the fewest partitions. A cordoned one is the last resort.
+static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted)
 {
     unsigned best = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
     // So may one whose directory the controller was not told yet, where it is older than this start.
@@ -73,10 +79,13 @@ static unsigned choose_dir(struct replica_manager *m, struct uuid wanted)
     if (best < m->dirs_count) {
         return best;
     }
+    int asked = log_mover_take_preferred(m->mover, topic_name(d->topic), d->index);
+    if (asked >= 0 && replica_manager_dir_is_online(m, (unsigned)asked) && !m->dirs[asked].cordoned) {
+        return (unsigned)asked;
+    }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i) &&
-            (best == m->dirs_count ||
-             atomic_load(&m->dirs[i].partitions) < atomic_load(&m->dirs[best].partitions))) {
+            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best]))) {
             best = i;
         }
     }
@@ -109,7 +118,7 @@ static struct partition_log *new_log(struct replica_manager *m, unsigned dir, co
 static void keep_aside(struct replica_manager *m, struct stored_log *s)
 {
     char hex[33];
-    random_hex(m, hex);
+    replica_random_hex(m, hex);
     (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
     (void)plog_set_stray(s->log, hex, NULL);
     mem_free(s->name);
@@ -180,7 +189,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
     char *name = slice_dup_str(topic_name(d->topic));
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
-    unsigned dir = log == NULL ? choose_dir(m, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
+    unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
     if (log == NULL) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
@@ -268,7 +277,7 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
     mutex_unlock(&p->lock);
     if (log != NULL) {
         char hex[33], topic[250];
-        random_hex(m, hex);
+        replica_random_hex(m, hex);
         (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
         struct log_dir *dir = plog_dir(log);
         unsigned at = find_dir(m, log_dir_id(dir));
@@ -417,6 +426,9 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
 {
     // The first image claims the stored logs, which cannot be done twice. The broker is still fenced then.
     struct applying a = {.m = m, .image = image, .delta = delta, .guard = m->seen_image ? guard : NULL};
+    if (!m->seen_image || delta->configs_count > 0) {
+        replica_read_settings(m, image);
+    }
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
@@ -432,6 +444,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (!m->seen_image) {
         m->seen_image = true;
         replica_retire_strays(m);
+        log_mover_resume(m->mover);
     }
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {

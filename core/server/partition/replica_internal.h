@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/base/node.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/log_mover.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_observer.h"
@@ -31,6 +32,7 @@ struct replica_dir {
     struct log_dir *dir;   // NULL: could not be opened
     struct uuid id;        // directory.id
     atomic_int partitions; // logs in it: new ones go where there are fewest
+    atomic_bool cordoned;  // listed in cordoned.log.dirs
 };
 
 struct upkeep_job {
@@ -92,6 +94,9 @@ struct replica_manager {
     struct list flush_wanted;               // partitions (one reference each) that wait for a flush
     bool flush_running;                     // the job is under way
     struct node_job flush_job;              // on the short pool
+
+    struct throttle throttles[THROTTLE_KINDS]; // of replication and moves
+    struct log_mover *mover;                   // moves between log directories
 };
 
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
@@ -109,7 +114,10 @@ void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, cons
                             partition_id partition, const char uuid_text[33], int64_t delay_ms);
 // replica_open.c
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
+// replica_settings.c
+void replica_read_settings(struct replica_manager *m, const struct image *image);
 // replica_apply.c
+void replica_random_hex(struct replica_manager *m, char out[33]); // for the name of a retired directory
 void replica_notify(struct replica_manager *m, const struct role_change *change);
 void replica_retire_strays(struct replica_manager *m);
 

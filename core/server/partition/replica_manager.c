@@ -20,6 +20,10 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     hmap_init(&m->stored, HMAP_SLICE);
     list_init(&m->flush_wanted);
     m->flush_job.work = replica_flush_work;
+    for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
+        throttle_init(&m->throttles[i]);
+    }
+    m->mover = log_mover_create(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
         (void)replica_manager_close(m, -1, NULL);
@@ -97,6 +101,11 @@ void replica_manager_each(struct replica_manager *m, void (*each)(void *data, st
     mem_free(all);
 }
 
+struct log_mover *replica_manager_mover(const struct replica_manager *m)
+{
+    return m->mover;
+}
+
 unsigned replica_manager_dirs(const struct replica_manager *m)
 {
     return m->dirs_count;
@@ -131,6 +140,7 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
     cleaner_destroy(m->cleaner);
+    log_mover_destroy(m->mover);
     int first_error = 0;
     size_t at = 0;
     const struct hmap_slot *slot;
@@ -178,6 +188,9 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     hmap_fini(&m->stored);
     mutex_fini(&m->lock);
     mutex_fini(&m->flush_lock);
+    for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
+        throttle_fini(&m->throttles[i]);
+    }
     file_cache_free(m->files);
     mem_free(m);
     return first_error;

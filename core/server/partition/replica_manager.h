@@ -52,5 +52,10 @@ unsigned replica_manager_dirs(const struct replica_manager *m); // log directori
 struct log_dir *replica_manager_dir(const struct replica_manager *m,
                                     unsigned index); // NULL: could not be opened
 bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index);
+bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index);
+int replica_manager_dir_named(const struct replica_manager *m, struct slice path); // its index; -1 none
+
+struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind);
+struct log_mover *replica_manager_mover(const struct replica_manager *m);
 
 #endif

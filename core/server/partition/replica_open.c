@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
+#include "storage/log_future.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum, not to us
 
@@ -53,6 +54,10 @@ static int open_entry(void *data, const struct log_dir_entry *e)
 {
     struct opening *o = data;
     struct replica_manager *m = o->m;
+    struct uuid moved_topic;
+    if (e->kind == LOG_DIR_FUTURE && log_dir_identify_future(m->dirs[o->dir].dir, e->name, &moved_topic)) {
+        log_mover_note_interrupted(m->mover, o->dir, e->name, moved_topic, e->partition);
+    }
     if (e->kind != LOG_DIR_PARTITION || strcmp(e->topic, METADATA_TOPIC) == 0) {
         return 0;
     }

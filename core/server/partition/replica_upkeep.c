@@ -257,6 +257,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
 void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
+    log_mover_stop(m->mover);
     cleaner_stop(m->cleaner);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);

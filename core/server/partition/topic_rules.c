@@ -14,6 +14,13 @@ _Static_assert(TOPIC_CODEC_NONE == (int)CODEC_NONE && TOPIC_CODEC_GZIP == (int)C
                    TOPIC_CODEC_ZSTD == (int)CODEC_ZSTD,
                "both lists have the numbers of the batch attributes");
 
+static struct throttled_partitions throttled(const struct image *image, struct slice topic, const char *key,
+                                             broker_id self)
+{
+    return throttled_partitions_parse(image_config_value(image, CONFIG_RESOURCE_TOPIC, topic, slice_str(key)),
+                                      self);
+}
+
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,
                                      struct slice topic)
 {
@@ -47,6 +54,8 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     atomic_init(&r->refs, 1);
     r->log = log_config_new(&log);
     r->min_isr = c.min_insync_replicas;
+    r->throttled_leaders = throttled(image, topic, "leader.replication.throttled.replicas", s->id);
+    r->throttled_followers = throttled(image, topic, "follower.replication.throttled.replicas", s->id);
     r->batches =
         (struct validate_rules){.producer_codec = c.codec == TOPIC_CODEC_PRODUCER,
                                 .codec = c.codec == TOPIC_CODEC_PRODUCER ? CODEC_NONE : (enum codec)c.codec,
@@ -70,6 +79,8 @@ void topic_rules_unref(struct topic_rules *r)
 {
     if (r != NULL && atomic_fetch_sub_explicit(&r->refs, 1, memory_order_acq_rel) == 1) {
         log_config_unref(r->log);
+        mem_free(r->throttled_leaders.indexes);
+        mem_free(r->throttled_followers.indexes);
         mem_free(r);
     }
 }

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include "core/base/slice.h"
 #include "core/record/validate.h"
+#include "core/server/partition/throttle.h"
 #include "storage/log.h"
 
 struct broker_settings;
@@ -17,6 +18,8 @@ struct topic_rules {
     struct validate_rules
         batches;     // what is asked of a produced batch; `now` and `zstd_allowed` are set per request
     int32_t min_isr; // min.insync.replicas
+    struct throttled_partitions throttled_leaders;   // on this broker
+    struct throttled_partitions throttled_followers; // on this broker
 };
 
 // Effective configuration of a topic in this image over the broker's own configuration. One reference, the

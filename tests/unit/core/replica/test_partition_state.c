@@ -244,6 +244,35 @@ static void an_uncleanly_elected_leader_may_grow_its_isr(void **unused)
     partition_state_fini(&s);
 }
 
+static void producers_do_not_wait_for_a_follower_that_returns_behind(void **unused)
+{
+    (void)unused;
+    for (broker_epoch epoch = 13; epoch <= 14; epoch++) { // fenced for a while, or restarted
+        struct partition_state s = leader_with(all, 2);
+        (void)fetched(&s, 3, 100, 1001);
+        assert_true(partition_state_waits_for(&s, 3, 1001));
+        partition_state_set_broker(&s, 3, epoch == 14, epoch);
+        (void)partition_state_appended(&s, 500, 1002);
+        partition_state_set_broker(&s, 3, true, epoch);
+        (void)partition_state_fetched(&s, 3, epoch, 100, 0, 1003);
+        (void)fetched(&s, 2, 500, 1004);
+        assert_int_equal(s.high_watermark, 500);
+        partition_state_fini(&s);
+    }
+}
+
+static void the_lag_of_an_idle_follower_starts_at_the_next_append(void **unused)
+{
+    (void)unused;
+    broker_id isr[3];
+    struct partition_state s = leader_with(all, 2);
+    (void)fetched(&s, 2, 100, 1001);
+    (void)partition_state_appended(&s, 101, 900000);
+    assert_int_equal(partition_state_shrunk_isr(&s, 930000, 30000, isr), 2);
+    assert_int_equal(partition_state_shrunk_isr(&s, 930001, 30000, isr), 1);
+    partition_state_fini(&s);
+}
+
 static void older_assignments_are_ignored(void **unused)
 {
     (void)unused;
@@ -353,6 +382,8 @@ int main(void)
         cmocka_unit_test(a_replica_joins_only_past_high_watermark_and_epoch_start),
         cmocka_unit_test(a_replica_with_an_old_broker_epoch_may_not_join),
         cmocka_unit_test(an_uncleanly_elected_leader_may_grow_its_isr),
+        cmocka_unit_test(producers_do_not_wait_for_a_follower_that_returns_behind),
+        cmocka_unit_test(the_lag_of_an_idle_follower_starts_at_the_next_append),
         cmocka_unit_test(older_assignments_are_ignored),
         cmocka_unit_test(a_new_leader_does_not_lower_nor_guess_the_high_watermark),
         cmocka_unit_test(a_follower_learns_the_high_watermark_up_to_its_log_end),

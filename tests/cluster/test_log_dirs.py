@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A broker with several log directories: moves between them, cordons, and a disk that fails and is repaired."""
+import glob
+import json
+import os
+import struct
+
+import pytest
+
+import kraft
+import replicated
+import wire
+
+ALTER_REPLICA_LOG_DIRS, DESCRIBE_LOG_DIRS = 34, 35
+LOG_DIR_NOT_FOUND, INVALID_REPLICA_ASSIGNMENT = 57, 39
+BROKER, RATE = 4, 'replica.alter.log.dirs.io.max.bytes.per.second'
+
+
+class Disks:
+    """Broker 1 with the log directories `a` and `b`."""
+
+    def __init__(self, cluster):
+        self.a, self.b = (os.path.join(cluster.root, name) for name in 'ab')
+        self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{self.a},{self.b}', 'log.segment.delete.delay.ms': 0,
+                                          'metadata.log.dir': os.path.join(cluster.root, 'metadata'),
+                                          'replica.high.watermark.checkpoint.interval.ms': 50})
+        self.brokers = replicated.Brokers([self.node])
+
+    def configure(self, key, value):
+        with wire.Client(self.node.port) as client:
+            return client.alter_config(BROKER, '1', key, str(value))[0]
+
+    def move(self, topic, directory):
+        with wire.Client(self.node.port) as client:
+            r = client.call(ALTER_REPLICA_LOG_DIRS, 1,
+                            wire.array([wire.string(directory) + wire.array([wire.string(topic) + wire.array([bytes(4)])])]))
+        r.i32(), r.i32(), r.string(), r.i32(), r.i32()
+        return r.i16()
+
+    def replicas(self, topic):
+        """{directory: (offset lag, is future)} of partition 0."""
+        with wire.Client(self.node.port) as client:
+            r = client.call(DESCRIBE_LOG_DIRS, 1, struct.pack('>i', -1))
+        r.i32()
+        dirs = r.array(lambda: (r.i16(), r.string(), r.array(lambda: (r.string(), r.array(lambda: (r.i32(), r.i64(), r.i64(), r.take('?')))))))
+        return {path: partitions[0][2:] for _, path, topics in dirs for name, partitions in topics if name == topic}
+
+    def wait_in(self, topic, directory):
+        kraft.wait_for('end of the move', lambda: self.replicas(topic) == {directory: (0, False)})
+        kraft.wait_for('removal of the other copy',
+                       lambda: glob.glob(f'{self.node.root}/[ab]/{topic}-0*') == [f'{directory}/{topic}-0'])
+
+    def start_slow_move(self):
+        """Topic t has ten batches in `a`; the throttle lets one of them into `b`."""
+        assert self.configure(RATE, 1) == wire.NONE
+        self.brokers.create_topic('t', [[1]])
+        for i in range(10):
+            self.brokers.produce('t', wire.batch([b'%d' % i * 200]))
+        assert self.move('t', self.b) == wire.NONE
+        kraft.wait_for('progress', lambda: self.replicas('t') == {self.a: (0, False), self.b: (9, True)})
+
+
+@pytest.fixture
+def disks(cluster):
+    return Disks(cluster)
+
+
+def test_a_replica_moves_back_and_forth_while_it_is_written(disks):
+    disks.brokers.create_topic('t', [[1]])
+    with wire.Client(disks.node.port) as client:
+        sent = 0
+        for target in (disks.b, disks.a, disks.b):
+            assert disks.move('t', target) == wire.NONE
+            for _ in range(100):
+                batch = wire.batch([b'x', b'y'], producer=(5, 0, sent))
+                assert client.produce('t', batch) == (wire.NONE, sent)
+                sent += 2
+            disks.wait_in('t', target)
+            assert client.produce('t', batch) == (wire.NONE, sent - 2)
+        assert len(client.fetch('t', 0)[2][0][3]) == 300 * len(batch)
+
+
+def test_the_log_start_survives_a_move_and_a_crash(disks):
+    disks.brokers.create_topic('t', [[1]])
+    for _ in range(3):
+        disks.brokers.produce('t', wire.batch([b'x', b'y']))
+    with wire.Client(disks.node.port) as client:
+        assert client.delete_records('t', 3) == (3, wire.NONE)
+    assert disks.move('t', disks.b) == wire.NONE
+    disks.wait_in('t', disks.b)
+    disks.node.kill()
+    disks.node.start()
+    with wire.Client(disks.brokers.wait_leader('t').port) as client:
+        assert (client.list_offset('t', -2)[2], client.end_offset('t')) == (3, 6)
+
+
+@pytest.mark.parametrize('end', ['kill', 'stop'])
+def test_an_interrupted_move_is_completed(disks, end):
+    disks.start_slow_move()
+    before = replicated.log_bytes(disks.a, 't')
+    getattr(disks.node, end)()
+    disks.node.start()
+    assert disks.configure(RATE, 1 << 30) == wire.NONE
+    disks.wait_in('t', disks.b)
+    assert replicated.log_bytes(disks.b, 't') == before
+
+
+def test_naming_the_current_directory_cancels_a_move(disks):
+    disks.start_slow_move()
+    assert disks.move('t', disks.a) == wire.NONE
+    disks.wait_in('t', disks.a)
+
+
+def test_deleting_the_topic_removes_both_copies(disks):
+    disks.start_slow_move()
+    with wire.Client(disks.node.port) as client:
+        assert client.delete_topics(['t']) == [('t', wire.NONE)]
+    kraft.wait_for('removal', lambda: not glob.glob(f'{disks.node.root}/[ab]/t-0*'))
+
+
+def test_a_directory_can_be_chosen_before_the_replica_exists(disks):
+    assert disks.move('t', disks.a + '-other') == LOG_DIR_NOT_FOUND
+    assert disks.move('t', disks.b) == wire.UNKNOWN_TOPIC_OR_PARTITION
+    disks.brokers.create_topic('t', [[1]])
+    assert list(disks.replicas('t')) == [disks.b]
+
+
+def test_a_cordoned_directory_takes_no_new_replica(disks):
+    assert disks.configure('cordoned.log.dirs', disks.a + '-other') == wire.INVALID_REQUEST
+    assert disks.configure('cordoned.log.dirs', disks.a) == wire.NONE
+    for topic in ('t', 'u'):
+        disks.brokers.create_topic(topic, [[1]])
+        assert list(disks.replicas(topic)) == [disks.b]
+    assert disks.move('t', disks.a) == INVALID_REPLICA_ASSIGNMENT
+    assert disks.configure('cordoned.log.dirs', '*') == wire.NONE
+    with wire.Client(disks.node.port) as client:
+        kraft.wait_for('refusal of new topics', lambda: client.create_topics([os.urandom(4).hex()])[0][1] != wire.NONE)
+
+
+def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):
+    leader = cluster.add(2, roles='broker', bootstrap=disks.node.bootstrap, extra=replicated.SETTINGS)
+    leader.format(cluster.cluster_id, '--no-initial-controllers')
+    brokers = replicated.Brokers([disks.node, leader.start()])
+    brokers.create_topic('t', [[2, 1]])
+    brokers.produce('t', wire.batch())
+    os.rename(disks.a, disks.a + '-unplugged')
+    brokers.produce('t', wire.batch())
+    brokers.wait_isr('t', [2])
+    brokers.produce('t', wire.batch())
+    retry = (brokers.bootstrap, 'log-dirs', 'retry', '--broker', '1', '--output', 'json')
+    refused = kraft.admin(*retry, check=False)
+    assert refused.returncode == 1 and 'mount its disk' in refused.stderr
+    os.rename(disks.a + '-unplugged', disks.a)
+    assert [row['state'] for row in json.loads(kraft.admin(*retry).stdout)] == ['online']
+    assert json.loads(kraft.admin(*retry).stdout) == []
+    brokers.wait_isr('t', [1, 2])
+    assert replicated.log_bytes(disks.a, 't') == replicated.log_bytes(leader.data, 't')
+    disks.node.stop()

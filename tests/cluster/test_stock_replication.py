@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A Kraft broker and an Apache Kafka broker lead and follow each other, under either's controller."""
+import os
+import subprocess
+
+import pytest
+
+import kafka
+import kraft
+import replicated
+import wire
+
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(600)]
+
+
+class StockNode(kraft.Node):
+    """Apache Kafka in the place of kraft-server."""
+
+    def format(self, cluster_id, *options):
+        self.write_config()
+        kafka.java('kafka.tools.StorageTool', 'format', '-t', cluster_id, '-c', self.config, *options, timeout=180)
+        self.program, self.extra_arguments = 'java', ['-Xmx400m', *kafka.JVM, '-cp', kafka.classpath(), 'kafka.Kafka']
+
+
+def produce_with_kcat(brokers, codec):
+    lines = ''.join(f'{codec} {i}\n' for i in range(2000))
+    for partition in '01':
+        subprocess.run(['kcat', '-b', brokers.bootstrap, '-P', '-t', 't', '-p', partition, '-z', codec, '-X', 'enable.idempotence=true',
+                        '-X', 'batch.num.messages=100'], input=lines, text=True, check=True, timeout=120)
+
+
+def wait_in_sync(brokers):
+    for partition in (0, 1):
+        brokers.wait_isr('t', [1, 2], partition)
+        brokers.wait_equal('t', [1, 2], partition)
+
+
+@pytest.mark.parametrize('kinds', [(kraft.Node, StockNode), (StockNode, kraft.Node)], ids=['kraft-controller', 'kafka-controller'])
+def test_both_kinds_of_broker_store_the_same_bytes(cluster, kinds):
+    settings = {**replicated.SETTINGS, 'broker.heartbeat.interval.ms': 1000}
+    first = kinds[0](cluster.root, 1, extra=settings)
+    second = kinds[1](cluster.root, 2, roles='broker', bootstrap=first.bootstrap, extra=settings)
+    cluster.nodes += [first, second]
+    for node, option in ((first, '--standalone'), (second, '--no-initial-controllers')):
+        node.format(cluster.cluster_id, option)
+        node.start(wait=False).wait_answer(180)
+    brokers = replicated.Brokers([first, second])
+    brokers.create_topic('t', [[1, 2], [2, 1]])
+    for codec in ('none', 'lz4', 'zstd'):
+        produce_with_kcat(brokers, codec)
+    wait_in_sync(brokers)
+    for partition in (0, 1):
+        with wire.Client(brokers.wait_leader('t', partition).port) as client:
+            assert client.delete_records('t', 150, partition) == (150, wire.NONE)
+
+    # The leader of partition 1 dies with a batch that nobody copied, and must truncate it when it returns.
+    second.kill()
+    with open(os.path.join(second.data, 't-1', f'{0:020}.log'), 'ab') as segment:
+        segment.write(wire.batch([b'uncopied'], base=6000))
+    brokers.wait_isr('t', [1], 1)
+    produce_with_kcat(brokers, 'gzip')
+    second.start(wait=False).wait_answer(180)
+    wait_in_sync(brokers)
+
+    kraft.admin(first.address, 'topics', 'elect', '--topic', 't', '--partition', '1')
+    kraft.wait_for('preferred leader', lambda: brokers.wait_leader('t', 1) is second)
+    produce_with_kcat(brokers, 'snappy')
+    wait_in_sync(brokers)
+    assert b'uncopied' not in replicated.log_bytes(second.data, 't', 1)

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// A follower's decisions on responses that the model's correct leaders never send.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/record/batch.h"
+#include "core/replica/follower.h"
+
+static const struct follower_position at = {.epoch = 5, .last_epoch = 4, .log_start = 2, .log_end = 10};
+
+// Batches of three offsets each, whose records were compacted away.
+struct batches {
+    uint8_t bytes[3][BATCH_HEADER_BYTES];
+    size_t len;
+};
+
+static void add(struct batches *all, log_offset base, leader_epoch epoch)
+{
+    uint8_t *b = all->bytes[all->len / BATCH_HEADER_BYTES];
+    batch_set_base_offset(b, base);
+    batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+    batch_set_leader_epoch(b, epoch);
+    batch_set_magic(b, BATCH_MAGIC);
+    batch_set_last_offset_delta(b, 2);
+    batch_seal(b);
+    all->len += BATCH_HEADER_BYTES;
+}
+
+static struct follower_action decide(const struct follower_position *from, const struct batches *all)
+{
+    struct follower_response response = {.diverging_epoch = -1, .records = slice_of(all->bytes, all->len)};
+    return follower_on_fetch(from, &response, NULL);
+}
+
+static void gaps_are_accepted_and_a_partial_batch_is_dropped(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 12, 4);
+    add(&all, 20, 5);
+    add(&all, 23, 5);
+    all.len--;
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_APPEND);
+    assert_int_equal(decide(&at, &all).records.len, 2 * BATCH_HEADER_BYTES);
+}
+
+static void a_batch_of_a_later_epoch_ends_the_response(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 10, 5);
+    add(&all, 13, 6);
+    add(&all, 16, 5);
+    assert_int_equal(decide(&at, &all).records.len, BATCH_HEADER_BYTES);
+}
+
+static void one_bad_checksum_drops_all_batches(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 10, 5);
+    add(&all, 13, 5);
+    batch_set_max_timestamp(all.bytes[1], 1);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_RETRY);
+}
+
+static void offsets_that_fall_or_overflow_are_rejected(void **state)
+{
+    const log_offset bases[] = {9, -1, INT64_MIN, INT64_MAX - 1};
+    for (size_t i = 0; i < sizeof bases / sizeof *bases; i++) {
+        struct batches all = {.len = 0};
+        add(&all, bases[i], 5);
+        assert_int_equal(decide(&at, &all).step, FOLLOWER_REJECT);
+    }
+}
+
+static void an_empty_log_restarts_at_a_batch_that_spans_its_start(void **state)
+{
+    struct follower_position empty = {.epoch = 5, .last_epoch = -1, .log_start = 10, .log_end = 10};
+    struct batches all = {.len = 0};
+    add(&all, 9, 5);
+    assert_int_equal(decide(&empty, &all).step, FOLLOWER_RESTART);
+    assert_int_equal(decide(&empty, &all).offset, 9);
+}
+
+static void a_diverging_epoch_cuts_at_the_lower_end(void **state)
+{
+    struct follower_response response = {.diverging_epoch = 3, .diverging_end = 7};
+    struct follower_action cut = follower_on_fetch(&at, &response, NULL);
+    assert_int_equal(cut.step, FOLLOWER_TRUNCATE);
+    assert_int_equal(follower_truncation_offset(&at, &cut, 9), 7);
+    assert_int_equal(follower_truncation_offset(&at, &cut, 4), 4);
+    assert_int_equal(follower_truncation_offset(&at, &cut, -1), at.log_start);
+    response.diverging_end = -1;
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_REJECT);
+}
+
+static void out_of_range_asks_for_the_end_and_then_the_start(void **state)
+{
+    struct follower_response response = {.error = KE_OFFSET_OUT_OF_RANGE};
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_ASK_END);
+    assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_END, KE_NONE, 9, NULL).step, FOLLOWER_TRUNCATE);
+    assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_END, KE_NONE, -1, NULL).step, FOLLOWER_REJECT);
+    assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_END, KE_NONE, 10, NULL).step, FOLLOWER_ASK_START);
+    assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_START, KE_NONE, 10, NULL).step, FOLLOWER_RETRY);
+    assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_START, KE_NONE, 11, NULL).step, FOLLOWER_RESTART);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(gaps_are_accepted_and_a_partial_batch_is_dropped),
+        cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
+        cmocka_unit_test(one_bad_checksum_drops_all_batches),
+        cmocka_unit_test(offsets_that_fall_or_overflow_are_rejected),
+        cmocka_unit_test(an_empty_log_restarts_at_a_batch_that_spans_its_start),
+        cmocka_unit_test(a_diverging_epoch_cuts_at_the_lower_end),
+        cmocka_unit_test(out_of_range_asks_for_the_end_and_then_the_start),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
