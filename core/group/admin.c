@@ -157,9 +157,11 @@ int16_t group_describe_consumer(struct shard *s, struct shard_call *call,
     out->assignment_epoch = c->target_epoch;
     out->assignor_name = slice_str(consumer_assignor(c)->name);
     out->members = ARENA_ARRAY(call->arena, out->members, roster_count(&c->roster));
+    out->members_count = roster_count(&c->roster);
+    int32_t place = out->members_count; // the newest member comes first
     LIST_FOR_EACH(it, &c->roster.members)
     {
-        if (!describe_member(s, call, consumer_member_at(it), &out->members[out->members_count++]))
+        if (!describe_member(s, call, consumer_member_at(it), &out->members[--place]))
             return shard_refuse(call, KE_TOPIC_AUTHORIZATION_FAILED,
                                 "The group reads topics that you may not describe.");
     }

@@ -22,11 +22,8 @@ static int32_t *count_loads(const struct assignor_group *group, struct arena *sc
 // ---- equal subscriptions
 
 // The remainder of the division goes first to members that would otherwise lose a partition.
-static int32_t *make_quotas(const struct assignor_group *group, struct arena *scratch)
+static int32_t *make_quotas(const struct assignor_group *group, int32_t total, struct arena *scratch)
 {
-    int32_t total = 0;
-    for (int32_t i = 0; i < group->topics_count; i++)
-        total += group->topics[i].partitions_count;
     int32_t share = total / group->members_count;
     int32_t extra = total % group->members_count;
     int32_t *quotas = count_loads(group, scratch);
@@ -38,28 +35,44 @@ static int32_t *make_quotas(const struct assignor_group *group, struct arena *sc
     return quotas;
 }
 
+struct loose_partition {
+    int32_t *owner;
+    int32_t sequence;
+};
+
+// By previous owner, so that a receiver waits for as few members as possible.
+static int compare_loose(const void *left, const void *right)
+{
+    const struct loose_partition *a = left;
+    const struct loose_partition *b = right;
+    return *a->owner != *b->owner ? *a->owner - *b->owner : a->sequence - b->sequence;
+}
+
 static void assign_by_quota(const struct assignor_group *group, struct arena *scratch)
 {
-    int32_t *room = make_quotas(group, scratch);
+    int32_t total = 0;
+    for (int32_t i = 0; i < group->topics_count; i++)
+        total += group->topics[i].partitions_count;
+    int32_t *room = make_quotas(group, total, scratch);
+    struct loose_partition *loose = arena_alloc(scratch, (size_t)total * sizeof *loose);
+    int32_t count = 0;
     for (int32_t i = 0; i < group->topics_count; i++) {
         int32_t *owners = group->topics[i].owners;
         for (int32_t p = 0; p < group->topics[i].partitions_count; p++) {
-            if (owners[p] != ASSIGNOR_NO_OWNER && room[owners[p]] > 0)
+            if (owners[p] != ASSIGNOR_NO_OWNER && room[owners[p]] > 0) {
                 room[owners[p]]--;
-            else
-                owners[p] = ASSIGNOR_NO_OWNER;
+            } else {
+                loose[count] = (struct loose_partition){&owners[p], count};
+                count++;
+            }
         }
     }
-    for (int32_t i = 0, m = 0; i < group->topics_count; i++) {
-        int32_t *owners = group->topics[i].owners;
-        for (int32_t p = 0; p < group->topics[i].partitions_count; p++) {
-            if (owners[p] != ASSIGNOR_NO_OWNER)
-                continue;
-            while (room[m] == 0)
-                m++;
-            owners[p] = m;
-            room[m]--;
-        }
+    qsort(loose, (size_t)count, sizeof *loose, compare_loose);
+    for (int32_t i = 0, m = 0; i < count; i++) {
+        while (room[m] == 0)
+            m++;
+        *loose[i].owner = m;
+        room[m]--;
     }
 }
 

@@ -39,6 +39,7 @@ struct classic_group {
     int32_t delay_left_ms;      // by how much the initial delay may still be extended
     bool delaying;              // the initial delay is running
     bool joined_while_delaying; // the delay will be extended
+    bool downgraded;            // loaded from the record of a downgrade, which leaves partitions unassigned
 };
 
 static inline struct classic_member *classic_member_of(struct member *m)

@@ -185,6 +185,8 @@ void classic_activate(struct classic_group *c)
     }
     if (roster_count(&c->roster) > group_settings_of(c->group)->classic_size_max)
         classic_rebalance(c, "the group exceeds group.max.size");
+    else if (c->downgraded && c->state == CLASSIC_STABLE)
+        classic_rebalance(c, "the group switched protocols");
 }
 
 bool classic_subscribed_topics(struct classic_group *c, struct hmap *names)

@@ -133,9 +133,7 @@ static bool has_room(const struct classic_group *c, const struct classic_member 
 int16_t classic_join(struct classic_group *c, struct shard_call *call, const struct kp_join_group_request *in,
                      struct kp_join_group_response *out)
 {
-    struct classic_member *known =
-        classic_member_of(in->member_id.len > 0 ? roster_find(&c->roster, in->member_id)
-                                                : roster_find_static(&c->roster, in->group_instance_id));
+    struct classic_member *known = classic_member_of(roster_find_joiner(&c->roster, in));
     if (!has_room(c, known)) {
         if (known)
             classic_remove_member(known, "the group is at group.max.size");

@@ -3,6 +3,8 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 
+#define GROUP_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 2) // of all subscriptions and assignments of a group
+
 int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_join_group_request *in,
                    struct kp_join_group_response *out)
 {
@@ -12,8 +14,10 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
         in->session_timeout_ms > settings->session_timeout_ms_max)
         return KE_INVALID_SESSION_TIMEOUT;
     struct group *g = group_find(s, in->group_id);
-    if (g && g->consumer && !group_is_empty(g))
+    if (g && g->consumer && !group_is_empty(g)) {
+        out->member_id = SLICE_LIT("");
         return consumer_classic_join(g->consumer, call, in, out);
+    }
     if (!g || !g->classic) {
         if (in->member_id.len > 0)
             return KE_UNKNOWN_MEMBER_ID;
@@ -41,6 +45,30 @@ static int16_t identify(struct group *g, struct slice id, struct slice instance_
     return error;
 }
 
+static bool fits_in_record(struct classic_group *c)
+{
+    size_t bytes = 0;
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        const struct classic_member *m = classic_member_at(it);
+        bytes += m->assignment.len + member_metadata(&m->base, c->protocol).len;
+    }
+    return bytes <= GROUP_BYTES_MAX;
+}
+
+static void refuse_assignment(struct classic_group *c)
+{
+    log_error(c->group->shard->log, "group",
+              "the subscriptions and assignments are too large to store; split the group or use the consumer "
+              "protocol",
+              "group=" SLICE_FMT " limit_bytes=%u", SLICE_ARG(c->group->id), GROUP_BYTES_MAX);
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        classic_answer_sync(classic_member_at(it), KE_UNKNOWN_SERVER_ERROR);
+    }
+    classic_rebalance(c, "the assignment was refused");
+}
+
 // Members that the leader left out get an empty assignment.
 static void install_assignment(struct classic_group *c, const struct kp_sync_group_request *in)
 {
@@ -52,6 +80,10 @@ static void install_assignment(struct classic_group *c, const struct kp_sync_gro
         struct member *m = roster_find(&c->roster, in->assignments[i].member_id);
         if (m)
             text_set(&classic_member_of(m)->assignment, in->assignments[i].assignment);
+    }
+    if (!fits_in_record(c)) {
+        refuse_assignment(c);
+        return;
     }
     classic_set_state(c, CLASSIC_STABLE);
     classic_write(c);

@@ -7,6 +7,12 @@
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
 
+static bool is_classic_member(const struct consumer_group *c, const struct kp_join_group_request *in)
+{
+    struct member *m = roster_find_joiner(&c->roster, in);
+    return m && consumer_is_classic(consumer_member_of(m));
+}
+
 static int16_t admit(struct consumer_group *c, const struct kp_join_group_request *in, struct slice id,
                      struct consumer_member **out)
 {
@@ -38,19 +44,6 @@ static struct member_change update_member(struct consumer_member *m, const struc
     return change;
 }
 
-static struct partition_set owned_partitions(struct shard *s,
-                                             const struct kp_consumer_protocol_subscription *subscription)
-{
-    struct partition_set owned = {0};
-    for (int32_t i = 0; i < subscription->owned_partitions_count; i++) {
-        const struct kp_consumer_protocol_subscription_topic_partition *t =
-            &subscription->owned_partitions[i];
-        embedded_add_partitions(s, &owned, t->topic, t->partitions, t->partitions_count);
-    }
-    partition_set_sort(&owned);
-    return owned;
-}
-
 int16_t consumer_classic_join(struct consumer_group *c, struct shard_call *call,
                               const struct kp_join_group_request *in, struct kp_join_group_response *out)
 {
@@ -61,24 +54,29 @@ int16_t consumer_classic_join(struct consumer_group *c, struct shard_call *call,
     if (!slice_equal(in->protocol_type, CONSUMER_PROTOCOL_TYPE) ||
         !roster_accepts(&c->roster, in->protocols, in->protocols_count))
         return KE_INCONSISTENT_GROUP_PROTOCOL;
-    if (in->member_id.len == 0)
-        out->member_id = consumer_make_member_id(c, call->arena);
-    if (join_requires_member_id(call, in))
+    const struct group_settings *settings = group_settings_of(c->group);
+    if (!settings->may_upgrade && !settings->may_downgrade && !is_classic_member(c, in))
+        return KE_INCONSISTENT_GROUP_PROTOCOL;
+    struct slice id = in->member_id.len > 0 ? in->member_id : consumer_make_member_id(c, call->arena);
+    if (join_requires_member_id(call, in)) {
+        out->member_id = id;
         return KE_MEMBER_ID_REQUIRED;
+    }
     if (!embedded_read_subscription(s, in->protocols[0].metadata, &subscription))
         return KE_INCONSISTENT_GROUP_PROTOCOL;
     struct consumer_member *m = NULL;
-    int16_t error = admit(c, in, out->member_id, &m);
+    int16_t error = admit(c, in, id, &m);
     if (error != KE_NONE)
         return error;
 
     bool switches_protocol = m->has_target && !consumer_is_classic(m);
     struct member_change change = update_member(m, call, in, &subscription);
-    struct partition_set owned = owned_partitions(s, &subscription);
+    struct partition_set owned = embedded_owned(s, &subscription);
     consumer_advance(m, change, &owned);
     partition_set_free(&owned);
     consumer_renew_session(m);
     consumer_start_rebalance_timer(m);
+    out->member_id = id;
     out->generation_id = m->current.epoch;
     out->protocol_type = CONSUMER_PROTOCOL_TYPE;
     out->protocol_name = in->protocols[0].name;

@@ -111,11 +111,23 @@ static bool advance(struct shard_job *job)
     return ++j->done < j->count;
 }
 
+// Such a member's target stems from its previous expression, even if the new one matches nothing.
+static bool has_outdated_target(struct consumer_group *c)
+{
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        const struct consumer_member *m = consumer_member_at(it);
+        if (m->regex.len > 0 && m->target.count > 0 && !consumer_find_regex(c, m->regex))
+            return true;
+    }
+    return false;
+}
+
 static void store_results(struct consumer_group *c, const struct regex_job *j)
 {
     struct hmap used;
     list_used(c, &used);
-    bool changed = false;
+    bool changed = has_outdated_target(c);
     for (const struct resolved_regex *found = j->results; found < j->results + j->count; found++) {
         if (!hmap_get(&used, found->text))
             continue;

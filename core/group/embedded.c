@@ -51,6 +51,19 @@ void embedded_add_partitions(struct shard *s, struct partition_set *set, struct 
         partition_set_add_topic(set, topic_id(t), indexes, count);
 }
 
+struct partition_set embedded_owned(struct shard *s,
+                                    const struct kp_consumer_protocol_subscription *subscription)
+{
+    struct partition_set owned = {0};
+    for (int32_t i = 0; i < subscription->owned_partitions_count; i++) {
+        const struct kp_consumer_protocol_subscription_topic_partition *t =
+            &subscription->owned_partitions[i];
+        embedded_add_partitions(s, &owned, t->topic, t->partitions, t->partitions_count);
+    }
+    partition_set_sort(&owned);
+    return owned;
+}
+
 struct slice embedded_write_assignment(struct shard *s, const struct member *m,
                                        const struct partition_set *set, struct arena *arena)
 {

@@ -18,6 +18,9 @@ bool embedded_read_assignment(struct shard *s, struct slice bytes,
 // Adds the partitions of a topic given by name, if it exists. The set is left unsorted.
 void embedded_add_partitions(struct shard *s, struct partition_set *set, struct slice topic,
                              const int32_t *indexes, int32_t count);
+// What a cooperative client says it still owns. The caller frees the set.
+struct partition_set embedded_owned(struct shard *s,
+                                    const struct kp_consumer_protocol_subscription *subscription);
 // Encodes an assignment in the version of the member's subscription.
 struct slice embedded_write_assignment(struct shard *s, const struct member *m,
                                        const struct partition_set *set, struct arena *arena);

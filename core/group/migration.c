@@ -22,6 +22,9 @@ static const char *upgrade_member(struct consumer_group *c, const struct classic
     if (subscription.rack_id.len > 0)
         text_set(&m->rack, subscription.rack_id);
     name_set_assign(&m->topics, subscription.topics, subscription.topics_count);
+    if (from->assignment.len ==
+        0) // cleared by an aborted rebalance, during which cooperative clients go on consuming
+        m->target = embedded_owned(s, &subscription);
     for (int32_t i = 0; i < assignment.assigned_partitions_count; i++) {
         const struct kp_consumer_protocol_assignment_topic_partition *t = &assignment.assigned_partitions[i];
         embedded_add_partitions(s, &m->target, t->topic, t->partitions, t->partitions_count);

@@ -76,6 +76,19 @@ static void *decode(struct shard *s, const struct kp_message_type *type, struct 
     return kp_message_decode(type, message, &reader, version) == 0 ? message : NULL;
 }
 
+// Recovers what the values do not store: when a consumer group last changed, and that a classic record came
+// from a downgrade.
+static void note_context(struct group *g, enum group_record type, const struct record *record)
+{
+    struct group_shard *gs = group_shard_of(g->shard);
+    if (type == RECORD_GROUP_EPOCH && slice_is_null(record->value))
+        gs->downgrade_offset = record->offset + 1;
+    else if (type == RECORD_GROUP_EPOCH)
+        g->changed_at = record->timestamp;
+    else if (type == RECORD_CLASSIC_GROUP && g->classic)
+        g->classic->downgraded = record->offset > 0 && record->offset == gs->downgrade_offset;
+}
+
 int group_replay(struct shard *s, const struct record *record, struct errmsg *msg)
 {
     bool tombstone = slice_is_null(record->value);
@@ -97,8 +110,7 @@ int group_replay(struct shard *s, const struct record *record, struct errmsg *ms
         classic_replay(g, value);
     else
         consumer_replay(g, type, format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL, value);
-    if (type == RECORD_GROUP_EPOCH)
-        g->changed_at = record->timestamp;
+    note_context(g, type, record);
     if (!g->classic && !g->consumer && hmap_count(&g->offsets) == 0)
         group_free(g);
     return 0;

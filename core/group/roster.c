@@ -66,6 +66,12 @@ struct member *roster_find_static(const struct roster *r, struct slice instance_
     return slice_is_null(instance_id) ? NULL : hmap_get(&r->by_instance, instance_id);
 }
 
+struct member *roster_find_joiner(const struct roster *r, const struct kp_join_group_request *in)
+{
+    return in->member_id.len > 0 ? roster_find(r, in->member_id)
+                                 : roster_find_static(r, in->group_instance_id);
+}
+
 int16_t roster_identify(const struct roster *r, struct slice id, struct slice instance_id,
                         struct member **out)
 {

@@ -43,6 +43,8 @@ void roster_rename(struct roster *r, struct member *m, struct slice id);
 bool roster_set_instance(struct roster *r, struct member *m, struct slice instance_id); // true: changed
 struct member *roster_find(const struct roster *r, struct slice id);
 struct member *roster_find_static(const struct roster *r, struct slice instance_id); // null finds nobody
+// The member that a JoinGroup comes from or would replace.
+struct member *roster_find_joiner(const struct roster *r, const struct kp_join_group_request *in);
 // The sender of a request. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
 int16_t roster_identify(const struct roster *r, struct slice id, struct slice instance_id,
                         struct member **out);

@@ -19,6 +19,8 @@ struct group_shard {
     struct shard_timer expiry;      // the next check of offset retention
     log_offset topics_version;      // image offset at which topics or partition counts last changed
     uint64_t deletion_position;     // journal position of the last deletion of a group
+    log_offset
+        downgrade_offset; // while loading: the offset after the last consumer group's tombstone; 0 none
 };
 
 // At most one of `classic` and `consumer` is set. With neither, the group only stores offsets and is shown as

@@ -16,10 +16,9 @@ static void reply(struct request *rq, const struct coordinator_item *items)
     struct kp_join_group_response *out = x->out;
     struct kp_join_group_request *in = x->in;
     if (items->error != KE_NONE) {
-        // A new id is only of use with the errors that are about it.
-        bool keeps_id = items->error == KE_MEMBER_ID_REQUIRED || items->error == KE_UNKNOWN_MEMBER_ID ||
-                        items->error == KE_FENCED_INSTANCE_ID || items->error == KE_GROUP_MAX_SIZE_REACHED;
-        struct slice member_id = keeps_id ? out->member_id : in->member_id;
+        // A new id means nothing if the coordinator failed.
+        bool failed = items->error == KE_NOT_COORDINATOR || items->error == KE_COORDINATOR_NOT_AVAILABLE;
+        struct slice member_id = failed ? in->member_id : out->member_id;
         group_api_reset(rq);
         out->error_code = items->error;
         out->member_id = member_id;
@@ -37,6 +36,8 @@ static void handle(struct request *rq)
     if (!x)
         return;
     struct kp_join_group_request *in = x->in;
+    struct kp_join_group_response *out = x->out;
+    out->member_id = in->member_id;
     group_api_submit(rq, &op, in->group_id, ACL_READ, group_api_check_id(in->group_id));
 }
 
