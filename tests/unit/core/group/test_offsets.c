@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Committed offsets: who may commit, and when offsets and groups go away.
+#include "tests/unit/core/group/fixture.h"
+
+#define RETENTION_MS (7LL * 24 * 3600 * 1000)
+#define CHECK_MS 600000
+
+static void only_current_members_commit_in_an_active_group(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {0};
+    struct client b = {0};
+    assert_int_equal(commit(f, NULL, "t", 0, 1), KE_NONE);
+    form_group(f, &a, &b);
+    assert_int_equal(commit(f, NULL, "t", 0, 9), KE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(join(f, &a), HELD);
+    assert_int_equal(commit(f, &b, "t", 0, 2), KE_NONE);
+    assert_int_equal(join(f, &b), KE_NONE);
+    assert_int_equal(commit(f, &a, "t", 0, 9), KE_ILLEGAL_GENERATION);
+    assert_int_equal(commit(f, &b, "t", 0, 9), KE_REBALANCE_IN_PROGRESS);
+    reload(f, true);
+    assert_int_equal(committed(f, "t", 0), 2);
+}
+
+static void refused_commits_create_nothing(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(commit(f, NULL, "t", PARTITIONS, 1), KE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(commit(f, NULL, "t", -1, 1), KE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(commit(f, NULL, "other", 0, 1), KE_UNKNOWN_TOPIC_OR_PARTITION);
+    configure(f, "offset.metadata.max.bytes", "3");
+    assert_int_equal(commit(f, NULL, "t", 0, 1), KE_OFFSET_METADATA_TOO_LARGE);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+static void offsets_without_members_expire_one_by_one(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(commit(f, NULL, "t", 3, 30), KE_NONE);
+    advance(f, RETENTION_MS - CHECK_MS);
+    assert_int_equal(commit(f, NULL, "t", 1, 10), KE_NONE);
+    assert_int_equal(committed(f, "t", 3), 30);
+    advance(f, CHECK_MS);
+    assert_int_equal(committed(f, "t", 3), -1);
+    assert_int_equal(committed(f, "t", 1), 10);
+    advance(f, RETENTION_MS);
+    reload(f, false);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+static void check_retention_of_member(struct fixture *f, struct client *c)
+{
+    add_topic(f, "unsubscribed", 2, 1);
+    assert_int_equal(commit(f, c, "t", 0, 5), KE_NONE);
+    assert_int_equal(commit(f, c, "unsubscribed", 0, 5), KE_NONE);
+    for (int64_t ms = 0; ms <= RETENTION_MS; ms += SESSION_MS - 1) {
+        advance(f, SESSION_MS - 1);
+        assert_int_equal(c->joined ? heartbeat(f, c) : beat(f, c), KE_NONE);
+    }
+    assert_int_equal(committed(f, "unsubscribed", 0), -1);
+    assert_int_equal(leave(f, c), KE_NONE);
+    reload(f, true);
+    advance(f, RETENTION_MS - CHECK_MS);
+    assert_int_equal(committed(f, "t", 0), 5);
+    advance(f, CHECK_MS);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+static void retention_starts_when_a_classic_group_becomes_empty(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {0};
+    assert_int_equal(join(f, &a), KE_NONE);
+    assert_int_equal(sync_group(f, &a), KE_NONE);
+    check_retention_of_member(f, &a);
+}
+
+static void retention_starts_when_a_consumer_group_becomes_empty(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.id = SLICE_LIT("a")};
+    assert_int_equal(beat(f, &a), KE_NONE);
+    check_retention_of_member(f, &a);
+}
+
+static void a_recreated_topic_has_no_offsets(void **state)
+{
+    struct fixture *f = *state;
+    for (uint64_t id = 1; id <= 2; id++) {
+        assert_int_equal(commit(f, NULL, "t", 0, 5), KE_NONE);
+        history_record(&f->metadata, METADATA_REMOVE_TOPIC, 0)->remove_topic.topic_id = uuid_number(id);
+        assert_int_equal(history_apply(&f->metadata), 0);
+        if (id == 2)
+            reload(f, false); // no coordinator saw the deletion
+        add_topic(f, "t", id + 1, 1);
+        assert_int_equal(committed(f, "t", 0), -1);
+    }
+}
+
+static void only_empty_groups_are_deleted(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.id = SLICE_LIT("a")};
+    assert_int_equal(group_delete(f->shard, GROUP), KE_GROUP_ID_NOT_FOUND);
+    assert_int_equal(beat(f, &a), KE_NONE);
+    assert_int_equal(commit(f, &a, "t", 0, 5), KE_NONE);
+    assert_int_equal(group_delete(f->shard, GROUP), KE_NON_EMPTY_GROUP);
+    assert_int_equal(leave(f, &a), KE_NONE);
+    assert_int_equal(group_delete(f->shard, GROUP), KE_NONE);
+    advance(f, 0);
+    reload(f, false);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+static void unknown_record_types_are_skipped_and_malformed_records_refused(void **state)
+{
+    struct fixture *f = *state;
+    struct record share_group = {.key = SLICE_LIT("\0\13\0\1g"), .value = SLICE_LIT("\0\0?")};
+    struct record truncated = {.key = SLICE_LIT("\0\2\0\1g"), .value = SLICE_LIT("\0\3\0")};
+    assert_int_equal(group_shard_type.replay(f->shard, &share_group, NULL), 0);
+    assert_int_equal(group_shard_type.replay(f->shard, &truncated, NULL), ERR_CORRUPT);
+    assert_int_equal(group_shard_type.replay(f->shard, &(struct record){0}, NULL), ERR_CORRUPT);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        GROUP_TEST(only_current_members_commit_in_an_active_group),
+        GROUP_TEST(refused_commits_create_nothing),
+        GROUP_TEST(offsets_without_members_expire_one_by_one),
+        GROUP_TEST(retention_starts_when_a_classic_group_becomes_empty),
+        GROUP_TEST(retention_starts_when_a_consumer_group_becomes_empty),
+        GROUP_TEST(a_recreated_topic_has_no_offsets),
+        GROUP_TEST(only_empty_groups_are_deleted),
+        GROUP_TEST(unknown_record_types_are_skipped_and_malformed_records_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
