@@ -195,8 +195,8 @@ static void fetch_all(struct group *g, struct shard_call *call, offset_result *o
     }
 }
 
-static void fetch_topic(struct shard *s, struct group *g, struct shard_call *call, const asked_topic *asked,
-                        fetched_topic *to)
+static int16_t fetch_topic(struct shard *s, struct group *g, struct shard_call *call,
+                           const asked_topic *asked, fetched_topic *to)
 {
     const struct image_topic *t;
     int16_t error = find_topic(s, call, ACL_DESCRIBE, asked->name, asked->topic_id, &t);
@@ -212,6 +212,7 @@ static void fetch_topic(struct shard *s, struct group *g, struct shard_call *cal
         to->partitions[i].error_code = error;
         to->partitions_count++;
     }
+    return error;
 }
 
 int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offset_query *in,
@@ -235,8 +236,12 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
         return KE_NONE;
     }
     out->topics = ARENA_ARRAY(call->arena, out->topics, in->topics_count);
-    for (int32_t i = 0; i < in->topics_count; i++)
-        fetch_topic(s, g, call, &in->topics[i], &out->topics[out->topics_count++]);
+    out->topics_count = in->topics_count;
+    for (int32_t i = 0, front = 0, back = in->topics_count; i < in->topics_count; i++) {
+        fetched_topic t = {0};
+        int16_t error = fetch_topic(s, g, call, &in->topics[i], &t);
+        out->topics[error == KE_NONE ? front++ : --back] = t; // refused topics come last, as in Kafka
+    }
     return shard_call_is_full(call) ? KE_INVALID_REQUEST : KE_NONE;
 }
 
