@@ -415,10 +415,9 @@ void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader
         return;
     p->loss_epoch = epoch;
     p->machine_ms = now_ms(l);
-    if (loss >= DAMAGE_OLD_DISK) {
+    if (loss >= DAMAGE_OLD_DISK)
         p->disk_ms = p->told_ms = now_ms(l);
-        older_disk(p);
-    }
+    older_disk(p); // as in Kafka, a power loss may also undo a truncation that was not flushed
 }
 
 // Something happened to a broker: to every partition that it holds a replica of.
