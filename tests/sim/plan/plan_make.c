@@ -147,7 +147,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     if ((plan_chance(&r, 50) || f->replicated) && p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
-    if (plan_is_replicated(p) && plan_chance(&r, 0))
+    if (plan_is_replicated(p) && plan_chance(&r, 50))
         draw_group(p, &r);
     plan_make_events(p, f);
 }
