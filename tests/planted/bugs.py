@@ -12,7 +12,7 @@ class Bug(NamedTuple):
 
 
 # Finders with seeds stop at the first failure. Their ranges are generous, so that rows survive changes that shift the seeds.
-LOG = 'tests/sim/log/log_model --seeds 40'
+LOG = 'tests/sim/log/log_model --seeds 20'
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server_broker_flushes'
 FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
@@ -25,7 +25,10 @@ STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
 OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
+REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault crash,power,stop,cut --seeds 60'
+
+STATE = 'core/replica/partition_state.c'
 
 BUGS = [
     # Syncs of partition logs and small files
@@ -89,6 +92,24 @@ BUGS = [
 
     # Replication
     Bug('diverging-epoch-not-compared', 'core/server/partition/partition_read.c', 'found < args->last_epoch ||', '', REPLICAS),
+    Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', SIM),
+    Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
+    Bug('isr-entry-below-high-watermark', STATE, 'o->log_end >= s->high_watermark &&', '', REPLICA_STATE),
+    Bug('isr-entry-below-epoch-start', STATE, 'o->log_end >= s->epoch_start &&', '', REPLICA_STATE),
+    Bug('old-assignment-applied', STATE, '|| a->partition_epoch <= s->partition_epoch', '', REPLICA_STATE),
+    Bug('end-offset-before-epoch-start', STATE, 's->high_watermark >= s->epoch_start', 'true', REPLICAS),
+    Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
+    Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
+    Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
+    Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
+    Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'struct plog_append_result written;',
+        'struct plog_append_result written; ((uint8_t *)run[0].data)[34] ^= 1; batch_seal((uint8_t *)run[0].data);', SIM),
+
+    # Consumer groups
+    Bug('commit-of-former-member', 'core/group/offset_requests.c',
+        'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL', SIM),
+    Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
+    Bug('compaction-drops-latest-commits', 'storage/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 ]
 
 # What --quick plants: one row for each cheap kind of finder.
