@@ -58,9 +58,13 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
                                          "was neither in sync, eligible nor the last leader"};
     struct election_verdict v = {is_back_damaged(r, img, p->leader) ? r->of[p->leader].damage : DAMAGE_NONE,
                                  NULL};
+    // The record that elects the last known leader also drops the last eligible replica, after its unclean
+    // stop.
+    unsigned dropped = (r->isr | r->elr) & bit(p->leader) ? 0 : 1, whole = 0;
     for (unsigned i = 0; i < p->replicas_count; i++) {
         broker_id other = partition_replicas(p)[i];
-        if (v.loss >= DAMAGE_UNFLUSHED && replica_set_must_hold(r, other))
+        whole += replica_set_must_hold(r, other);
+        if (v.loss >= DAMAGE_UNFLUSHED && whole > dropped)
             v.unsafe = "may have lost records that another in-sync or eligible replica holds";
         else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK && (r->filled & bit(other)))
             v.unsafe = "has lost its log, while another replica has one";

@@ -70,9 +70,23 @@ static void note(struct operation *op, enum sim_note_kind kind, int error)
     client_note(op->client, &n);
 }
 
+// A run without its topics would test little, so the operator asks for them again, as a new operation.
+static void create_again(struct operation *op)
+{
+    op->admin.number = ++op->client->load->operations;
+    op->admin.topic_id = UUID_ZERO;
+    op->noted = false;
+    operation_retry(op);
+}
+
 void operation_outcome(struct operation *op, int error)
 {
     struct operation **at = &state_of(op->client)->first;
+    if (error == -1 && op->admin.kind == ADMIN_CREATE && op->client == op->client->load->operator_client) {
+        note(op, NOTE_ADMIN_ANSWER, error);
+        create_again(op);
+        return;
+    }
     while (*at != op)
         at = &(*at)->next;
     *at = op->next;
