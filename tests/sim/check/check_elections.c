@@ -14,8 +14,9 @@
 
 struct elections {
     struct sim *sim;
-    size_t seen;        // committed batches that were looked at
-    bool unclean_asked; // by the operator, after the faults
+    size_t seen;                            // committed batches that were looked at
+    bool unclean_asked;                     // by the operator, after the faults
+    broker_epoch diskless[REPLICA_SET_IDS]; // the registration whose disk was replaced; 0: none
 };
 
 static void *make(struct sim *s)
@@ -31,6 +32,12 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
     struct ledger_partition *p = sim_ledger_add(ledger, image_topic(img, topic), index);
     const struct image_partition *now = image_partition(img, topic, index);
+    // Until such a broker registers again, it may be given more replicas on the disk that is gone.
+    for (unsigned i = 0; i < now->replicas_count; i++) {
+        const struct image_broker *b = image_broker(img, partition_replicas(now)[i]);
+        if (b && b->epoch == e->diskless[b->id])
+            replica_set_damage(&p->replicas, img, b->id, DAMAGE_OLD_DISK);
+    }
     bool unclean_allowed = e->unclean_asked && replica_set_lost_a_disk(&p->replicas);
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
@@ -92,6 +99,12 @@ static void note(void *state, const struct sim_note *n)
 {
     struct elections *e = state;
     e->unclean_asked |= n->kind == NOTE_ADMIN_SENT && n->admin->kind == ADMIN_ELECT_UNCLEAN;
+    if (n->kind != NOTE_DISK_CHANGED)
+        return;
+    const struct image_broker *b =
+        image_broker(sim_reference_image(sim_checks_reference(e->sim->checks)), n->node->id);
+    if (b)
+        e->diskless[b->id] = b->epoch;
 }
 
 const struct sim_checker check_elections = {

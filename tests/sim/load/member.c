@@ -57,7 +57,7 @@ bool member_succeeded(struct member *m, int error)
     if (error == KE_UNKNOWN_MEMBER_ID)
         m->id[0] = 0;
     if (error == KE_UNKNOWN_MEMBER_ID || error == KE_ILLEGAL_GENERATION || error == KE_FENCED_MEMBER_EPOCH ||
-        error == KE_REBALANCE_IN_PROGRESS)
+        error == KE_REBALANCE_IN_PROGRESS || error == KE_GROUP_ID_NOT_FOUND)
         member_revoke(m);
     return false;
 }

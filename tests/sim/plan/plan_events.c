@@ -249,7 +249,7 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_RECORDS_DELETE:
         return p->topics > 0;
     case PLAN_LOG_DIR_MOVE:
-        return false && plan_is_replicated(p) && p->log_dirs > 1;
+        return plan_is_replicated(p) && p->log_dirs > 1;
     case PLAN_DRAIN:
         return plan_is_replicated(p) && plan_brokers(p) > p->replicas;
     case PLAN_REBALANCE:
