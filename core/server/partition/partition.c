@@ -288,13 +288,18 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
 {
     mutex_lock(&p->lock);
     log_offset before = p->state.high_watermark;
+    bool leads_on = p->state.role == REPLICA_LEADER && a->epoch - 1 == p->state.epoch;
     enum partition_change change = partition_state_apply(&p->state, a, now);
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.
         if (change == PARTITION_CHANGE_LEADER) {
             (void)plog_assign_epoch(p->log, p->state.epoch, p->state.log_end, NULL);
         }
-        if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {
+        if (change == PARTITION_CHANGE_LEADER && leads_on) {
+            // A reassignment raises the epoch. Failing the appends that wait would make producers repeat
+            // them.
+            partition_wake_watches_locked(p, 0, true, wl);
+        } else if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {
             partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
         }
         if (p->state.high_watermark != before) {

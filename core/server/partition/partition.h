@@ -84,7 +84,7 @@ struct partition_ack {
     struct waiter *waiter;       // woken when it is done
     struct partition *partition; // whose; one reference of the owner
     log_offset last_offset;      // wait until the high watermark, or the flushed offset, is above it
-    leader_epoch epoch;          // epoch that it was appended in; a newer one ends the wait
+    leader_epoch epoch;          // epoch that it was appended in; losing the leadership ends the wait
     int16_t error;               // enum kafka_error once done; PARTITION_ACK_PENDING while it waits
 };
 #define PARTITION_ACK_PENDING (-2) // no error of the protocol

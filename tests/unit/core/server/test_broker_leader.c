@@ -308,6 +308,16 @@ static void a_waiting_produce_gets_the_new_leader_as_a_hint(void **state)
     assert_int_equal(out->node_endpoints[0].node_id, FOLLOWER);
 }
 
+static void a_produce_goes_on_waiting_when_only_the_epoch_rises(void **state)
+{
+    client_send_produce(client, TOPIC, 0, -1, fixture_batch(&f, 1, -1, -1));
+    world_run(f.world, 20);
+    fixture_change(&f, lead_again);
+    assert_false(client_has_reply(client));
+    (void)fetch_from(&follower, 1);
+    assert_int_equal(produce_response()->error_code, KE_NONE);
+}
+
 static void a_partition_that_moved_away_is_not_reported_as_unknown(void **state)
 {
     client_send_produce(client, TOPIC, 0, -1, fixture_batch(&f, 1, -1, -1));
@@ -424,6 +434,7 @@ int main(void)
         LEADER_TEST(a_consumer_is_sent_to_the_follower_in_its_rack),
         LEADER_TEST(a_waiting_fetch_gets_the_new_leader_as_a_hint),
         LEADER_TEST(a_waiting_produce_gets_the_new_leader_as_a_hint),
+        LEADER_TEST(a_produce_goes_on_waiting_when_only_the_epoch_rises),
         LEADER_TEST(a_partition_that_moved_away_is_not_reported_as_unknown),
         LEADER_TEST(a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed),
         LEADER_TEST(list_offsets_refuses_a_partition_named_twice),

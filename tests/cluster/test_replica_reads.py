@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What consumers see of a replicated partition: deletions across a failover, and the replica in their rack."""
+import json
+
+from confluent_kafka import Consumer, TopicPartition
+
+import kraft
+import replicated
+import wire
+
+EARLIEST = -2
+SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+
+
+def log_start(node):
+    def answer():
+        with wire.Client(node.port) as client:
+            error, _, offset = client.list_offset('t', EARLIEST)
+        return error == wire.NONE and [offset]
+    return kraft.wait_for('the log start', answer)[0]
+
+
+def test_an_acknowledged_deletion_survives_a_new_leader_and_its_kill(cluster):
+    brokers = replicated.start(cluster, brokers=2)
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch([b'a', b'b', b'c']))
+    with wire.Client(brokers[11].port) as client:
+        assert client.delete_records('t', 2) == (2, wire.NONE)
+    brokers[11].kill()
+    assert log_start(brokers.wait_leader('t')) == 2
+    brokers[12].kill()
+    brokers[12].start()
+    assert log_start(brokers.wait_leader('t')) == 2
+
+
+def test_a_consumer_reads_from_the_follower_in_its_rack(cluster):
+    brokers = replicated.start(cluster, brokers=2, extra={'replica.selector.class': SELECTOR})
+    follower = brokers[12]
+    follower.stop()
+    follower.extra = {**follower.extra, 'broker.rack': 'near'}
+    follower.write_config()
+    follower.start()
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch([b'a']))
+    stats = {}
+    consumer = Consumer({'bootstrap.servers': brokers.bootstrap, 'group.id': 'unused', 'enable.auto.commit': False,
+                         'client.rack': 'near', 'statistics.interval.ms': 50,
+                         'stats_cb': lambda text: stats.update(json.loads(text))})
+    try:
+        consumer.assign([TopicPartition('t', 0, 0)])
+        assert consumer.poll(30).value() == b'a'
+
+        def source():
+            consumer.poll(0.05)
+            return stats.get('topics', {}).get('t', {}).get('partitions', {}).get('0', {}).get('broker')
+        kraft.wait_for('fetches from the follower', lambda: source() == 12)
+        brokers.produce('t', wire.batch([b'b']))
+        assert consumer.poll(30).value() == b'b'
+    finally:
+        consumer.close()
