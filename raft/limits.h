@@ -38,6 +38,7 @@
     (1u << 20) // an active segment above this is rolled when a snapshot was made, so that it can be pruned
 #define RAFT_TAKE_OVER_RETRY_MS 5              // pause between attempts to stand at once
 #define RAFT_TAKE_OVER_RANK_MS 50              // head start of each rank before the next one
+#define RAFT_TAKE_OVER_AGAIN_MS 300            // per rank, until a split vote is repeated
 #define RAFT_TAKE_OVER_TRIES 20                // attempts before the election timeout is left to do it
 #define RAFT_MARK_SYNC_MS 1000                 // the mark is synced this often
 #define RAFT_SNAPSHOT_BATCH_BYTES (512u << 10) // a batch of a checkpoint is ended past this

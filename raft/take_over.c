@@ -23,6 +23,29 @@ static bool is_vacant(const struct quorum *q, raft_id gone)
             q->raft.follower_state.current_leader.id == gone);
 }
 
+// Members with a lower id that are connected stand before us.
+static uint64_t own_rank(struct quorum *q, raft_id leader)
+{
+    uint64_t rank = 0;
+    const struct voter_set *set = quorum__voters(q);
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        const struct quorum_server *s = &set->servers[i];
+        const struct peer *p = transport_peer(q, s->id);
+        if (s->role == RAFT_VOTER && s->id != leader && s->id < q->self && p && transport_connected(p))
+            rank++;
+    }
+    return rank;
+}
+
+// A slow disk can outlast the head start, and the vote splits. The second round then comes soon, by rank.
+static void shorten_candidacy(struct quorum *q)
+{
+    unsigned *timeout_ms = &q->raft.candidate_state.randomized_election_timeout;
+    uint64_t soon_ms = RAFT_TAKE_OVER_AGAIN_MS * (1 + own_rank(q, q->takeover_leader));
+    if (q->raft.state == RAFT_CANDIDATE && soon_ms < *timeout_ms)
+        *timeout_ms = (unsigned)soon_ms;
+}
+
 static void take_over_fire(struct node_timer *t)
 {
     struct quorum *q = LIST_ENTRY(t, struct quorum, takeover_timer);
@@ -37,20 +60,7 @@ static void take_over_fire(struct node_timer *t)
     m.timeout_now.last_log_index = raft_last_index(&q->raft);
     m.timeout_now.last_log_term = (raft_term)mlog_epoch_of_index(q->log_store, m.timeout_now.last_log_index);
     quorum__deliver(q, &m, q->takeover_leader);
-}
-
-// Members with a lower id that are connected stand before us.
-static uint64_t own_delay_ms(struct quorum *q, raft_id leader)
-{
-    uint64_t rank = 0;
-    const struct voter_set *set = quorum__voters(q);
-    for (uint32_t i = 0; set && i < set->count; i++) {
-        const struct quorum_server *s = &set->servers[i];
-        const struct peer *p = transport_peer(q, s->id);
-        if (s->role == RAFT_VOTER && s->id != leader && s->id < q->self && p && transport_connected(p))
-            rank++;
-    }
-    return rank * RAFT_TAKE_OVER_RANK_MS;
+    shorten_candidacy(q);
 }
 
 void quorum__leader_process_gone(struct quorum *q, raft_id gone)
@@ -62,7 +72,7 @@ void quorum__leader_process_gone(struct quorum *q, raft_id gone)
     q->takeover_leader = gone;
     q->takeover_tries = 0;
     q->takeover_timer.fire = take_over_fire;
-    node_timer_start(q->opts.loop, &q->takeover_timer, own_delay_ms(q, gone));
+    node_timer_start(q->opts.loop, &q->takeover_timer, own_rank(q, gone) * RAFT_TAKE_OVER_RANK_MS);
 }
 
 void quorum__take_over_stop(struct quorum *q)

@@ -322,6 +322,8 @@ static void link_is_ready(struct link *l, const struct wire_hello *h)
     if (l->outgoing) {
         p->gone_suspected = false;
         p->retry_ms = 0;
+    } else {
+        dial(p); // it is up, and only our own link can show that it has died
     }
     log_debug(l->q->log, "raft", "connected to a member", "node=%d outgoing=%d", (int)h->node,
               (int)l->outgoing);

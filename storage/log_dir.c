@@ -353,6 +353,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     hmap_init(&d->gone, HMAP_SLICE);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_DIR_LOCK_NAME, path);
+    struct vfs_stat st = {.fs = 0};
+    bool never_locked = d->fs->ops->stat(d->fs, path, &st) == ERR_NOTFOUND;
     rc = d->fs->ops->lock(d->fs, path, &d->lock);
     if (rc == ERR_LOCKED)
         rc = err_set(msg, rc,
@@ -373,7 +375,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         dir_free(d);
         return rc;
     }
-    struct vfs_stat st = {.fs = 0};
+    d->was_blank = never_locked && !d->was_clean && d->saved.count == 0;
     (void)d->fs->ops->stat(d->fs, d->path, &st);
     d->device = st.fs;
     log_dir__path(d, LOG_DIR_DOUBT_NAME, path);

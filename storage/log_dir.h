@@ -74,6 +74,11 @@ int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir
 // "TOPIC-N" with N a number without sign or leading zeros; the last dash counts. False: no such name.
 bool log_dir_parse_name(const char *name, char topic[250], partition_id *partition, enum log_dir_kind *kind);
 
+// For a partition that was assigned to this directory before this start and has no folder: whether it may
+// have had records. (An empty one has no folder either.) True if the checkpoints say so, or were wiped with
+// it.
+bool log_dir_misses(struct log_dir *d, const char *topic, partition_id partition);
+
 // All logs were opened: from now on a clean stop may be marked (KAFKA-15375).
 void log_dir_loaded(struct log_dir *d);
 

@@ -53,6 +53,7 @@ struct log_dir {
     struct hmap gone;                // name -> struct log_dir_gone: the checkpoint files may still have it
     bool rewritten;                  // the checkpoint files are no longer those of the start
     bool was_clean;                  // the clean-stop mark was there
+    bool was_blank;                  // no server had used it before this start
     bool has_manifest;               // `saved` has what its partitions hold: no need to look at them
     bool in_doubt;                   // the page cache may hold what the disk never got
     bool checkpoint_bad;             // the recovery points could not be read

@@ -314,6 +314,13 @@ static void on_registered(void *data, broker_epoch epoch)
     atomic_store(&s->broker.epoch, epoch);
 }
 
+// Unfencing can make this broker a leader, so the controller must first know which logs it has lost.
+static bool may_unfence(void *data)
+{
+    struct server *s = data;
+    return !dir_assignments_reporting_loss(s->dirs);
+}
+
 static void close_lines(struct server *s)
 {
     struct errmsg msg = {.text = ""};
@@ -428,6 +435,7 @@ void server_broker_start(struct server *s)
                                       .incarnation = s->incarnation,
                                       .min_isr = c->min_insync_replicas,
                                       .controlled_shutdown = c->controlled_shutdown,
+                                      .may_unfence = may_unfence,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle_dirs = dirs;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS"""
 import functools
+import select
 import sys
 import time
 
@@ -15,6 +16,10 @@ def report(sent, error, message):
 def main(bootstrap, topic, partitions):
     producer = confluent_kafka.Producer({'bootstrap.servers': bootstrap})
     while True:
+        if select.select([sys.stdin], [], [], 0)[0] and sys.stdin.read(1):
+            producer = confluent_kafka.Producer({'bootstrap.servers': bootstrap})
+            producer.list_topics(topic, 30)
+            print('renewed', flush=True)
         for partition in range(int(partitions)):
             producer.produce(topic, b'v', partition=partition, on_delivery=functools.partial(report, time.monotonic_ns()))
         due = time.monotonic() + 0.005

@@ -55,7 +55,7 @@ def others(trio, node):
     return [n for n in trio.nodes if n is not node]
 
 
-def restore(trio, topic):
+def restore(trio, topic, settle=SETTLE_SECONDS):
     """Starts what is down and gives all leaders back."""
     for node in trio.nodes:
         if not node.process:
@@ -67,21 +67,29 @@ def restore(trio, topic):
         admin(trio, 'topics', 'elect')
         return all(p.leader == p.replicas[0] for node in trio.nodes for p in trio.partitions(topic, node))
     wait('preferred leaders', balanced, 0.02)
-    time.sleep(SETTLE_SECONDS)
+    time.sleep(settle)
 
 
 class StockProducer:
     """A process that prints the times of its acks."""
 
     def __init__(self, command):
-        self.acks = []
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        self.acks, self.renewed = [], threading.Event()
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         threading.Thread(target=self.collect, daemon=True).start()
 
     def collect(self):
         for line in self.process.stdout:
             if re.fullmatch(r'\d+ \d+ \d+\n', line):
                 self.acks.append(tuple(map(int, line.split())))
+            elif line == 'renewed\n':
+                self.renewed.set()
+
+    def renew(self):
+        """Clients remember failed connections for ten seconds, so each kill gets new ones."""
+        self.renewed.clear()
+        print(file=self.process.stdin, flush=True)
+        assert self.renewed.wait(START_SECONDS)
 
     def first_ack(self, partition, sent_after):
         def found():
@@ -96,11 +104,14 @@ class StockProducer:
 
 def kill_under(trio, producers, victim):
     """The pause of each producer."""
+    for producer in producers:
+        producer.renew()
     now = time.monotonic_ns()
     for producer in producers:
         for index in range(3):
             producer.first_ack(index, now)
         producer.acks.clear()
+    time.sleep(SETTLE_SECONDS)
     partition = next(p.index for p in trio.partitions('a0') if p.leader == victim.id)
     killed = time.monotonic_ns()
     victim.end(signal.SIGKILL)
@@ -117,7 +128,7 @@ def stock_clients(bench, trio):
         producers = [stack.enter_context(contextlib.closing(StockProducer([*command, trio.bootstrap, 'a0', '3'])))
                      for command in commands.values()]
         for kill in range(bench.opts.pairs if trio.name == 'kafka' else scaled(bench, 100)):
-            restore(trio, 'a0')
+            restore(trio, 'a0', settle=0)
             active = active_controller(trio)
             pauses.append(kill_under(trio, producers, active if kill % 2 else others(trio, active)[kill // 2 % 2]))
     for client, values in zip(commands, zip(*pauses, strict=True), strict=True):

@@ -2,6 +2,9 @@
 """Elections among real processes: kills, restarts, empty disks, leader balance."""
 import json
 import shutil
+from pathlib import Path
+
+import pytest
 
 import kraft
 import quorum
@@ -27,6 +30,17 @@ def replace_disk(cluster, node):
     node.format(cluster.cluster_id, '--no-initial-controllers')
 
 
+def delete_folder(_cluster, node):
+    shutil.rmtree(Path(node.data, 't-0'))
+
+
+def wipe_but_keep_the_directory_id(cluster, node):
+    meta = Path(node.data, 'meta.properties')
+    identity = meta.read_text()
+    replace_disk(cluster, node)
+    meta.write_text(identity)
+
+
 def elect(node, *options):
     return json.loads(kraft.admin(node.address, 'topics', 'elect', '--topic', 't', '--output', 'json', *options).stdout)
 
@@ -41,12 +55,13 @@ def test_a_broker_with_an_empty_disk_catches_up_and_gets_its_leadership_back(clu
     assert brokers.produce('t', wire.batch()) == 2
 
 
-def test_the_last_leader_does_not_erase_its_followers_after_losing_its_disk(cluster):
+@pytest.mark.parametrize('lose', [replace_disk, delete_folder, wipe_but_keep_the_directory_id])
+def test_the_last_leader_does_not_erase_its_followers_after_losing_its_log(cluster, lose):
     brokers = start(cluster)
     stored = brokers.wait_equal('t', [11, 12])
     brokers[12].stop()
     brokers[11].stop()
-    replace_disk(cluster, brokers[11])
+    lose(cluster, brokers[11])
     brokers[11].start()
     controller = brokers.controllers[0]
     kraft.wait_for('warning', lambda: 'a replica lost its log' in controller.log_tail())

@@ -48,7 +48,7 @@ static bool is_gone(struct controller_node *cn, const struct image_broker *b,
         return false; // it outlived the refusal
     if (!session->contacted && link == QUORUM_LINK_NONE && now < cn->sessions.started + SEARCH_GRACE_US)
         return false;
-    return now >= refused + RECONNECT_GRACE_US && now >= session->disconnected + RECONNECT_GRACE_US;
+    return now >= (session->disconnected ? session->disconnected : refused) + RECONNECT_GRACE_US;
 }
 
 void controller_node_fence_gone_brokers(struct controller_node *cn)

@@ -160,7 +160,8 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
     q.broker_id = lc->opts.id;
     q.broker_epoch = lc->epoch;
     q.current_metadata_offset = lc->replayed;
-    q.want_fence = lc->replayed < lc->epoch;
+    q.want_fence =
+        lc->replayed < lc->epoch || (lc->state == LC_CATCHING_UP && !lc->opts.may_unfence(lc->opts.data));
     q.want_shut_down = lc->state == LC_STOPPING;
     q.offline_log_dirs = lc->offline;
     q.offline_log_dirs_count = (int32_t)lc->offline_count;

@@ -40,6 +40,7 @@ struct broker_lifecycle_opts {
     uint32_t heartbeat_ms;                              // broker.heartbeat.interval.ms
     uint32_t registration_timeout_ms;                   // initial.broker.registration.timeout.ms
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
+    bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*stopped)(void *data);                        // controlled shutdown is over
     void *data;                                         // first argument
 };

@@ -34,6 +34,7 @@ struct dir_assignments {
     struct controller_channel *ch;  // to the active controller
     struct list waiting, sent;      // struct assignment
     struct channel_request request; // carries `sent`
+    atomic_uint losses;             // assignments to UUID_DIR_LOST that the controller has not taken yet
     struct node_timer timer;        // gathers, and waits after a failure
 };
 
@@ -82,6 +83,8 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     q.broker_id = d->broker->settings.id;
     q.broker_epoch = atomic_load(&d->broker->epoch);
     q.directories = arena_alloc(&arena, (d->broker->settings.log_dirs_count + 1) * sizeof *q.directories);
+    if (dir_assignments_reporting_loss(d)) // first, because the same replica may get a new directory next
+        (void)find_dir(&q, UUID_DIR_LOST);
     LIST_FOR_EACH(n, &d->sent)
     add(&q, LIST_ENTRY(n, struct assignment, link), &arena, count);
     int err = kp_assign_replicas_to_dirs_request_encode(&q, out, version);
@@ -91,8 +94,12 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
 
 static void drop_all(struct list *l)
 {
-    for (struct list_node *n = list_pop(l); n; n = list_pop(l))
-        mem_free(LIST_ENTRY(n, struct assignment, link));
+    for (struct list_node *n = list_pop(l); n; n = list_pop(l)) {
+        struct assignment *a = LIST_ENTRY(n, struct assignment, link);
+        if (uuid_equal(a->dir, UUID_DIR_LOST))
+            (void)atomic_fetch_sub(&a->owner->losses, 1);
+        mem_free(a);
+    }
 }
 
 static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
@@ -179,5 +186,12 @@ void dir_assignments_add(struct dir_assignments *d, struct uuid topic_id, partit
     a->partition = partition;
     a->dir = dir;
     a->hop.run = arrive;
+    if (uuid_equal(dir, UUID_DIR_LOST))
+        (void)atomic_fetch_add(&d->losses, 1);
     node_loop_post(d->loop, &a->hop);
+}
+
+bool dir_assignments_reporting_loss(const struct dir_assignments *d)
+{
+    return atomic_load(&d->losses) > 0;
 }

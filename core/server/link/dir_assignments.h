@@ -15,5 +15,7 @@ void dir_assignments_free(struct dir_assignments *d);
 // broker_ops.assign_replica_dir. Any thread. Said again until the controller has taken it.
 void dir_assignments_add(struct dir_assignments *d, struct uuid topic_id, partition_id partition,
                          struct uuid dir);
+// Whether the controller has yet to learn of a replica that was assigned to UUID_DIR_LOST.
+bool dir_assignments_reporting_loss(const struct dir_assignments *d);
 
 #endif

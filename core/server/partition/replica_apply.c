@@ -181,6 +181,29 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
 }
 
 // NULL: the walk was abandoned.
+// At startup: tells the controller of a replica whose folder was deleted, so that it cannot lead and erase
+// the other replicas. The controller notices a replaced directory by itself.
+static bool report_if_deleted(struct replica_manager *m, const struct delta_partition *d, const char *name,
+                              struct uuid wanted)
+{
+    if (m->seen_image || d->after->replicas_count == 1 || uuid_is_reserved(wanted)) {
+        return false;
+    }
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
+    unsigned dir = find_dir(m, wanted);
+    const struct broker_ops *ops = m->broker->ops;
+    if (dir == m->dirs_count || !replica_manager_dir_is_online(m, dir) ||
+        hmap_get(&m->stored, slice_str(key)) || !log_dir_misses(m->dirs[dir].dir, name, d->index) || !ops ||
+        !ops->assign_replica_dir) {
+        return false;
+    }
+    log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s", key);
+    struct uuid id = topic_id(d->topic), lost = UUID_DIR_LOST;
+    ops->assign_replica_dir(m->broker, &id, d->index, &lost);
+    return true;
+}
+
 static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
 {
@@ -188,6 +211,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct uuid id = topic_id(d->topic);
     struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
     char *name = slice_dup_str(topic_name(d->topic));
+    bool deleted = report_if_deleted(m, d, name, wanted);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
     if (log == NULL) {
@@ -210,7 +234,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     if (a->abandoned) {
         return NULL;
     }
-    if (log != NULL && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
+    if (log != NULL && (deleted || !uuid_equal(m->dirs[dir].id, wanted)) && m->broker->ops != NULL &&
         m->broker->ops->assign_replica_dir != NULL) {
         m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
     }

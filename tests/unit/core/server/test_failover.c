@@ -79,6 +79,22 @@ static void a_first_candidate_with_a_short_log_does_not_delay_the_election(void 
     nodes_free(&n);
 }
 
+static void a_split_vote_is_repeated_before_the_election_timeout(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 8, 3, 0, false, NULL);
+    start_all(&n);
+    struct sim_node *leader = nodes_active(&n);
+    struct world_host *a = n.node[leader->id % 3].host, *b = n.node[(leader->id + 1) % 3].host;
+    world_set_link_us(n.world, a, b, 80000, 80000);
+    world_set_link_us(n.world, b, a, 80000, 80000);
+    node_crash(leader, false);
+    assert_false(nodes_wait_active(&n, 250));
+    world_heal(n.world);
+    assert_true(nodes_wait_active(&n, 500));
+    nodes_free(&n);
+}
+
 static void an_address_that_leads_elsewhere_never_gets_a_broker_fenced(void **state)
 {
     static const char *const addresses[] = {"n1:9999", "n12:9092"}; // nobody, and another broker
@@ -192,7 +208,7 @@ static void metadata_is_held_only_once_when_no_election_follows(void **state)
     mono_us killed = world_now(n.world);
     for (int i = 0; i < 10; i++)
         assert_int_equal(leader_in(metadata(bystander, 1)), 11);
-    assert_in_range(world_now(n.world) - killed, 200000, 400000);
+    assert_in_range(world_now(n.world) - killed, 450000, 650000);
     nodes_free(&n);
 }
 
@@ -288,6 +304,7 @@ int main(void)
         cmocka_unit_test(a_killed_node_is_fenced_at_once_whatever_its_role),
         cmocka_unit_test(a_broker_that_dies_with_the_active_controller_is_fenced_by_the_next),
         cmocka_unit_test(a_first_candidate_with_a_short_log_does_not_delay_the_election),
+        cmocka_unit_test(a_split_vote_is_repeated_before_the_election_timeout),
         cmocka_unit_test(an_address_that_leads_elsewhere_never_gets_a_broker_fenced),
         cmocka_unit_test(a_refusing_broker_that_still_heartbeats_is_not_fenced),
         cmocka_unit_test(the_first_metadata_after_a_kill_names_the_new_leader_and_lists_the_old),
