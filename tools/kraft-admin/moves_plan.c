@@ -197,6 +197,27 @@ static int report_brokers(const struct draft *d, json_t *report)
     return ADMIN_OK;
 }
 
+// min.insync.replicas is capped by the number of replicas, and a move raises that number before the ISR
+// grows.
+static void warn_of_write_pauses(const struct draft *d)
+{
+    const topic_info *last = NULL;
+    for (int32_t i = 0; i < d->input.partitions_count; i++) {
+        const struct planner_partition *p = &d->input.partitions[i];
+        const topic_info *topic = d->chosen[i].topic;
+        if (topic == last || p->replicas.count >= topic->min_insync_replicas ||
+            broker_list_missing(p->target, p->replicas) == 0)
+            continue;
+        last = topic;
+        (void)admin_refused(
+            d->a,
+            "warning: " SLICE_FMT
+            " has fewer replicas than min.insync.replicas=%d, so a partition rejects acks=all while it is "
+            "copied. To avoid that, set the topic's min.insync.replicas to %d for the move.",
+            SLICE_ARG(topic->name), topic->min_insync_replicas, p->replicas.count);
+    }
+}
+
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
                json_t *report)
 {
@@ -213,6 +234,7 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;
     collect_moves(&d, request, report);
+    warn_of_write_pauses(&d);
     return report_brokers(&d, report);
 }
 
