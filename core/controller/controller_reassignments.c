@@ -36,7 +36,7 @@ static struct refusal check_target(struct controller *c, const struct image_part
     if (p->replicas_count + broker_list_missing(target, PARTITION_LIST(p, replicas)) > IMAGE_REPLICAS_MAX)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
                                   "Old and new replicas together must not exceed %d.", IMAGE_REPLICAS_MAX);
-    int32_t factor = p->replicas_count - p->adding_count;
+    int32_t factor = p->replicas_count - p->removing_count;
     if (!allow_factor_change && target.count != factor)
         return controller__refuse(
             c, KE_INVALID_REPLICATION_FACTOR,
@@ -63,7 +63,8 @@ static struct refusal alter(struct controller *c, const struct image_topic *t, c
     if (no.code != KE_NONE)
         return no;
     reassignment__start(c, t, in->partition_index, BROKER_LIST(in, replicas), records);
-    if (in->replicas_count != p->replicas_count - p->adding_count && records->count < CONTROLLER_RECORDS_MAX)
+    if (in->replicas_count != p->replicas_count - p->removing_count &&
+        records->count < CONTROLLER_RECORDS_MAX)
         topic_growth__stop(c->image, topic_id(t), records);
     return no;
 }

@@ -72,8 +72,7 @@ struct refusal reassignment__cancel(struct controller *c, const struct image_top
 {
     const struct image_partition *p = topic_partition(t, index);
     if (!partition_reassigning(p))
-        return controller__refuse(c, KE_NO_REASSIGNMENT_IN_PROGRESS,
-                                  "The partition is not being reassigned.");
+        return (struct refusal){KE_NO_REASSIGNMENT_IN_PROGRESS, SLICE_NULL};
     struct broker_list replicas = reassignment__original(c->arena, p);
     struct broker_list isr = broker_list_minus(c->arena, PARTITION_LIST(p, isr), PARTITION_LIST(p, adding));
     if (replicas.count == 0 || (isr.count == 0 && !controller__unclean_allowed(c, t)))

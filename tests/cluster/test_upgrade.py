@@ -144,3 +144,21 @@ def test_rolling_upgrade(cluster, old_tools, monkeypatch, last):
     latecomer.format(cluster.cluster_id, '--no-initial-controllers')
     restart_as(latecomer, old_tools / 'kraft-server')
     assert_gate_names(nodes[0], 'Broker 13')
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(900)
+def test_old_topics_get_more_replicas_and_old_brokers_read_the_plan(cluster, old_tools):
+    (controller,), (first, second, latecomer) = quorum.build(cluster, 1, 3, extra=replicated.SETTINGS)
+    first.program = latecomer.program = old_tools / 'kraft-server'
+    start_all([controller, first, second])
+    brokers = replicated.Brokers([first, second])
+    brokers.create_topic('t', [[11]])
+    brokers.produce('t', wire.batch())
+    grow = ['topics', 'alter', '--topic', 't', '--replication-factor', '2', '--throttle', '1MB', '--wait']
+    assert 'older Kraft' in kraft.admin(first.address, *grow, check=False).stderr
+    assert 'Broker 11 runs an older' in kraft.admin(second.address, *grow, check=False).stderr
+    restart_as(first, kraft.tool('kraft-server'))
+    kraft.admin(second.address, *grow)
+    brokers.wait_equal('t', [11, 12])
+    assert replicated.partitions(latecomer.start(), 't')[0].isr == [11, 12]

@@ -109,8 +109,17 @@ static enum kafka_error play_step(struct cluster *k, const json_t *step)
         .error_code;
 }
 
-// Kafka leaves brokers in the ELR that are no longer replicas; Kraft must not.
-static bool matches(struct cluster *k, const json_t *want)
+// Kafka leaves brokers in the ELR that are no longer replicas; Kraft must not. A record that does nothing but
+// remove those raises Kafka's partition epoch and has no counterpart.
+static bool only_clears_stale_elr(struct cluster *k, const json_t *before, const json_t *step)
+{
+    const json_t *record = json_object_get(step, "record");
+    struct broker_list elr = list(k, before, "elr");
+    return json_object_size(record) == 1 && json_object_get(record, "eligibleLeaderReplicas") &&
+           broker_list_missing(elr, list(k, before, "replicas")) == elr.count;
+}
+
+static bool matches(struct cluster *k, const json_t *want, int records_saved)
 {
     const struct image_partition *p = cluster_part(k, "t", 0);
     struct broker_list elr = list(k, want, "elr");
@@ -124,7 +133,7 @@ static bool matches(struct cluster *k, const json_t *want)
            broker_list_equal(PARTITION_LIST(p, last_elr), list(k, want, "last_known_elr")) &&
            p->elr_count == elr.count && broker_list_missing(elr, PARTITION_LIST(p, elr)) == 0 &&
            p->leader == number(want, "leader") && p->epoch == number(want, "leader_epoch") &&
-           p->partition_epoch == number(want, "partition_epoch") &&
+           p->partition_epoch + records_saved == number(want, "partition_epoch") &&
            says(want, "recovery", p->recovery ? "RECOVERING" : "RECOVERED");
 }
 
@@ -142,15 +151,16 @@ static int play_case(const json_t *row, int *differences)
     cluster_brokers(&k, 0, list(&k, row, "brokers").count - 1);
     struct broker_list replicas = list(&k, want, "replicas");
     cluster_create_on(&k, "t", replicas.ids, replicas.count);
-    assert_true(matches(&k, want));
-    int played = 0;
+    assert_true(matches(&k, want, 0));
+    int played = 0, records_saved = 0;
     for (; (step = json_array_get(json_object_get(row, "steps"), (size_t)played)) != NULL; played++) {
         if ((json_is_true(json_object_get(step, "over_running")) && says(step, "error", "NONE")) ||
             says(step, "error", "UNKNOWN_SERVER_ERROR"))
             break;
         const char *error = kafka_error_name(play_step(&k, step));
+        records_saved += only_clears_stale_elr(&k, want, step);
         want = json_object_get(step, "after") ? json_object_get(step, "after") : want;
-        if (!says(step, "error", error) || !matches(&k, want)) {
+        if (!says(step, "error", error) || !matches(&k, want, records_saved)) {
             print_error("case %d differs at step %d (%s)\n", number(row, "case"), played, error);
             ++*differences;
             break;
