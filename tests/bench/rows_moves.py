@@ -36,9 +36,9 @@ def compact(items):
     return bytes([len(items) + 1]) + (items.encode() if isinstance(items, str) else b''.join(items))
 
 
-def call_flexible(client, api, body):
-    """Version 0 of an API whose response starts with a throttle time and an error code; returns the rest."""
-    answer = client.call(api, 0, NO_TAGS + body + NO_TAGS)
+def call_flexible(client, api, body, version=0):
+    """Calls an API whose response starts with a throttle time and an error code; returns the rest."""
+    answer = client.call(api, version, NO_TAGS + body + NO_TAGS)
     _tags, _throttle, error = answer.take('b'), answer.i32(), answer.i16()
     if error:
         raise SystemExit(f'API {api}: error {error}')
@@ -54,7 +54,8 @@ def register(client, node, broker):
     listener = compact('PLAINTEXT') + compact(HOST) + struct.pack('>Hh', node.controller_port, 0) + NO_TAGS
     features = [compact(name) + struct.pack('>hh', 0, level) + NO_TAGS for name, level in FEATURES.items()]
     body = struct.pack('>i', broker) + compact(node.cluster_id) + uuid.uuid4().bytes + compact([listener]) + compact(features)
-    epoch = call_flexible(client, BROKER_REGISTRATION, body + compact(f'rack{broker % 5}')).i64()
+    body += compact(f'rack{broker % 5}') + struct.pack('?', False) + compact([uuid.uuid4().bytes])
+    epoch = call_flexible(client, BROKER_REGISTRATION, body, version=2).i64()
     heartbeat = struct.pack('>iqq??', broker, epoch, epoch, False, False)
     call_flexible(client, BROKER_HEARTBEAT, heartbeat)
     return heartbeat
