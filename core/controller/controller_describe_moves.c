@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
 #include "core/controller/drain.h"
+#include "core/controller/lost_logs.h"
 #include "core/controller/plan_runner.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "core/protocol/gen/describe_move_plan_response.h"
@@ -22,15 +23,18 @@ static void describe_brokers(struct controller *c, struct kp_describe_replicas_r
                 (int64_t)(c->now - controller_session_of(c->sessions, b->id, b->epoch)->heard) / 1000};
 }
 
-static void describe_partition(struct controller *c, const struct image_partition *p,
+static void describe_partition(struct controller *c, const struct image_topic *t,
                                struct kp_describe_replicas_response_partition *out)
 {
-    struct broker_list offline = broker_list_create(c->arena, p->replicas_count);
-    for (uint32_t i = 0; i < p->replicas_count; i++) {
-        const struct image_broker *b = partition_in_isr(p, p->ids[i]) && p->leader != LEADER_NONE
-                                           ? NULL
-                                           : image_broker(c->image, p->ids[i]);
-        if (b && !image_broker_dir_online(b, partition_directory(p, i)))
+    const struct image_partition *p = topic_partition(t, out->partition_index);
+    int32_t suspects = p->leader == LEADER_NONE || p->isr_count < p->replicas_count ? p->replicas_count : 0;
+    struct broker_list offline = broker_list_create(c->arena, suspects),
+                       lost = broker_list_create(c->arena, suspects);
+    for (int32_t i = 0; i < suspects; i++) {
+        const struct image_broker *b = image_broker(c->image, partition_replicas(p)[i]);
+        if (b && p->leader == LEADER_NONE && lost_log(c->image, t, out->partition_index, b->id))
+            lost.ids[lost.count++] = b->id;
+        else if (b && !image_broker_dir_online(b, partition_directory_of(p, b->id)))
             offline.ids[offline.count++] = b->id;
     }
     out->leader = p->leader;
@@ -42,6 +46,7 @@ static void describe_partition(struct controller *c, const struct image_partitio
         out, eligible,
         broker_list_copy(c->arena, p->elr_count > 0 ? PARTITION_LIST(p, elr) : PARTITION_LIST(p, last_elr)));
     BROKER_LIST_STORE(out, offline, offline);
+    BROKER_LIST_STORE(out, lost, lost);
 }
 
 static void describe_topic(struct controller *c, const struct image_topic *t, broker_id holder,
@@ -57,7 +62,7 @@ static void describe_topic(struct controller *c, const struct image_topic *t, br
             continue;
         out.partitions[out.partitions_count] =
             (struct kp_describe_replicas_response_partition){.partition_index = i};
-        describe_partition(c, p, &out.partitions[out.partitions_count++]);
+        describe_partition(c, t, &out.partitions[out.partitions_count++]);
     }
     if (out.partitions_count > 0)
         response->topics[response->topics_count++] = out;

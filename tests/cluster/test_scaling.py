@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import shutil
 import signal
 import subprocess
 import threading
@@ -224,6 +225,8 @@ def test_the_replication_factor_goes_up_and_down(cluster):
     brokers.wait_equal('events', [11, 12, 13])
     run(brokers, alter, '2')
     assert column(brokers, 'replicas') == {11: 2, 12: 2, 13: 2}
+    run(brokers, 'topics alter --topic events --config min.insync.replicas=3')
+    assert 'rejects acks=all while it is copied' in run(brokers, alter, '3', '--dry-run').stderr
 
 
 def test_waiting_shows_progress_and_why_a_move_is_stuck(cluster):
@@ -290,6 +293,21 @@ def test_explain_names_the_cause_the_time_and_the_remedy(cluster):
     assert paused['cause'] in ('lagging', 'not_fetching') and paused['lag'] == 1 and 1500 <= paused['caught_up_age_ms'] < 60000
     assert dead['cause'] == 'broker_down' and 'no heartbeat' in dead['since']
     assert 'brokers drain --broker 13' in run(brokers, explain).stdout
+
+
+def test_explain_tells_a_lost_log_from_a_broker_that_is_down(cluster):
+    brokers = replicated.start(cluster)
+    brokers.create_topic('events', [[12, 13]])
+    brokers.produce('events', wire.batch())
+    kill(brokers, 13)
+    kill(brokers, 12)
+    explain = 'partitions explain --topic events --partition 0'
+    assert 'when broker 12 returns' in ask(brokers, explain)['remedy']
+    shutil.rmtree(brokers[12].data)
+    brokers[12].format(cluster.cluster_id, '--no-initial-controllers')
+    brokers[12].start()
+    kraft.wait_for('lost log', lambda: [r['cause'] for r in ask(brokers, explain)['replicas']] == ['log_lost', 'broker_down'], 20, 0.1)
+    assert ask(brokers, explain)['remedy'].startswith('no replica is known')
 
 
 def test_bad_arguments_are_explained(cluster):

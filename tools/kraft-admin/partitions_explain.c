@@ -33,6 +33,8 @@ static struct finding diagnose_broker(struct arena *arena, const partition_info 
                                                              id)};
     if (b->info.stopping)
         return (struct finding){"broker_stopping", "the broker is shutting down", "start it again"};
+    if (broker_list_has(BROKER_LIST(p, lost), id))
+        return (struct finding){"log_lost", "it returned without its log and must not lead", NULL};
     if (broker_list_has(BROKER_LIST(p, offline), id))
         return (struct finding){
             "log_dir_offline", "its log directory has failed",
@@ -103,17 +105,27 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
                      found.reason, "since", in_sync ? NULL : since_text(arena, b, f), "remedy", found.remedy);
 }
 
+static const char *offline_remedy(struct admin *a, const struct inventory_partition *partition)
+{
+    const partition_info *p = partition->info;
+    struct broker_list heirs = broker_list_minus(
+        &a->arena, p->isr_count > 0 ? BROKER_LIST(p, isr) : BROKER_LIST(p, eligible), BROKER_LIST(p, lost));
+    const char *clean = heirs.count == 0
+                            ? "no replica is known to have every record"
+                            : arena_printf(&a->arena, "it gets a leader when broker %s returns with its log",
+                                           admin_numbers(a, heirs.ids, heirs.count));
+    return arena_printf(
+        &a->arena,
+        "%s. To continue at the risk of losing records: kraft-admin topics elect --unclean --topic " SLICE_FMT
+        " --partition %d",
+        clean, SLICE_ARG(partition->topic->name), p->partition_index);
+}
+
 static struct finding diagnose_partition(struct admin *a, const struct inventory_partition *partition)
 {
     const partition_info *p = partition->info;
-    struct broker_list heirs = p->isr_count > 0 ? BROKER_LIST(p, isr) : BROKER_LIST(p, eligible);
     if (p->leader < 0)
-        return (struct finding){
-            "offline", "offline",
-            arena_printf(&a->arena,
-                         "it gets a leader when one of the brokers [%s] returns with its log. An unclean "
-                         "election ('kraft-admin topics elect --help') can lose records",
-                         admin_numbers(a, heirs.ids, heirs.count))};
+        return (struct finding){"offline", "offline", offline_remedy(a, partition)};
     if (p->isr_count < inventory_min_isr(partition))
         return (struct finding){"under_min_isr", "below min.insync.replicas and rejects acks=all", NULL};
     if (broker_list_missing(BROKER_LIST(p, isr), BROKER_LIST(p, adding)) <
