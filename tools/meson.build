@@ -68,7 +68,7 @@ executable('kraft-admin',
   install: true)
 
 kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
+  files('kraft-server/health.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -55,7 +55,7 @@ def column(brokers, key):
 def add_broker(cluster, brokers, extra=None):
     last = brokers.nodes[-1]
     node = cluster.add(last.id + 1, roles='broker', bootstrap=last.bootstrap, extra={**last.extra, **(extra or {})})
-    node.format(cluster.cluster_id, '--no-initial-controllers')
+    node.write_config()  # and no kraft-format
     brokers.nodes.append(node.start())
     return node
 
@@ -308,6 +308,17 @@ def test_explain_tells_a_lost_log_from_a_broker_that_is_down(cluster):
     brokers[12].start()
     kraft.wait_for('lost log', lambda: [r['cause'] for r in ask(brokers, explain)['replicas']] == ['log_lost', 'broker_down'], 20, 0.1)
     assert ask(brokers, explain)['remedy'].startswith('no replica is known')
+
+
+def test_only_a_new_broker_formats_itself(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    node = brokers[11]
+    node.stop()
+    shutil.rmtree(node.data)  # as if its disk were not mounted
+    for words in 'the cluster knows node 11', 'no active Kraft controller':
+        assert node.start(wait=False).process.wait(30) == 1
+        assert words in node.log_tail(1) and not os.path.exists(node.data)
+        brokers.controllers[0].kill()
 
 
 def test_bad_arguments_are_explained(cluster):

@@ -21,6 +21,7 @@
 #include "storage/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/health.h"
+#include "tools/kraft-server/join.h"
 #include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
 #include "tools/kraft-server/options.h"
@@ -84,6 +85,8 @@ static int check_dirs(struct program *p, struct errmsg *msg)
     const struct server_config *c = p->config;
     p->dirs = mem_zalloc(sizeof *p->dirs);
     int err = meta_dirs_read(vfs_posix(), c->log_dirs, c->log_dirs_count, c->metadata_log_dir, p->dirs, msg);
+    if (err == 0 && join_applies(c, p->dirs))
+        return join_cluster(c, p->dirs, msg);
     if (err == 0)
         err = meta_dirs_check(p->dirs, c->metadata_log_dir, c->id, NULL, msg);
     if (err == 0 && c->is_controller)
