@@ -67,3 +67,20 @@ def test_both_kinds_of_broker_store_the_same_bytes(cluster, kinds):
     produce_with_kcat(brokers, 'snappy')
     wait_in_sync(brokers)
     assert b'uncopied' not in replicated.log_bytes(second.data, 't', 1)
+
+
+def test_a_stock_broker_takes_part_in_move_plans(cluster):
+    first = cluster.single(extra=replicated.SETTINGS)
+    stock = StockNode(cluster.root, 2, roles='broker', bootstrap=first.bootstrap, extra={'log.retention.ms': -1})
+    cluster.nodes.append(stock)
+    stock.format(cluster.cluster_id, '--no-initial-controllers')
+    stock.start(wait=False).wait_answer(180)
+    brokers = replicated.Brokers([first, stock])
+    brokers.create_topic('t', [[1], [1]])
+    produce_with_kcat(brokers, 'lz4')
+    written = replicated.log_bytes(first.data, 't')
+    for source, target in ('1', 2), ('2', 1):
+        kraft.admin(first.address, 'brokers', 'drain', '--broker', source, '--throttle', '1MB', '--wait', timeout=180)
+        assert brokers.wait_equal('t', [target]) == written
+        kraft.admin(first.address, 'brokers', 'undrain', '--broker', source)
+    assert 'fault' not in stock.log_tail(10000).replace('efault', '')  # Kafka logs metadata that it cannot apply as a fault
