@@ -159,9 +159,10 @@ static bool may_change(struct quorum *q, quorum_change_cb cb, void *data)
     if (!q->dynamic)
         answer(q, cb, data, ERR_STATE,
                "the voters of a static quorum (controller.quorum.voters) cannot be changed while it runs");
-    else if (!q->active || q->closing)
+    else if (!q->active || q->closing ||
+             raft_transferee(&q->raft) != 0) // the caller retries at the successor
         answer(q, cb, data, ERR_NOTLEADER, "this controller is not the active one");
-    else if (q->change.step != CHANGE_NONE || library_is_changing(q) || raft_transferee(&q->raft) != 0)
+    else if (q->change.step != CHANGE_NONE || library_is_changing(q))
         answer(q, cb, data, ERR_BUSY, "another change of the voters is under way");
     else
         return true;

@@ -9,6 +9,7 @@ import time
 import pytest
 
 import kraft
+import messages
 import quorum
 
 
@@ -232,3 +233,16 @@ def test_a_controller_that_moves_is_found_again(cluster):
     other = next(c for c in controllers if c.id not in (moved.id, quorum.leader_of(broker)))
     other.stop()
     quorum.create_topic(broker, 'after')
+
+
+def test_an_observer_with_an_older_epoch_than_the_log_is_told_to_truncate(cluster):
+    """Kafka's observers ignore a diverging epoch of -1."""
+    node = cluster.single()
+    partition = {'partition': 0, 'currentLeaderEpoch': quorum.describe(node)['epoch'], 'fetchOffset': 1, 'lastFetchedEpoch': 0,
+                 'logStartOffset': 0, 'partitionMaxBytes': 1000}
+    request = {'replicaId': 7, 'maxWaitMs': 0, 'minBytes': 0, 'maxBytes': 1000, 'isolationLevel': 0, 'sessionId': 0, 'sessionEpoch': -1,
+               'topics': [{'topic': '__cluster_metadata', 'partitions': [partition]}], 'forgottenTopicsData': [], 'rackId': ''}
+    connection = messages.Connection(node.controller_port)
+    answer = connection.call('Fetch', 12, request)
+    connection.close()
+    assert answer['responses'][0]['partitions'][0]['divergingEpoch'] == {'epoch': 0, 'endOffset': 0}

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of docs/quorum.md that can be asked at every step of a quorum under test, each check by its name.
+// The rules of raft/README.md that can be asked at every step of a quorum under test, each check by its name.
 //
 // They look from outside at what a member keeps to: how the library is configured, what reaches it, what a
 // snapshot is taken of, what a message that goes out may ask for, and what is accepted on a full disk. What

@@ -186,13 +186,14 @@ static void the_active_controller_is_not_removed_but_hands_over(void **state)
     unsigned leader = (unsigned)cluster_active(c);
     cluster_run(c, 1000);
     cluster_remove(c, leader);
-    assert_true(cluster_wait_change(c, 1, 5000));
+    cluster_remove(c, leader); // a retry that arrives during the transfer
+    assert_true(cluster_wait_change(c, 2, 5000));
     assert_int_equal(c->change_err, ERR_NOTLEADER);
     cluster_run(c, 1000);
     assert_true(cluster_wait_active(c, 10000));
     assert_true(cluster_active(c) != (int)leader);
     cluster_remove(c, leader);
-    assert_true(cluster_wait_change(c, 2, 5000));
+    assert_true(cluster_wait_change(c, 3, 5000));
     assert_int_equal(c->change_err, 0);
     cluster_settle(c, 10000);
     cluster_free(c);
