@@ -65,7 +65,7 @@ class Topic:
         (b"a\r\nb\r\n", ["--keep-cr"], b"a\r\nb\r\n"),
         (b"\xff\xfea\r\n\n", ["--binary"], b"\xff\xfea\r\n\n"),
         (b"\na\r\n\r\nb\n\n", ["--skip-blank"], b"a\nb\n"),
-        (b"k:a\r\n\r\nk:b\r\n\r\n", ["--key-separator", ":"], b"a\nb\n"),
+        (b"k:a\r\n\r\nk:b\r\n \t\r\n", ["--key-separator", ":"], b"a\nb\n"),
     ],
 )
 def test_line_endings_and_byte_order_marks(shared_node, data, options, stored):

@@ -11,7 +11,7 @@ import messages
 import quorum
 import wire
 
-TOPIC, BROKER, LOGGER = 2, 4, 8
+TOPIC, BROKER, LOGGER, CLIENT_METRICS = 2, 4, 8, 16
 SET, DELETE, APPEND = 0, 1, 2
 
 
@@ -120,3 +120,11 @@ def test_one_request_may_change_a_logger_and_a_stored_config(shared_node, versio
 def test_disabled_deletion_is_reported_for_an_unknown_topic_too(cluster):
     node = cluster.single(extra={"delete.topic.enable": "false"})
     assert "TOPIC_DELETION_DISABLED" in kraft.admin(node.address, "topics", "delete", "--topic", "none", check=False).stderr
+
+
+def test_client_metrics_configs_have_no_default_synonym(shared_node):
+    assert alter(shared_node.port, (CLIENT_METRICS, "cm", "metrics", SET, "org")) == {CLIENT_METRICS: 0}
+    wait_value(shared_node, ["--client-metrics", "cm"], "metrics", "org")
+    resource = {"resourceType": CLIENT_METRICS, "resourceName": "cm", "configurationKeys": None}
+    answer = call(shared_node.port, "DescribeConfigs", 2, {"resources": [resource], "includeSynonyms": True})
+    assert [s["value"] for c in answer["results"][0]["configs"] for s in c["synonyms"]] == ["org"]

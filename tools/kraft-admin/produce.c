@@ -44,18 +44,26 @@ static int refuse_keyless(struct produce *c, struct slice line)
                          (long long)c->lines.number, c->separator, shown);
 }
 
+static bool is_blank(struct slice line)
+{
+    for (size_t i = 0; i < line.len; i++)
+        if (line.data[i] != ' ' && line.data[i] != '\t')
+            return false;
+    return true;
+}
+
 static int add_line(struct produce *c, struct slice line)
 {
-    if (line.len == 0 && (c->skip_blank || c->separator))
+    if (c->skip_blank && is_blank(line))
         return ADMIN_OK;
-    if (line.len == 0 && c->blank_count++ == 0)
+    if (line.len == 0 && !c->separator && c->blank_count++ == 0)
         c->first_blank = c->lines.number;
     if (!c->separator)
         return producer_add(&c->producer, SLICE_NULL, line, c->lines.number);
     size_t width = strlen(c->separator);
     const uint8_t *mark = memmem(line.data, line.len, c->separator, width);
     if (!mark)
-        return refuse_keyless(c, line);
+        return is_blank(line) ? ADMIN_OK : refuse_keyless(c, line);
     struct slice key = slice_of(line.data, (size_t)(mark - line.data));
     return producer_add(&c->producer, key, slice_of(mark + width, line.len - key.len - width),
                         c->lines.number);

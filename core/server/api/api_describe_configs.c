@@ -56,7 +56,9 @@ static void keep_told(const struct config_key *k, struct config_answer *a)
 {
     const char *first = k->kind == CONFIG_KIND_BROKER ? k->name : k->broker_keys[0];
     int32_t kept = 0;
-    if (config_is_in_other_unit(k)) {
+    if (k->kind == CONFIG_KIND_CLIENT_METRICS) { // defaults are never listed
+        a->synonyms_count = a->source == CONFIG_SOURCE_CLIENT_METRICS;
+    } else if (config_is_in_other_unit(k)) {
         for (int32_t i = 0; i < a->synonyms_count; i++)
             if (slice_equal_str(a->synonyms[i].name, k->name))
                 a->synonyms[kept++] = a->synonyms[i];
