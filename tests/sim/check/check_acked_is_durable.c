@@ -57,6 +57,19 @@ static bool rot_explains(struct sim *s, const struct ledger_partition *p)
     return explains;
 }
 
+// Only the loss of a disk may bring deleted records back. A power loss may take a log that was never flushed,
+// which then starts again at offset 0 with other records.
+static bool deletion_is_undone(const struct ledger_partition *p)
+{
+    if (p->final_start < 0 || p->final_start >= p->surely_deleted ||
+        (p->disk_ms && p->disk_ms + LEDGER_DOUBT_MS >= p->deleted_ms))
+        return false;
+    for (size_t i = (size_t)p->final_start; i < p->count; i++)
+        if ((p->slots[i].flags & SLOT_DELETED) && (p->slots[i].flags & SLOT_FINAL))
+            return true;
+    return p->machine_ms == 0;
+}
+
 static void check_partition(struct sim *s, const struct ledger_partition *p)
 {
     if (p->rotted && rot_explains(s, p))
@@ -77,9 +90,7 @@ static void check_partition(struct sim *s, const struct ledger_partition *p)
         }
         gone(s, p, i, nothing ? "finds nothing" : "does not find it");
     }
-    // An acknowledged DeleteRecords survives everything but the loss of a disk.
-    if (p->final_start >= 0 && p->final_start < p->surely_deleted &&
-        (!p->disk_ms || p->disk_ms + LEDGER_DOUBT_MS < p->deleted_ms))
+    if (deletion_is_undone(p))
         sim_fail(s, NAME, "%s-%d: records below %lld were deleted, but the log begins at %lld", p->topic,
                  p->partition, (long long)p->surely_deleted, (long long)p->final_start);
 }

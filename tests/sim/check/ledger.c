@@ -494,6 +494,8 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
         struct ledger_partition *p = l->list[i];
         if (may_hold(l, p, n->node) && (directory || names(n->text, p)))
             p->told_ms = now_ms(l);
+        if (strstr(n->text, "log is missing") && names(n->text, p))
+            replica_set_report_missing(&p->replicas, n->node->id);
     }
 }
 
@@ -513,6 +515,9 @@ static void records_deleted(struct sim_ledger *l, const struct sim_note *n)
         if (n->error == 0 && known && a->offset > p->surely_deleted && uuid_equal(p->topic_id, a->topic_id)) {
             p->surely_deleted = a->offset;
             p->deleted_ms = now_ms(l);
+            for (size_t k = 0; k < p->count && (log_offset)k < a->offset; k++)
+                if (p->slots[k].flags & SLOT_ACKED)
+                    p->slots[k].flags |= SLOT_DELETED;
         }
     }
 }

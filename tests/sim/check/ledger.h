@@ -16,10 +16,11 @@
 #define LEDGER_DOUBT_MS 10000 // how long what was told may have been under way
 
 enum ledger_flags {
-    SLOT_ACKED = 1,   // answered without an error
-    SLOT_FLUSHED = 2, // by a topic that flushes before it answers
-    SLOT_READ = 4,    // a reader saw it
-    SLOT_FINAL = 8,   // the reader of the end saw it
+    SLOT_ACKED = 1,    // answered without an error
+    SLOT_FLUSHED = 2,  // by a topic that flushes before it answers
+    SLOT_READ = 4,     // a reader saw it
+    SLOT_FINAL = 8,    // the reader of the end saw it
+    SLOT_DELETED = 16, // it was acknowledged, and so was its deletion
 };
 struct ledger_slot {
     uint64_t number;    // of the record

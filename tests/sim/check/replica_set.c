@@ -31,6 +31,12 @@ void replica_set_damage(struct replica_set *r, const struct image *img, broker_i
     r->of[id].epoch = epoch_of(img, id);
 }
 
+void replica_set_report_missing(struct replica_set *r, broker_id id)
+{
+    if (r->of[id].damage != DAMAGE_NONE && r->of[id].damage < DAMAGE_OLD_DISK)
+        r->of[id].damage = DAMAGE_OLD_DISK;
+}
+
 // Until the broker registers again, records that name it are about the process from before the damage.
 static bool is_back_damaged(const struct replica_set *r, const struct image *img, broker_id id)
 {

@@ -38,6 +38,8 @@ struct election_verdict {
 
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id,
                         enum replica_damage how);
+// The broker found its damaged log gone altogether: a power loss took a folder that was never synced.
+void replica_set_report_missing(struct replica_set *r, broker_id id);
 // Follows one committed record; `p` is the partition in `img`, the image behind that record.
 struct election_verdict replica_set_update(struct replica_set *r, const struct image *img,
                                            const struct image_partition *p);
