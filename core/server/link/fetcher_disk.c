@@ -71,6 +71,8 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
         memcpy(t->records, a->records.data, kept);
     t->node = e->fetcher->broker->node;
     t->at = e->at;
+    if (a->step == FOLLOWER_RESTART && a->offset < e->saved_start)
+        e->saved_start = a->offset; // the restart lowers the checkpoint to the base of the first batch
     t->action = *a;
     t->action.records = slice_of(t->records, kept);
     t->job = (struct node_job){.work = blocking_work, .done = blocking_done, .loop = e->fetcher->loop};
