@@ -3,7 +3,10 @@
 import glob
 import json
 import os
+import re
+import signal
 import struct
+import subprocess
 
 import pytest
 
@@ -23,8 +26,13 @@ class Disks:
         self.a, self.b = (os.path.join(cluster.root, name) for name in 'ab')
         self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{self.a},{self.b}', 'log.segment.delete.delay.ms': 0,
                                           'metadata.log.dir': os.path.join(cluster.root, 'metadata'),
-                                          'replica.high.watermark.checkpoint.interval.ms': 50})
+                                          'replica.high.watermark.checkpoint.interval.ms': 50, 'broker.session.timeout.ms': 60000})
         self.brokers = replicated.Brokers([self.node])
+
+    def add_broker(self, cluster):
+        other = cluster.add(2, roles='broker', bootstrap=self.node.bootstrap, extra={**replicated.SETTINGS, 'replica.fetch.max.bytes': 1})
+        other.format(cluster.cluster_id, '--no-initial-controllers')
+        return replicated.Brokers([self.node, other.start()])
 
     def configure(self, key, value):
         with wire.Client(self.node.port) as client:
@@ -78,6 +86,11 @@ def test_a_replica_moves_back_and_forth_while_it_is_written(disks):
             disks.wait_in('t', target)
             assert client.produce('t', batch) == (wire.NONE, sent - 2)
         assert len(client.fetch('t', 0)[2][0][3]) == 300 * len(batch)
+    with open(os.path.join(disks.b, 'meta.properties')) as f:
+        directory_id = re.search(r'directory.id=(\S+)', f.read())[1]
+    dump = [kraft.tool('kraft-dump'), 'metadata', '--output', 'json', os.path.join(disks.node.root, 'metadata')]
+    kraft.wait_for('directory in the metadata',
+                   lambda: re.search(rf'"directories":\s*\[\s*"{directory_id}"', subprocess.check_output(dump, text=True)))
 
 
 def test_the_log_start_survives_a_move_and_a_crash(disks):
@@ -138,9 +151,7 @@ def test_a_cordoned_directory_takes_no_new_replica(disks):
 
 
 def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):
-    leader = cluster.add(2, roles='broker', bootstrap=disks.node.bootstrap, extra=replicated.SETTINGS)
-    leader.format(cluster.cluster_id, '--no-initial-controllers')
-    brokers = replicated.Brokers([disks.node, leader.start()])
+    brokers = disks.add_broker(cluster)
     brokers.create_topic('t', [[2, 1]])
     brokers.produce('t', wire.batch())
     os.rename(disks.a, disks.a + '-unplugged')
@@ -154,5 +165,28 @@ def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):
     assert [row['state'] for row in json.loads(kraft.admin(*retry).stdout)] == ['online']
     assert json.loads(kraft.admin(*retry).stdout) == []
     brokers.wait_isr('t', [1, 2])
-    assert replicated.log_bytes(disks.a, 't') == replicated.log_bytes(leader.data, 't')
+    assert replicated.log_bytes(disks.a, 't') == replicated.log_bytes(brokers[2].data, 't')
     disks.node.stop()
+
+
+def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
+    brokers = disks.add_broker(cluster)
+    assert disks.configure(RATE, 1000) == wire.NONE
+    brokers.create_topic('t', [[2, 1]])
+    brokers.produce('t', wire.batch([b'common']))
+    brokers[2].stop()
+    brokers[2].start()
+    brokers.wait_isr('t', [1, 2])
+    brokers[2].signal(signal.SIGSTOP)
+    for value in (b'in the pending fetch', b'uncopied' * 10000):  # the second exhausts the throttle
+        brokers.produce('t', wire.batch([value]), acks=1)
+    assert disks.move('t', disks.b) == wire.NONE
+    kraft.wait_for('complete copy', lambda: disks.replicas('t').get(disks.b) == (0, True))
+    kraft.admin(disks.node.address, 'topics', 'elect', '--topic', 't')
+    kraft.wait_for('new leader', lambda: replicated.partitions(disks.node, 't')[0].leader == 2)
+    brokers[2].signal(signal.SIGCONT)
+    brokers.produce('t', wire.batch([b'later'] * 5))
+    assert disks.configure(RATE, 1 << 30) == wire.NONE
+    disks.wait_in('t', disks.b)
+    assert replicated.log_bytes(disks.b, 't') == replicated.log_bytes(brokers[2].data, 't')
+    assert b'uncopied' not in replicated.log_bytes(disks.b, 't')

@@ -2,6 +2,7 @@
 // Directory assignments: gathered for a moment, sent together, one request at a time, sent again on failure.
 #include "core/server/link/dir_assignments.h"
 
+#include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
@@ -9,6 +10,7 @@
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/link/controller_channel.h"
+#include "core/server/link/partition_key.h"
 
 #define GATHER_MS 50  // topics are made in groups: one request for many
 #define RETRY_MS 1000 // after a refusal (the broker is not registered yet, ...)
@@ -23,9 +25,8 @@ struct assignment {
     struct list_node link; // waiting or sent
     struct node_task hop;  // to the broker loop
     struct dir_assignments *owner;
-    struct uuid topic_id;   // which replica
-    partition_id partition; // "
-    struct uuid dir;        // where it is
+    struct partition_key key; // which replica
+    struct uuid dir;          // where it is
 };
 
 struct dir_assignments {
@@ -57,17 +58,17 @@ static void add(struct kp_assign_replicas_to_dirs_request *q, const struct assig
     if (!d->topics)
         d->topics = arena_alloc(arena, count * sizeof *d->topics);
     topic_data *t = NULL;
-    if (d->topics_count > 0 && uuid_equal(d->topics[d->topics_count - 1].topic_id, a->topic_id))
+    if (d->topics_count > 0 && uuid_equal(d->topics[d->topics_count - 1].topic_id, a->key.topic_id))
         t = &d->topics[d->topics_count - 1]; // partitions of a topic come one after the other
     if (!t) {
         t = &d->topics[d->topics_count++];
         kp_assign_replicas_to_dirs_request_topic_data_init(t);
-        t->topic_id = a->topic_id;
+        t->topic_id = a->key.topic_id;
         t->partitions = arena_alloc(arena, count * sizeof *t->partitions);
     }
     partition_data *p = &t->partitions[t->partitions_count++];
     kp_assign_replicas_to_dirs_request_partition_data_init(p);
-    p->partition_index = a->partition;
+    p->partition_index = a->key.index;
 }
 
 static int encode(struct channel_request *r, int16_t version, struct rope *out)
@@ -133,13 +134,29 @@ static enum channel_verdict answer(struct channel_request *r, int err, int16_t v
     return CHANNEL_DONE;
 }
 
+// A request is ordered by directory, so of a replica that moved twice it must name only the last one.
+static void take_batch(struct dir_assignments *d)
+{
+    struct hmap taken;
+    hmap_init(&taken, HMAP_SLICE);
+    while (hmap_count(&taken) < REQUEST_REPLICAS_MAX && !list_is_empty(&d->waiting)) {
+        struct assignment *a = LIST_ENTRY(list_pop(&d->waiting), struct assignment, link);
+        struct assignment *outdated = hmap_put(&taken, partition_key_bytes(&a->key), a);
+        list_add_tail(&d->sent, &a->link);
+        if (outdated) {
+            list_remove(&outdated->link);
+            mem_free(outdated);
+        }
+    }
+    hmap_fini(&taken);
+}
+
 static void timer_cb(struct node_timer *t)
 {
     struct dir_assignments *d = LIST_ENTRY(t, struct dir_assignments, timer);
     if (!list_is_empty(&d->sent) || list_is_empty(&d->waiting))
         return;
-    for (unsigned i = 0; i < REQUEST_REPLICAS_MAX && !list_is_empty(&d->waiting); i++)
-        list_add_tail(&d->sent, list_pop(&d->waiting));
+    take_batch(d);
     memset(&d->request, 0, sizeof d->request);
     d->request.api = KP_API_ASSIGN_REPLICAS_TO_DIRS;
     d->request.timeout_ms = REQUEST_TIMEOUT_MS;
@@ -182,8 +199,8 @@ void dir_assignments_add(struct dir_assignments *d, struct uuid topic_id, partit
 {
     struct assignment *a = mem_zalloc(sizeof *a);
     a->owner = d;
-    a->topic_id = topic_id;
-    a->partition = partition;
+    a->key.topic_id = topic_id;
+    a->key.index = partition;
     a->dir = dir;
     a->hop.run = arrive;
     if (uuid_equal(dir, UUID_DIR_LOST))
