@@ -9,6 +9,7 @@ import time
 import pytest
 
 import kraft
+import replicated
 import wire
 
 SIZE = 64 << 20
@@ -204,3 +205,21 @@ def test_a_disk_that_turns_read_only_is_said_and_can_be_started_again(cluster):
         for n in cluster.nodes:
             n.kill()
         disk.remove()
+
+
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_a_follower_with_a_full_disk_leaves_the_isr_and_returns(cluster, disk):
+    leader = cluster.single(extra={**replicated.SETTINGS, 'replica.lag.time.max.ms': 800})
+    follower = cluster.add(2, roles='broker', bootstrap=leader.bootstrap,
+                           extra={**replicated.SETTINGS, 'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
+    follower.data = os.path.join(disk.path, 'data')
+    follower.format(cluster.cluster_id, '--no-initial-controllers')
+    brokers = replicated.Brokers([leader, follower.start()])
+    brokers.create_topic('t', [[1, 2]])
+    brokers.produce('t', RECORDS)
+    ballast = disk.fill()
+    brokers.produce('t', RECORDS)
+    brokers.wait_isr('t', [1])
+    os.remove(ballast)
+    brokers.wait_isr('t', [1, 2])
+    assert len(brokers.wait_equal('t', [1, 2])) == 2 * len(RECORDS)

@@ -29,4 +29,4 @@ def test_the_conversation_matches(cluster, scenario):
                              '--controller', f'{node.host}:{node.controller_port}', '--go-on', scenario],
                             capture_output=True, text=True, timeout=120, check=False)
     allowed = EARLIER.get(os.path.basename(scenario), [])
-    assert (played.returncode, re.findall(r'line (\d+)', played.stdout)) == (int(bool(allowed)), allowed), played.stdout + played.stderr
+    assert (played.returncode, re.findall(r'  line (\d+)', played.stdout)) == (int(bool(allowed)), allowed), played.stdout + played.stderr

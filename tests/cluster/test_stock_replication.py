@@ -21,6 +21,9 @@ class StockNode(kraft.Node):
         kafka.java('kafka.tools.StorageTool', 'format', '-t', cluster_id, '-c', self.config, *options, timeout=180)
         self.program, self.extra_arguments = 'java', ['-Xmx400m', *kafka.JVM, '-cp', kafka.classpath(), 'kafka.Kafka']
 
+    def wait_answer(self, seconds=180):
+        super().wait_answer(seconds)
+
 
 def produce_with_kcat(brokers, codec):
     lines = ''.join(f'{codec} {i}\n' for i in range(2000))
@@ -38,12 +41,12 @@ def wait_in_sync(brokers):
 @pytest.mark.parametrize('kinds', [(kraft.Node, StockNode), (StockNode, kraft.Node)], ids=['kraft-controller', 'kafka-controller'])
 def test_both_kinds_of_broker_store_the_same_bytes(cluster, kinds):
     settings = {**replicated.SETTINGS, 'broker.heartbeat.interval.ms': 1000}
-    first = kinds[0](cluster.root, 1, extra=settings)
+    first = kinds[0](cluster.root, 1, extra={**settings, 'metadata.log.max.record.bytes.between.snapshots': 500})
     second = kinds[1](cluster.root, 2, roles='broker', bootstrap=first.bootstrap, extra=settings)
     cluster.nodes += [first, second]
     for node, option in ((first, '--standalone'), (second, '--no-initial-controllers')):
         node.format(cluster.cluster_id, option)
-        node.start(wait=False).wait_answer(180)
+        node.start()
     brokers = replicated.Brokers([first, second])
     brokers.create_topic('t', [[1, 2], [2, 1]])
     for codec in ('none', 'lz4', 'zstd'):
@@ -59,7 +62,7 @@ def test_both_kinds_of_broker_store_the_same_bytes(cluster, kinds):
         segment.write(wire.batch([b'uncopied'], base=6000))
     brokers.wait_isr('t', [1], 1)
     produce_with_kcat(brokers, 'gzip')
-    second.start(wait=False).wait_answer(180)
+    second.start()
     wait_in_sync(brokers)
 
     kraft.admin(first.address, 'topics', 'elect', '--topic', 't', '--partition', '1')
@@ -74,7 +77,7 @@ def test_a_stock_broker_takes_part_in_move_plans(cluster):
     stock = StockNode(cluster.root, 2, roles='broker', bootstrap=first.bootstrap, extra={'log.retention.ms': -1})
     cluster.nodes.append(stock)
     stock.format(cluster.cluster_id, '--no-initial-controllers')
-    stock.start(wait=False).wait_answer(180)
+    stock.start()
     brokers = replicated.Brokers([first, stock])
     brokers.create_topic('t', [[1], [1]])
     produce_with_kcat(brokers, 'lz4')

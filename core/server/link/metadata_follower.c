@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The metadata follower: one fetch at a time, the local log, replay; snapshots are in
 // metadata_follower_snapshot.c.
+//
+// Any Kraft controller serves the log, in any epoch, and only what is committed. Of Kafka's controllers only
+// the leader does, to a fetch that names its epoch, and it includes uncommitted batches.
 #include "core/server/link/metadata_follower_priv.h"
 
 #include <stdio.h>
@@ -15,6 +18,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
+#include "core/replica/follower.h"
 
 #define FETCH_WAIT_MS 500         // long poll, as Kafka's observers
 #define FETCH_BYTES (1024 * 1024) // of one answer (a larger batch comes whole)
@@ -156,9 +160,9 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct rope 
     topic.topic_id = UUID_METADATA_TOPIC;
     topic.partitions = &p;
     topic.partitions_count = 1;
-    p.current_leader_epoch = -1; // whoever answers may be behind: what it serves is committed all the same
+    p.current_leader_epoch = mf->quorum_epoch;
     p.fetch_offset = metadata_follower__end(mf);
-    p.last_fetched_epoch = image_epoch(mf->image);
+    p.last_fetched_epoch = image_epoch(mf->image) > 0 ? image_epoch(mf->image) : 0;
     p.replica_directory_id = mf->opts.directory_id;
     p.high_watermark = metadata_follower__end(mf); // all that we have is committed
     return kp_fetch_request_encode(&q, out, version);
@@ -226,8 +230,31 @@ static bool append(struct metadata_follower *mf, struct slice bytes)
     return any;
 }
 
+static struct slice committed_part(struct slice bytes, log_offset high_watermark)
+{
+    for (struct batch_iter it = batch_iter_of(bytes); batch_iter_next(&it);)
+        if (batch_base_offset(it.batch) >= high_watermark)
+            return slice_of(bytes.data, (size_t)(it.batch - bytes.data));
+    return bytes;
+}
+
+// True: the refusal came from a controller of Kafka and brought a new epoch to ask in.
+static bool learn_quorum_leader(struct metadata_follower *mf,
+                                const struct kp_fetch_response_partition_data *p)
+{
+    if (mf->quorum_epoch < 0 && p->error_code != KE_INVALID_REQUEST)
+        return false;
+    controller_channel_follow(mf->opts.channel, p->current_leader.leader_id);
+    if (p->current_leader.leader_epoch <= mf->quorum_epoch)
+        return false;
+    mf->quorum_epoch = p->current_leader.leader_epoch;
+    return true;
+}
+
 static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
 {
+    if (p->error_code != KE_NONE && learn_quorum_leader(mf, p))
+        return true;
     if (p->error_code != KE_NONE) {
         log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s", kafka_error_name(p->error_code));
         return false;
@@ -250,11 +277,22 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
                   log_dir_path(mf->opts.dir));
     if (p->records.bytes.data == NULL || p->records.bytes.len == 0)
         return true;
-    if (!append(mf, p->records.bytes))
+    struct slice records =
+        mf->quorum_epoch < 0 ? p->records.bytes : committed_part(p->records.bytes, p->high_watermark);
+    if (records.len > 0)
+        mf->commit_polls = 0;
+    else if (mf->commit_polls == 0)
+        mf->commit_polls = 1;
+    if (!append(mf, records))
         return false;
     metadata_follower__publish(mf);
     metadata_follower__maybe_snapshot(mf);
     return true;
+}
+
+static uint32_t next_pause_ms(struct metadata_follower *mf)
+{
+    return mf->commit_polls > 0 ? follower_backoff_ms(mf->commit_polls++, RETRY_MS) : RETRY_MS;
 }
 
 static enum channel_verdict fetch_answer(struct channel_request *r, int err, int16_t version,
@@ -287,7 +325,7 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
     if (good)
         metadata_follower__fetch(mf);
     else
-        node_timer_start(mf->opts.loop, &mf->timer, RETRY_MS);
+        node_timer_start(mf->opts.loop, &mf->timer, next_pause_ms(mf));
     return CHANNEL_DONE;
 }
 
@@ -368,6 +406,7 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
     MUST(node_loop_is_current(opts->loop));
     struct metadata_follower *mf = mem_zalloc(sizeof *mf);
     mf->opts = *opts;
+    mf->quorum_epoch = -1;
     mf->image = image_empty();
     mf->timer.fire = timer_cb;
     mf->path = path_join(log_dir_path(opts->dir), "__cluster_metadata-0");

@@ -30,6 +30,8 @@ struct metadata_follower {
     bool in_flight;                     // it is with the channel
     bool stopping;                      // no more
     struct node_timer timer;            // next fetch after one that gave nothing
+    leader_epoch quorum_epoch;          // named in requests; -1 unless the controllers are Kafka's
+    unsigned commit_polls;              // fetches since one brought only uncommitted batches; else 0
     struct follower_snapshot snapshot;  // fetched
     uint64_t bytes_since_snapshot;      // appended since the last snapshot of our own
     bool writing;                       // a snapshot of our own is being written

@@ -148,7 +148,7 @@ static int encode_piece(struct channel_request *r, int16_t version, struct rope 
     topic.name = SLICE_LIT("__cluster_metadata");
     topic.partitions = &p;
     topic.partitions_count = 1;
-    p.current_leader_epoch = -1;
+    p.current_leader_epoch = mf->quorum_epoch;
     p.snapshot_id.end_offset = mf->snapshot.end_offset;
     p.snapshot_id.epoch = mf->snapshot.epoch;
     p.position = (int64_t)mf->snapshot.position;
