@@ -2,6 +2,7 @@
 """Elections among real processes: kills, restarts, empty disks, leader balance."""
 import json
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -114,3 +115,16 @@ def test_min_insync_replicas_in_a_brokers_file_is_not_lowered_silently(cluster):
     assert 'min.insync.replicas 2' in ' '.join(described.replace('=', ' ').split())
     kraft.admin(broker.address, 'configs', 'alter', '--all-brokers', '--set', 'min.insync.replicas=1')
     kraft.wait_for('warning', lambda: 'cluster=1 file=2' in broker.log_tail())
+
+
+def test_sigterm_at_any_point_of_the_start_is_an_orderly_stop(cluster):
+    node = cluster.single()
+    node.stop()
+    for attempt in range(40):
+        with subprocess.Popen([node.program, node.config], stderr=subprocess.PIPE, text=True) as process:
+            for count, line in enumerate(process.stderr):
+                if count > attempt % 10 or 'serving' in line:
+                    break
+            process.terminate()
+            log = process.stderr.read()
+        assert process.returncode == 0, log
