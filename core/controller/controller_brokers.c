@@ -242,7 +242,6 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
-    session->contacted = true;
 }
 
 void controller_unregister_broker(struct controller *c, const struct kp_unregister_broker_request *in,

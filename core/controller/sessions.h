@@ -16,7 +16,7 @@ struct controller_session {
     log_offset metadata_offset; // what the broker has replayed, from its heartbeats; -1 not heard yet
     mono_us unfenced;           // when it was last unfenced (or the table's start)
     mono_us disconnected;       // when its last heartbeat connection closed; 0 never
-    bool contacted;             // it has registered with or sent a heartbeat to this controller
+    bool contacted;             // it sends heartbeats to this controller
     bool rebalancing;           // a balance run for it was cut short by the batch limit
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset

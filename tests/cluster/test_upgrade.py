@@ -71,6 +71,21 @@ def test_stored_directories_open_whole(cluster, name):
     assert '5000000' in kraft.admin(brokers.bootstrap, 'configs', 'describe', '--topic', configured).stdout
 
 
+def test_a_removed_controller_can_be_unregistered(cluster):
+    controllers, (broker,) = quorum.build(cluster, 2, 1)
+    start_all(cluster.nodes)
+    standby = next(node for node in controllers if node.id != quorum.leader_of(broker))
+
+    def run(verb):
+        return kraft.admin(broker.address, 'quorum', verb, '--node', str(standby.id), check=False)
+
+    kraft.wait_for('refusal', lambda: 'is a voter' in run('unregister').stderr, step=0.1)
+    assert run('remove').returncode == 0
+    standby.stop()
+    assert run('unregister').returncode == 0
+    assert 'not registered' in run('unregister').stderr
+
+
 @pytest.fixture(scope='module')
 def old_tools():
     """The first release's programs: from $KRAFT_OLD_TOOLS, or built from the git history."""

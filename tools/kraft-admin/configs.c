@@ -12,6 +12,7 @@
 #define OP_DELETE 1
 
 #define SOURCE_TOPIC 1 // where a value comes from, as DescribeConfigs says it
+#define SOURCE_CLUSTER 3
 #define SOURCE_GROUP 8
 
 static const char *source_name(int source)
@@ -140,6 +141,9 @@ static int configs_describe(struct admin *a)
             &r.results[0].configs[i];
         bool own =
             c->config_source >= SOURCE_TOPIC && c->config_source <= SOURCE_GROUP && c->config_source != 5;
+        if (c->config_source == SOURCE_CLUSTER && slice_equal_str(c->name, "min.insync.replicas") &&
+            slice_equal_str(c->value, "1"))
+            own = false; // the default, which the controller writes out for eligible leader replicas
         if ((key && !slice_equal_str(c->name, key)) || (!all && !own))
             continue;
         found = true;

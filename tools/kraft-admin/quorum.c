@@ -6,6 +6,8 @@
 #include "core/protocol/gen/describe_quorum_response.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
+#include "core/protocol/gen/unregister_controller_request.h"
+#include "core/protocol/gen/unregister_controller_response.h"
 #include "tools/kraft-admin/quorum.h"
 
 typedef struct kp_describe_quorum_response_replica_state replica_state;
@@ -200,6 +202,28 @@ static int quorum_remove(struct admin *a)
     return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
 }
 
+static int quorum_unregister(struct admin *a)
+{
+    int64_t id;
+    if (!admin_need(a, "node"))
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "node", 0, INT32_MAX, -1, &id))
+        return admin_usage(a, "%s", a->args.error);
+    struct kp_unregister_controller_request q = {.controller_id = (int32_t)id};
+    struct kp_unregister_controller_response r;
+    int rc = admin_call(a, KP_API_UNREGISTER_CONTROLLER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
+    static const struct view view = {.line = "controller {node} is unregistered"};
+    return admin_print(a, json_pack("{s:i}", "node", q.controller_id), &view);
+}
+
+static const struct args_option unregister_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {0},
+};
 static const struct args_option add_options[] = {
     {"node", "ID", "the controller's node.id (required)"},
     {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
@@ -231,6 +255,11 @@ const struct admin_verb quorum_verbs[] = {
       .options = remove_options,
       .example = "kraft-admin quorum remove --node 2"},
      quorum_remove},
+    {{.name = "quorum unregister",
+      .purpose = "forget a stopped controller that is no longer a voter",
+      .options = unregister_options,
+      .example = "kraft-admin quorum unregister --node 2"},
+     quorum_unregister},
     {{.name = "quorum transfer",
       .purpose = "make another voter the active controller",
       .options = transfer_options,

@@ -152,7 +152,7 @@ static void registers(struct trial *t, broker_id id)
     b->dir = dir;
     b->host = host;
     b->heard = t->k.c.now;
-    b->contacted = true;
+    b->contacted = same && b->contacted;
     if (same) // it keeps its epoch
         return;
     b->epoch = image_offset(t->k.img); // its registration is the last record
