@@ -233,6 +233,18 @@ static const char *keep_directory(struct server_config *c, struct slice text)
     return copy;
 }
 
+void server_config_set_working_dir(struct server_config *c, const char *working_dir)
+{
+    c->absolute_log_dirs = arena_alloc(&c->arena, c->log_dirs_count * sizeof *c->absolute_log_dirs);
+    for (uint32_t i = 0; i < c->log_dirs_count; i++) {
+        const char *path = c->log_dirs[i];
+        c->absolute_log_dirs[i] =
+            path[0] == '/'
+                ? path
+                : keep_directory(c, slice_str(arena_printf(&c->arena, "%s/%s", working_dir, path)));
+    }
+}
+
 static int make_directories(struct server_config *c, struct errmsg *msg)
 {
     struct slice dirs = config__text(c, "log.dirs"), rest, one;

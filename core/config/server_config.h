@@ -17,9 +17,10 @@ struct server_config {
     const char *rack;   // broker.rack; NULL none
 
     // directories, absolute or as given
-    const char **log_dirs;        // log.dirs, else log.dir
-    uint32_t log_dirs_count;      // at least 1
-    const char *metadata_log_dir; // metadata.log.dir, else the first of log_dirs
+    const char **log_dirs;          // log.dirs, else log.dir
+    const char **absolute_log_dirs; // the same; NULL before server_config_set_working_dir
+    uint32_t log_dirs_count;        // at least 1
+    const char *metadata_log_dir;   // metadata.log.dir, else the first of log_dirs
 
     // listeners
     struct config_endpoint *listeners;  // listeners, in order
@@ -125,6 +126,8 @@ void server_config_free(struct server_config *c); // NULL allowed
 // Puts the machine's own name where a listener names no host (listeners=PLAINTEXT://:9092), as Kafka does:
 // others are told that name. The program calls it right after server_config_make; `host` is copied.
 void server_config_set_host(struct server_config *c, const char *host);
+// Resolves relative entries of log.dirs, because the admin APIs name directories by absolute paths.
+void server_config_set_working_dir(struct server_config *c, const char *working_dir);
 
 // Listener of this name, NULL: none. Case does not matter.
 const struct config_endpoint *server_config_listener(const struct server_config *c, const char *name);

@@ -24,8 +24,15 @@ void drain__set_mark(const struct image *img, broker_id id, bool drained, struct
                           drained ? SLICE_LIT("true") : SLICE_NULL);
 }
 
-static bool fully_cordoned(const struct image_broker *b)
+// A broker reports its cordons by heartbeat. "All" and "none" need no report and hold once they are set.
+static bool fully_cordoned(const struct image *img, const struct image_broker *b)
 {
+    char name[16];
+    (void)snprintf(name, sizeof name, "%d", b->id);
+    struct slice setting =
+        image_config_value(img, CONFIG_RESOURCE_BROKER, slice_str(name), SLICE_LIT("cordoned.log.dirs"));
+    if (!slice_is_null(setting) && (setting.len == 0 || slice_equal_str(setting, "*")))
+        return setting.len > 0;
     for (int32_t i = 0; i < b->log_dirs_count; i++) {
         bool cordoned = false;
         for (int32_t k = 0; k < b->cordoned_dirs_count && !cordoned; k++)
@@ -43,7 +50,7 @@ const char *drain__why_closed(const struct image *img, broker_id id)
         return "is not registered";
     if (drain__marked(img, id))
         return "is drained (see kraft-admin brokers undrain)";
-    return fully_cordoned(b) ? "has all its log directories cordoned" : NULL;
+    return fully_cordoned(img, b) ? "has all its log directories cordoned" : NULL;
 }
 
 struct refusal drain__check_open(struct controller *c, struct broker_list brokers)

@@ -216,7 +216,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     struct server *s = data;
     if (delta->controllers_count > 0)
         learn_controllers(s, image);
-    if (!s->published || delta->configs_count > 0)
+    if (!s->published || delta->configs_count > 0 || delta->features_changed)
         report_cordoned(s);
     if (!s->published)
         broker_start(&s->broker);

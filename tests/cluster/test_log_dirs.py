@@ -22,9 +22,10 @@ BROKER, RATE = 4, 'replica.alter.log.dirs.io.max.bytes.per.second'
 class Disks:
     """Broker 1 with the log directories `a` and `b`."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, log_dirs=None):
         self.a, self.b = (os.path.join(cluster.root, name) for name in 'ab')
-        self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{self.a},{self.b}', 'log.segment.delete.delay.ms': 0,
+        self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': log_dirs or f'{self.a},{self.b}',
+                                          'log.segment.delete.delay.ms': 0,
                                           'metadata.log.dir': os.path.join(cluster.root, 'metadata'),
                                           'replica.high.watermark.checkpoint.interval.ms': 50, 'broker.session.timeout.ms': 60000})
         self.brokers = replicated.Brokers([self.node])
@@ -141,12 +142,17 @@ def test_a_directory_can_be_chosen_before_the_replica_exists(disks):
 def test_a_cordoned_directory_takes_no_new_replica(disks):
     assert disks.configure('cordoned.log.dirs', disks.a + '-other') == wire.INVALID_REQUEST
     assert disks.configure('cordoned.log.dirs', disks.a) == wire.NONE
+    with wire.Client(disks.node.controller_port) as controller:
+        assert controller.alter_config(BROKER, '1', 'cordoned.log.dirs', disks.b)[0] == wire.INVALID_CONFIG
     for topic in ('t', 'u'):
         disks.brokers.create_topic(topic, [[1]])
         assert list(disks.replicas(topic)) == [disks.b]
     assert disks.move('t', disks.a) == INVALID_REPLICA_ASSIGNMENT
-    assert disks.configure('cordoned.log.dirs', '*') == wire.NONE
     with wire.Client(disks.node.port) as client:
+        for setting, refused in (('*', True), ('', False)):  # these two hold at once
+            assert disks.configure('cordoned.log.dirs', setting) == wire.NONE
+            assert (client.create_topics(['v'])[0][1] != wire.NONE) == refused
+        assert disks.configure('cordoned.log.dirs', f'{disks.a},{disks.b}') == wire.NONE
         kraft.wait_for('refusal of new topics', lambda: client.create_topics([os.urandom(4).hex()])[0][1] != wire.NONE)
 
 
@@ -190,3 +196,19 @@ def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
     disks.wait_in('t', disks.b)
     assert replicated.log_bytes(disks.b, 't') == replicated.log_bytes(brokers[2].data, 't')
     assert b'uncopied' not in replicated.log_bytes(disks.b, 't')
+
+
+def test_a_relative_directory_is_known_by_its_absolute_path(cluster, monkeypatch):
+    monkeypatch.setattr(kraft, 'BUILD', os.path.abspath(kraft.BUILD))
+    monkeypatch.chdir(cluster.root)
+    disks = Disks(cluster, 'a,b')
+    disks.brokers.create_topic('t', [[1]])
+    assert disks.move('t', disks.b) == wire.NONE
+    disks.wait_in('t', disks.b)
+
+
+def test_cordons_need_metadata_version_4_3(cluster):
+    node = cluster.add(1)
+    node.format(cluster.cluster_id, '--standalone', '--release-version', '4.0')
+    with wire.Client(node.start().port) as client:
+        assert client.alter_config(BROKER, '1', 'cordoned.log.dirs', '*')[0] == wire.INVALID_CONFIG

@@ -126,3 +126,17 @@ def test_a_throttle_holds_back_only_replicas_that_are_out_of_sync(cluster, side,
         assert client.alter_config(BROKER_RESOURCE, '', f'{side}.replication.throttled.rate', '100000')[0] == wire.NONE
     brokers.wait_isr('t', [11, 12])
     brokers.wait_equal('t', [11, 12])
+
+
+def test_thousands_of_partitions_fail_over_and_rejoin(cluster):
+    """More than one AlterPartition request holds, over several data loops."""
+    brokers = replicated.start(cluster, extra={'num.network.threads': 3, 'num.replica.fetchers': 2})
+    brokers.create_topic('t', [ALL] * 2500)
+    brokers.produce('t', wire.batch(), 2499)
+    brokers[11].kill()
+    assert brokers.produce('t', wire.batch(), 2499) == 1
+    brokers[11].start()
+    kraft.wait_for('full ISRs', lambda: all(p.isr == ALL for p in replicated.partitions(brokers[11], 't')), 60, 0.2)
+    brokers.wait_equal('t', ALL, 2499)
+    for node in brokers.nodes:
+        node.stop()

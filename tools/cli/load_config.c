@@ -74,5 +74,8 @@ int load_config(const char *path, const char *const *overrides, unsigned overrid
     config_values_fini(&values);
     if (rc == 0 && needs_host_name(*out))
         set_host_name(*out, warn);
+    char working_dir[PATH_MAX];
+    if (rc == 0 && getcwd(working_dir, sizeof working_dir))
+        server_config_set_working_dir(*out, working_dir);
     return rc;
 }

@@ -81,8 +81,8 @@ static bool decide_locally(struct request *rq, const altered_resource *r, bool v
         out->error_code = (int16_t)config_loggers_alter(rq, r, validate_only, &out->error_message);
         return true;
     }
-    if (out->error_code == KE_NONE && rq->listener->broker)
-        out->error_code = cordon_check(rq->listener->broker, r, &out->error_message);
+    if (out->error_code == KE_NONE)
+        out->error_code = cordon_check(rq, r, &out->error_message);
     return out->error_code != KE_NONE;
 }
 

@@ -126,7 +126,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
 {
     kp_describe_log_dirs_response_describe_log_dirs_result_init(a);
     struct log_dir *dir = replica_manager_dir(b->replicas, index);
-    a->log_dir = slice_str(b->settings.log_dirs[index]);
+    a->log_dir = slice_str(replica_manager_dir_path(b->replicas, index));
     if (!replica_manager_dir_is_online(b->replicas, index)) {
         a->error_code = KE_KAFKA_STORAGE_ERROR;
         return;

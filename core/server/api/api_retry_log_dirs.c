@@ -57,7 +57,7 @@ static void probe(struct retry *r, unsigned index)
         err = small_file_remove(b->vfs, file, &why);
     r->repaired |= err == 0;
     r->out.dirs[r->out.dirs_count++] = (struct kp_retry_log_dirs_response_offline_log_dir){
-        .path = slice_str(b->settings.log_dirs[index]),
+        .path = slice_str(replica_manager_dir_path(b->replicas, index)),
         .problem = err == 0 ? SLICE_NULL : arena_dup_slice(&r->rq->arena, slice_str(why.text))};
 }
 

@@ -53,7 +53,8 @@ struct log_dir *replica_manager_dir(const struct replica_manager *m,
                                     unsigned index); // NULL: could not be opened
 bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index);
 bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index);
-int replica_manager_dir_named(const struct replica_manager *m, struct slice path); // its index; -1 none
+const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index); // as clients name it
+int replica_manager_dir_named(const struct replica_manager *m, struct slice path);     // its index; -1 none
 
 struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind);
 struct log_mover *replica_manager_mover(const struct replica_manager *m);

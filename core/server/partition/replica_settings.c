@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The replica manager's dynamic broker settings: throttle rates and cordoned directories.
 #include "core/config/check.h"
+#include "core/config/server_config.h"
+#include "core/metadata/metadata_version.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/replica_internal.h"
 
@@ -17,11 +19,18 @@ static struct slice without_trailing_slashes(struct slice path)
     return path;
 }
 
+const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index)
+{
+    const struct server_config *c = m->broker->config;
+    return c && c->absolute_log_dirs ? c->absolute_log_dirs[index] : m->broker->settings.log_dirs[index];
+}
+
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path)
 {
+    path = without_trailing_slashes(path);
     for (unsigned i = 0; i < m->dirs_count; i++)
-        if (slice_equal(without_trailing_slashes(path),
-                        without_trailing_slashes(slice_str(m->broker->settings.log_dirs[i]))))
+        if (slice_equal_str(path, m->broker->settings.log_dirs[i]) ||
+            slice_equal_str(path, replica_manager_dir_path(m, i)))
             return (int)i;
     return -1;
 }
@@ -40,9 +49,10 @@ void replica_read_settings(struct replica_manager *m, const struct image *image)
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
         throttle_set_rate(&m->throttles[i], config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
+    bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
     struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
     for (unsigned i = 0; i < m->dirs_count; i++)
-        atomic_store(&m->dirs[i].cordoned, lists_dir(m, cordoned, i));
+        atomic_store(&m->dirs[i].cordoned, supported && lists_dir(m, cordoned, i));
 }
 
 struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind)

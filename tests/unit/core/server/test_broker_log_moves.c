@@ -75,7 +75,7 @@ static void power_may_fail_at_any_call(void **state)
     uint64_t calls = calls_of_a_move();
     for (uint64_t seed = 0; seed < 3 * calls; seed++) {
         struct client *c = start_with_records(seed);
-        world_crash_at_call(f.host, seed % calls + 1, true);
+        world_crash_at_call(f.host, seed / 3 + 1, true);
         move(c);
         check_after_power_loss();
     }
@@ -86,8 +86,8 @@ static void any_call_may_fail(void **state)
     uint64_t calls = calls_of_a_move();
     for (uint64_t seed = 0; seed < 2 * calls; seed++) {
         struct client *c = start_with_records(seed);
-        vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_ANY, seed % calls + 1,
-                        seed < calls ? ERR_IO : ERR_NOSPACE, false, true);
+        vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_ANY, seed / 2 + 1, seed % 2 ? ERR_IO : ERR_NOSPACE,
+                        false, true);
         move(c);
         vfs_faulty_heal(world_host_disk(f.host));
         check_after_power_loss();
