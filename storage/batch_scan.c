@@ -30,8 +30,8 @@ static int fill(struct batch_scan *s, size_t want)
     }
     uint64_t left = s->end - s->pos;
     size_t len = left < s->cap ? (size_t)left : s->cap;
-    if (s->no_readahead)
-        len = want;
+    if (s->no_readahead && len > want + BATCH_HEADER_BYTES)
+        len = want + BATCH_HEADER_BYTES;
     size_t got = 0;
     s->buf_len = 0;
     if (s->nowait && !s->file->fs->ops->cached(s->file, s->pos, len))

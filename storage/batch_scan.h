@@ -22,7 +22,7 @@ struct batch_scan {
     size_t buf_len;        // bytes in `buf`
     uint8_t *owned;        // allocated here, or NULL where `buf` is the caller's
     bool nowait;           // ERR_BUSY instead of reading what is not in the page cache
-    bool no_readahead;     // read only the bytes that are asked for
+    bool no_readahead;     // read only what is asked for, and the header behind it
 };
 
 // `buf` NULL: memory of its own, `cap` bytes, freed by fini.

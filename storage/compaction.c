@@ -15,7 +15,7 @@
 
 #define RETRY_MS_MIN 100
 #define RETRY_MS_MAX 600000
-#define SKIP_BYTES_MIN 8192 // after dropping a batch this large, a read of the next header alone pays off
+#define SKIP_BYTES_MIN 8192 // batches this large are read one by one, so that dropped ones are not read
 
 struct partition_log *compaction__log(struct compaction *c)
 {
@@ -158,7 +158,6 @@ static int scan_failed(int rc, struct errmsg *msg)
 int compaction__read_batch(struct compaction *c, const uint8_t **batch, struct errmsg *msg)
 {
     size_t size;
-    c->scan.no_readahead = false;
     int rc = batch_scan_whole(&c->scan, batch, &size);
     return rc ? scan_failed(rc, msg) : batch_check_crc(*batch, msg);
 }
@@ -181,7 +180,7 @@ static int process_batch(struct compaction *c, struct errmsg *msg)
     const uint8_t *header;
     size_t size, buffered = c->output.buffer.len;
     int rc = read_header(c, &header, &size, msg);
-    c->scan.no_readahead = c->source_cached && size >= SKIP_BYTES_MIN; // until a batch is read in full
+    c->scan.no_readahead = c->source_cached && size >= SKIP_BYTES_MIN;
     if (rc == 0)
         rc = c->phase == COMPACTION_MAP ? compaction__map_batch(c, header, msg)
                                         : compaction__copy_batch(c, header, msg);

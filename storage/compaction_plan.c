@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a log is due for compaction, and which of its segments a pass may touch.
+#include "core/base/mem.h"
 #include "storage/compaction_impl.h"
 
 log_offset compaction_clean_offset(const struct partition_log *log)
@@ -52,9 +53,9 @@ static bool is_overdue(struct partition_log *log, unsigned from, unsigned to, ti
 bool compaction_is_due(struct partition_log *log, time_ms now, log_offset high_watermark,
                        struct compaction_plan *out)
 {
-    const struct log_loaded *l = log->loaded;
+    struct log_loaded *l = log->loaded;
     *out = (struct compaction_plan){.now = now, .high_watermark = high_watermark};
-    if (!log->config->cleanup_compact || !l || l->count < 2 || l->compaction ||
+    if (!log->config->cleanup_compact || !l || l->count == 0 || l->compaction ||
         waits_for_retry(l->compaction_failure, now) || log_dir_is_offline(log->dir))
         return false;
     log_offset clean = compaction_clean_offset(log), start = plog_start_offset(log);
@@ -67,8 +68,11 @@ bool compaction_is_due(struct partition_log *log, time_ms now, log_offset high_w
         all_bytes += l->segments[i]->size;
         dirty_bytes += i >= dirty ? l->segments[i]->size : 0;
     }
-    if (dirty_bytes == 0)
+    if (dirty_bytes == 0) { // retention or a truncation may have removed what a pass failed on
+        mem_free(l->compaction_failure);
+        l->compaction_failure = NULL;
         return false;
+    }
     out->dirty_ratio = (double)dirty_bytes / (double)all_bytes;
     // A failed pass may have lowered the ratio, and is completed all the same.
     return out->dirty_ratio > log->config->min_cleanable_ratio || l->compaction_failure ||

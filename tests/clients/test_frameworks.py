@@ -125,7 +125,7 @@ def test_streams_counts_words_and_restores_its_state_from_the_changelog(cluster,
         wait('the commits', lambda: sum(o or 0 for o in consumers.committed(node.address, 'words')) == counts['all'] + counts.total())
         app.kill()
         changelog = next(word for word in kraft.admin(node.address, 'topics', 'list').stdout.split() if word.endswith('-changelog'))
-        wait('the compacted changelog', lambda: len(consume(node.address, changelog)) == len(counts))
+        wait('the compacted changelog', lambda: len(consume(node.address, changelog, '--format', 'json')) == len(counts))
 
 
 def test_consumer_group_command(cluster, background, tmp_path):

@@ -28,7 +28,7 @@ def write(node, topic, table, count=3000, keys=200, codec='none'):
     """Updates random keys, in the topic and in `table`."""
     updates = [(f'key-{random.randrange(keys)}', f'{random.random():.40f}') for _ in range(count)]
     table.update(updates)
-    subprocess.run(['kcat', '-b', node.address, '-P', '-t', topic, '-K', '=', '-z', codec, '-X', 'batch.num.messages=50'],
+    subprocess.run(['kcat', '-b', node.address, '-P', '-t', topic, '-K', '=', '-z', codec, '-X', 'batch.num.messages=200'],
                    input=''.join(f'{k}={v}\n' for k, v in updates), text=True, check=True, timeout=60)
     return table
 
@@ -108,6 +108,16 @@ def test_an_uncleanable_partition_is_reported_and_retried_and_stops_no_other(clu
         segment.write(intact)
     wait_compacted(node, 'bad', table)
     kraft.wait_for('the end of the report', lambda: not uncleanable(node))
+
+
+def test_old_timestamps_do_not_cause_a_pass_for_every_append(cluster):
+    node = cluster.single(extra=CLEANER)
+    with wire.Client(node.port) as c:
+        c.create_topics(['replayed'], configs=[('cleanup.policy', 'compact')])
+        assert c.produce('replayed', wire.batch(records=wire.record(0, b'v', b'k'), time=1)) == (0, 0)
+    create(node, 'live')
+    wait_compacted(node, 'live', write(node, 'live', {}))
+    assert len(files(node, 'replayed', '*.log')) == 1
 
 
 def test_compact_and_delete_together(cluster):

@@ -249,8 +249,10 @@ static bool rate_candidate(struct candidate *candidate, time_ms now)
     }
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    if (p->log != NULL && !p->deleted) {
-        (void)plog_roll_if_old(p->log, now, NULL); // max.compaction.lag.ms holds for idle logs too
+    // max.compaction.lag.ms holds for idle logs too. The segment itself must be that old: records with old
+    // timestamps would otherwise cause a roll and a pass for every append.
+    if (p->log != NULL && !p->deleted && now - plog_active_created(p->log) > p->rules->log->segment_ms) {
+        (void)plog_roll_if_old(p->log, now, NULL);
     }
     bool due = is_due_locked(p, now, &plan);
     mutex_unlock(&p->lock);

@@ -336,6 +336,20 @@ static void a_damaged_log_reports_why_and_is_retried(void **state)
     }
 }
 
+static void a_failure_is_forgotten_with_the_segments_that_caused_it(void **state)
+{
+    struct world w;
+    world_init(&w, 4, 1);
+    vfs_faulty_fail(w.store.disk, VFS_CALL_READ, 1, ERR_IO, false, false);
+    assert_true(begin(&w));
+    assert_int_equal(owner_finish(&w.owner), ERR_IO);
+    assert_int_equal(plog_advance_start(w.owner.log, plog_end_offset(w.owner.log), NULL), 0);
+    w.store.now += 1000;
+    assert_false(begin(&w));
+    assert_null(compaction_failure(w.owner.log));
+    world_fini(&w);
+}
+
 // ---- concurrent use ---------------------------------------------------------------------------------------
 static void truncate_half(struct world *w)
 {
@@ -517,6 +531,7 @@ int main(void)
         cmocka_unit_test(after_any_failed_call_the_log_is_intact_or_offline),
         cmocka_unit_test(a_value_is_dropped_only_when_its_successor_is_on_disk),
         cmocka_unit_test(a_damaged_log_reports_why_and_is_retried),
+        cmocka_unit_test(a_failure_is_forgotten_with_the_segments_that_caused_it),
         cmocka_unit_test(truncation_deletion_and_a_new_policy_cancel_a_pass_at_any_step),
         cmocka_unit_test(retention_waits_for_the_pass),
         cmocka_unit_test(reads_and_appends_go_on_between_the_renames_of_a_swap),
