@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+import group_wire
 import kraft
 import replicated
 import wire
@@ -223,3 +224,21 @@ def test_a_follower_with_a_full_disk_leaves_the_isr_and_returns(cluster, disk):
     os.remove(ballast)
     brokers.wait_isr('t', [1, 2])
     assert len(brokers.wait_equal('t', [1, 2])) == 2 * len(RECORDS)
+
+
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_offset_commits_resume_when_space_is_freed(cluster, disk):
+    node = cluster.single(extra={'log.dirs': f'{disk.path}/logs', 'metadata.log.dir': f'{cluster.root}/metadata',
+                                 'offsets.topic.num.partitions': 1})
+    group_wire.coordinator([node], 'g')
+    bystander, writer = group_wire.Member(node.port, 'g'), group_wire.Member(node.port, 'w' * 30000)
+    writer.create_topics(['t'])
+    assert bystander.commit('t', 1) == 0
+    ballast = disk.fill()
+    kraft.wait_for('refused commit', lambda: writer.commit('t', 2) == group_wire.NOT_AVAILABLE)
+    assert bystander.committed('t') == (0, 1)
+    os.remove(ballast)
+    kraft.wait_for('accepted commit', lambda: writer.commit('t', 3) == 0)
+    node.kill()
+    group_wire.coordinator([node.start()], 'g')
+    assert writer.at(node).committed('t') == (0, 3)

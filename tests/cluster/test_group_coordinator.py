@@ -3,7 +3,9 @@
 import concurrent.futures
 import glob
 import os
+import random
 import signal
+import struct
 import subprocess
 import sys
 
@@ -132,6 +134,7 @@ def test_requests_span_shards_and_survive_a_restart(cluster):
     assert sorted(r.array(lambda: (r.string(), r.string()))) == [(g, '') for g in groups[10:]]
 
 
+@pytest.mark.slow
 def test_a_change_too_large_for_the_log_is_dropped_and_the_rest_kept(cluster):
     node = coordinator([start_single(cluster)], 'g')
     small, large = Member(node.port, 'g'), Member(node.port, 'h')
@@ -145,6 +148,59 @@ def test_a_change_too_large_for_the_log_is_dropped_and_the_rest_kept(cluster):
     assert huge.joined() == NOT_AVAILABLE
     kraft.wait_for('accepted commit', lambda: small.commit('t', 1) == 0)
     node.stop()
+
+
+def test_groups_load_from_a_compacted_log(cluster):
+    node = coordinator([start_single(cluster, {'offsets.topic.segment.bytes': 1 << 20, 'log.cleaner.backoff.ms': 50})], 'g')
+    quiet, busy = Member(node.port, 'g', 'm'), Member(node.port, 'b' * 10000)
+    assert quiet.beat('t') == (0, [0, 1])
+    assert [busy.commit('t', offset) for offset in range(120)] == [0] * 120
+    kraft.wait_for('compaction', lambda: len(replicated.log_bytes(node.data, OFFSETS_TOPIC)) < 500000)
+    node.kill()
+    coordinator([node.start()], 'g')
+    assert (quiet.at(node).beat('t'), busy.at(node).committed('t')) == ((0, [0, 1]), (0, 119))
+
+
+def test_of_stored_transactions_only_committed_ones_are_loaded(cluster):
+    def commit(base, producer, offset):
+        key = b'\0\1' + wire.string('g') + wire.string('t') + bytes(4)
+        value = struct.pack('>hqihq', 3, offset, -1, 0, 0)
+        return wire.batch(records=wire.record(0, value, key), attributes=0x10, base=base, producer=(producer, 0, 0))
+
+    def marker(base, producer, committed):
+        record = wire.record(0, bytes(6), struct.pack('>hh', 0, committed))
+        return wire.batch(records=record, attributes=0x30, base=base, producer=(producer, 0, -1))
+
+    node = coordinator([start_single(cluster)], 'g')
+    assert Member(node.port, 'g').commit('t', 1) == 0
+    node.kill()
+    with open(f'{node.data}/{OFFSETS_TOPIC}-0/{0:020}.log', 'ab') as log:
+        log.write(commit(1, 7, 70) + commit(2, 8, 80) + marker(3, 7, True) + marker(4, 8, False) + commit(5, 9, 90))
+    coordinator([node.start()], 'g')
+    assert Member(node.port, 'g').committed('t') == (0, 70)
+
+
+def test_damaged_requests_leave_a_log_that_loads(cluster):
+    node, dice, requests = coordinator([start_single(cluster)], 'g'), random.Random(1), []
+
+    class Recorded(Member):
+        def send(self, *request):
+            requests.append(request)
+            return super().send(*request)
+
+    classic, modern = Recorded(node.port, 'g'), Recorded(node.port, 'g', 'm')
+    classic.join_alone(bytes(10), metadata=bytes(2) + wire.array([wire.string('t')]) + bytes(4))
+    assert (classic.heartbeat(), classic.commit('t', 1), classic.committed('t')) == (0, 0, (0, 1))
+    assert (modern.beat('t')[0], modern.beat(regex='(t|u)+')[0]) == (0, 0)
+    for api, version, body in dice.choices(requests, k=2000):
+        damaged = bytearray(body)
+        damaged[dice.randrange(len(body))] = dice.choice([0, 1, 0x7f, 0x80, 0xff, dice.randrange(256)])
+        with wire.Client(node.port) as client:
+            client.send(api, version, bytes(damaged))
+            assert classic.committed('t')[0] == 0
+    node.stop()
+    coordinator([node.start()], 'g')
+    assert Member(node.port, 'new', 'm').beat('t') == (0, [0, 1])
 
 
 def test_a_replication_factor_that_was_set_is_kept_to(cluster):

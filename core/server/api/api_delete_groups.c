@@ -48,12 +48,12 @@ static void handle(struct request *rq)
     if (!x)
         return;
     struct kp_delete_groups_request *in = x->in;
-    struct kp_delete_groups_response *out = x->out;
     if (!request_has_room(rq, (size_t)in->groups_names_count, 4 * sizeof(struct hmap_slot)))
         return;
     drop_repeats(in);
     struct coordinator_item *items =
-        group_api_items(rq, in->groups_names, in->groups_names_count, ACL_DELETE, sizeof *out->results);
+        group_api_items(rq, in->groups_names, in->groups_names_count, ACL_DELETE,
+                        sizeof(struct kp_delete_groups_response_deletable_group_result));
     if (items)
         coordinator_submit(request_broker(rq)->groups, rq, &op, items, in->groups_names_count);
 }
