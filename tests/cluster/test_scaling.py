@@ -312,6 +312,7 @@ def test_explain_tells_a_lost_log_from_a_broker_that_is_down(cluster):
 
 def test_only_a_new_broker_formats_itself(cluster):
     brokers = replicated.start(cluster, brokers=1)
+    add_broker(cluster, brokers, {'log.dirs': f'{cluster.root}/new/disk1,{cluster.root}/new/disk2'})
     node = brokers[11]
     node.stop()
     shutil.rmtree(node.data)  # as if its disk were not mounted

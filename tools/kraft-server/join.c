@@ -5,7 +5,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
+#include "core/base/mem.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_replicas_request.h"
@@ -61,6 +63,18 @@ static int ask(struct kclient_conn *conn, broker_id id, struct meta_dirs *dirs, 
     return known ? ERR_EXISTS : 0;
 }
 
+// A failure is reported by meta_dirs_complete, which creates the directory itself.
+static void make_parents(const char *directory)
+{
+    char *path = mem_strdup(directory);
+    for (char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = 0;
+        (void)mkdir(path, 0755);
+        *slash = '/';
+    }
+    mem_free(path);
+}
+
 int join_cluster(const struct server_config *config, struct meta_dirs *dirs, struct errmsg *msg)
 {
     const struct kclient_options options = {.client_id = "kraft-join", .timeout_ms = JOIN_TIMEOUT_MS};
@@ -87,5 +101,7 @@ int join_cluster(const struct server_config *config, struct meta_dirs *dirs, str
                        "%s is not formatted, and no active Kraft controller answers: start the controllers "
                        "first, or run kraft-format format --config FILE --cluster-id ID",
                        config->metadata_log_dir);
+    for (uint32_t i = 0; i < dirs->count; i++)
+        make_parents(dirs->dirs[i].path);
     return 0;
 }
