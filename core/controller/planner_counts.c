@@ -13,6 +13,9 @@
 // sample in a large one.
 #define SAMPLE_BUDGET 500000
 #define SAMPLE_MIN 4
+// A search takes steps of this prime, so that a sample spans all topics and a full search sees every item
+// once.
+#define SAMPLE_STRIDE 1327217909u
 
 struct leveler {
     struct layout *layout;       // what is changed
@@ -61,7 +64,7 @@ static void search_holding(struct leveler *v, enum layout_origin origin, int32_t
 {
     struct layout_holding *h = &v->layout->brokers[from].holdings[origin];
     for (int32_t seen = 0; seen < h->count && (seen < v->sample || !best->partition); seen++) {
-        h->cursor = h->cursor + 1 < h->count ? h->cursor + 1 : 0;
+        h->cursor = (int32_t)(((uint32_t)h->cursor + SAMPLE_STRIDE) % (uint32_t)h->count);
         struct layout_partition *p = h->items[h->cursor];
         bool possible = v->measure == LAYOUT_LEADERS ? p->leader == from && layout_holds(p, to)
                                                      : layout_may_move(v->layout, p, from, to);

@@ -4,8 +4,7 @@
 
 #include "core/base/assert.h"
 
-#define SMALL_TOPIC_PARTITIONS 8  // below this a topic is cheaper to count than to keep a table for
-#define SCATTER_PRIME 2654435761u // above any partition count, so its multiples visit every index once
+#define SMALL_TOPIC_PARTITIONS 8 // below this a topic is cheaper to count than to keep a table for
 
 static int32_t *counters(struct layout *l, int32_t count)
 {
@@ -14,14 +13,9 @@ static int32_t *counters(struct layout *l, int32_t count)
 
 int32_t layout_broker_index(const struct layout *l, broker_id id)
 {
-    int32_t low = 0, high = l->in->brokers_count - 1;
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        if (l->in->brokers[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    int32_t low = 0;
+    for (int32_t left = l->in->brokers_count; left > 1; left -= left / 2) // a binary search without branches
+        low += l->in->brokers[low + left / 2].id <= id ? left / 2 : 0;
     MUST(l->in->brokers[low].id == id);
     return low;
 }
@@ -174,9 +168,7 @@ void layout_init(struct layout *l, const struct planner_input *in, struct arena 
     *l = (struct layout){.in = in, .arena = arena};
     init_brokers(l);
     init_partitions(l);
-    // In scattered order, so that any stretch of a holding is a sample of all topics.
-    for (uint64_t i = 0; i < (uint64_t)in->partitions_count; i++) {
-        struct layout_partition *p = &l->partitions[i * SCATTER_PRIME % (uint64_t)in->partitions_count];
+    for (struct layout_partition *p = l->partitions; p < l->partitions + in->partitions_count; p++) {
         for (int32_t k = 0; k < p->input->replicas.count; k++)
             attach(l, p, layout_broker_index(l, p->input->replicas.ids[k]));
         count_barred(l, p, 1);

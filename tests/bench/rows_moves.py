@@ -2,7 +2,7 @@
 """Moving replicas.
 
 V1  a plan for 100,000 partitions on 100 brokers: the planner alone, the whole command, and heartbeats meanwhile (Kraft only)
-V2  an unthrottled move of 4 GB in 8 partitions from one broker to another
+V2  an unthrottled move of 4 GB in 8 partitions from one broker to another; a slow disk limits every peer, see --work
 V3  a move throttled to 50 MB/s beside a producer with acks=all on the same brokers (Kraft only)
 """
 import json
@@ -103,6 +103,8 @@ def filled_topic(bench, trio, size):
     """A topic with one replica on node 1; returns its name and its bytes."""
     topic = bench.new_topic()
     trio.create_topic(topic, PARTITIONS, replicas=[1], configs={'min.insync.replicas': 1})
+    with wire.Client(trio.port) as client:  # Kafka lists a leader before it serves
+        kraft.wait_for('serving leader', lambda: all(client.list_offset(topic, -1, p)[0] == wire.NONE for p in range(PARTITIONS)))
     written = bench.load(trio, 'produce', '--topic', topic, '--partitions', PARTITIONS, '--batch-bytes', BATCH_BYTES,
                          '--record-bytes', 1024, '--requests', size // BATCH_BYTES)
     os.sync()  # writeback of the source must not fall into the move
@@ -154,4 +156,4 @@ def run(bench, rows):
     if 'V3' in rows and 'kraft' in opts.peers:
         with bench.trio('kraft') as trio:
             for _ in range(opts.pairs):
-                bench.record('V3', trio, throttled_move(bench, trio, 4 if opts.short else 15))
+                bench.record('V3', trio, throttled_move(bench, trio, 4 if opts.short else 10))

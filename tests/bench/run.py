@@ -56,7 +56,7 @@ def fetch_kafka(lib):
 class Bench:
     def __init__(self, opts):
         self.opts = opts
-        self.work = os.path.join(opts.build, 'bench-work')
+        self.work = os.path.join(getattr(opts, 'work', None) or opts.build, 'bench-work')
         self.results, self.topic = {}, 0
 
     def single(self, name):
@@ -301,6 +301,7 @@ def main():
     args.add_argument('--pairs', type=int, default=5, help='how often every peer runs a row')
     args.add_argument('--peers', default='kraft,kafka,null')
     args.add_argument('--build', default=os.path.join(TOP, 'build'), help='build directory')
+    args.add_argument('--work', help="directory for the brokers' data, such as a tmpfs (default: the build directory)")
     args.add_argument('--baseline', help='build directory of another Kraft version, measured as peer "baseline"')
     args.add_argument('--kafka', default='', help="folder of Apache Kafka's jars; fetched by Maven when it is missing")
     args.add_argument('--idle', type=float, default=60, help='seconds to wait in M1')

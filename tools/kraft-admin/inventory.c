@@ -57,8 +57,11 @@ static int compare_partitions(const void *a, const void *b)
 
 struct inventory_broker *inventory_broker(const struct inventory *inv, broker_id id)
 {
-    struct inventory_broker key = {.info.broker_id = id};
-    return bsearch(&key, inv->brokers, (size_t)inv->brokers_count, sizeof key, compare_brokers);
+    struct inventory_broker *b = inv->brokers;
+    for (int32_t left = inv->brokers_count; left > 1;
+         left -= left / 2) // called for every replica; bsearch is slower
+        b += b[left / 2].info.broker_id <= id ? left / 2 : 0;
+    return inv->brokers_count > 0 && b->info.broker_id == id ? b : NULL;
 }
 
 struct inventory_partition *inventory_partition(const struct inventory *inv, struct slice topic,
