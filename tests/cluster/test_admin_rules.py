@@ -84,8 +84,11 @@ def test_bad_values_are_refused(node, client, key, value):
     assert error in (wire.INVALID_CONFIG, wire.INVALID_REQUEST), (error, message)
     assert message
     assert client.create_topics(['misconfigured'], configs=[(key, value)])[0][1] in (wire.INVALID_CONFIG, wire.INVALID_REQUEST)
-    error, message = client.alter_config(4, '1', key, value)
-    assert error in (wire.INVALID_CONFIG, wire.INVALID_REQUEST) or key == 'max.message.bytes', (error, message)
+    broker_key = {'retention.ms': 'log.retention.ms', 'segment.bytes': 'log.segment.bytes', 'segment.ms': 'log.roll.ms', 'cleanup.policy': 'log.cleanup.policy',
+                  'max.message.bytes': 'message.max.bytes', 'flush.messages': 'log.flush.interval.messages'}.get(key, key)
+    error, message = client.alter_config(4, '1', broker_key, value)
+    expected = (wire.NONE,) if key == 'no.such.key' else (wire.INVALID_CONFIG, wire.INVALID_REQUEST)  # unknown broker keys are stored
+    assert error in expected, (error, message)
 
 
 def test_configs_of_what_does_not_exist(client):
