@@ -162,7 +162,7 @@ say "4. Topic $topic"
 lines=$(grep -c '' "$file" || true) # the last one may lack its end
 say "5. $lines lines of $file through it"
 before=$("$bin/kraft-admin" topics offsets --topic "$topic" --bootstrap-server "$at" --output json | sed -n 's/.*"end_offset": *\([0-9]*\).*/\1/p' | head -1)
-"$bin/kraft-admin" produce --keep-cr --topic "$topic" --file "$file" --bootstrap-server "$at"
+"$bin/kraft-admin" produce --binary --topic "$topic" --file "$file" --bootstrap-server "$at"
 "$bin/kraft-admin" consume --topic "$topic" --partition 0 --offset "${before:-0}" --exit-eof --bootstrap-server "$at" >"$data/received.txt"
 say "   and back:"
 grep -v '^ *$' "$data/received.txt" | head -5 | sed 's/^/   | /'

@@ -14,6 +14,7 @@ cd "$(dirname "$0")/.." || exit 1
 logs=$PWD/build/test-logs
 python=$PWD/build/test-venv/bin/python
 sim=tests/sim/runner/sim_run
+[ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
 
 mode=${1:-default}
 case $#:$mode in
@@ -116,6 +117,7 @@ processor_stages() {
     stage unit-long unit build long
     stage sim timeout 1800 "build/$sim" --quiet --first 1 --seeds 400
     stage sim-break timeout 900 "build/$sim" --quiet --break --first 1 --seeds 100
+    stage sim-replicated timeout 900 "build/$sim" --quiet --replicated --first 1 --seeds 60
     stage planted-bugs timeout 900 "$python" tests/planted/run.py --quick
     export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1
     stage build-asan build_asan && stage asan unit build-asan quick
@@ -132,7 +134,7 @@ side_by_side() {
     wait
 }
 
-deploy/setup.sh test || exit 1
+deploy/setup.sh "$([ "$mode" = --extended ] && echo extended || echo test)" || exit 1
 mkdir -p "$logs"
 : >"$logs/results"
 echo "Building and testing. The logs are in build/test-logs."
