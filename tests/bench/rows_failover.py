@@ -9,6 +9,7 @@ S4  SIGTERM until the node is fenced (all leaders have moved and the others know
 --short takes a tenth of the partitions and kills. Kafka gets one kill per pair in A0, as each takes half a minute.
 """
 import contextlib
+import functools
 import json
 import os
 import re
@@ -114,9 +115,11 @@ def kill_under(trio, producers, victim):
     time.sleep(SETTLE_SECONDS)
     partition = next(p.index for p in trio.partitions('a0') if p.leader == victim.id)
     killed = time.monotonic_ns()
-    victim.end(signal.SIGKILL)
-    dead = time.monotonic_ns()
-    return [(producer.first_ack(partition, dead) - killed) / 1e6 for producer in producers]
+    victim.process.kill()
+    signaled = time.monotonic_ns()
+    pauses = [(producer.first_ack(partition, signaled) - killed) / 1e6 for producer in producers]
+    victim.end(signal.SIGKILL)  # afterwards: reaping the process can take longer than the failover
+    return pauses
 
 
 def stock_clients(bench, trio):
@@ -170,9 +173,10 @@ def controller_kill(bench, trio):
         restore(trio, 'a2')
         victim = active_controller(trio)
         start = time.monotonic_ns()
-        victim.end(signal.SIGKILL)
-        wait('new topic', lambda topic=f'a2-{run_number}': try_create(trio.running()[0], topic))
+        victim.process.kill()
+        wait('new topic', functools.partial(try_create, others(trio, victim)[0], f'a2-{run_number}'))
         bench.record('A2', trio, {'pause_ms': ms_since(start)})
+        victim.end(signal.SIGKILL)
 
 
 def controlled_shutdown(bench, trio):

@@ -35,6 +35,12 @@ def delete_folder(_cluster, node):
     shutil.rmtree(Path(node.data, 't-0'))
 
 
+def delete_topic_id(_cluster, node):
+    """What a power cut can leave of a young partition."""
+    Path(node.data, 't-0', 'partition.metadata').unlink()
+    Path(node.data, '.kafka_cleanshutdown').unlink()
+
+
 def wipe_but_keep_the_directory_id(cluster, node):
     meta = Path(node.data, 'meta.properties')
     identity = meta.read_text()
@@ -56,7 +62,7 @@ def test_a_broker_with_an_empty_disk_catches_up_and_gets_its_leadership_back(clu
     assert brokers.produce('t', wire.batch()) == 2
 
 
-@pytest.mark.parametrize('lose', [replace_disk, delete_folder, wipe_but_keep_the_directory_id])
+@pytest.mark.parametrize('lose', [replace_disk, delete_folder, delete_topic_id, wipe_but_keep_the_directory_id])
 def test_the_last_leader_does_not_erase_its_followers_after_losing_its_log(cluster, lose):
     brokers = start(cluster)
     stored = brokers.wait_equal('t', [11, 12])

@@ -82,6 +82,7 @@ def test_a_removed_controller_can_be_unregistered(cluster):
     kraft.wait_for('refusal', lambda: 'is a voter' in run('unregister').stderr, step=0.1)
     assert run('remove').returncode == 0
     standby.stop()
+    kraft.admin(broker.address, 'features', 'set', '--feature', 'metadata.version=33')
     assert run('unregister').returncode == 0
     assert 'not registered' in run('unregister').stderr
 

@@ -135,13 +135,15 @@ static enum channel_verdict answer(struct channel_request *r, int err, int16_t v
 }
 
 // A request is ordered by directory, so of a replica that moved twice it must name only the last one.
+// A loss is never outdated: the controller must see it before the new directory.
 static void take_batch(struct dir_assignments *d)
 {
     struct hmap taken;
     hmap_init(&taken, HMAP_SLICE);
-    while (hmap_count(&taken) < REQUEST_REPLICAS_MAX && !list_is_empty(&d->waiting)) {
+    for (unsigned i = 0; i < REQUEST_REPLICAS_MAX && !list_is_empty(&d->waiting); i++) {
         struct assignment *a = LIST_ENTRY(list_pop(&d->waiting), struct assignment, link);
-        struct assignment *outdated = hmap_put(&taken, partition_key_bytes(&a->key), a);
+        struct assignment *outdated =
+            uuid_equal(a->dir, UUID_DIR_LOST) ? NULL : hmap_put(&taken, partition_key_bytes(&a->key), a);
         list_add_tail(&d->sent, &a->link);
         if (outdated) {
             list_remove(&outdated->link);

@@ -181,7 +181,24 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
 }
 
 // NULL: the walk was abandoned.
-// At startup: tells the controller of a replica whose folder was deleted, so that it cannot lead and erase
+static bool records_are_gone(struct replica_manager *m, const struct delta_partition *d, const char *name,
+                             struct log_dir *dir)
+{
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
+    bool unidentified = false; // such a log is about to be set aside
+    for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
+        bool has_records = plog_end_offset(s->log) > 0;
+        if (uuid_is_zero(plog_topic_id(s->log))) {
+            unidentified = unidentified || has_records;
+        } else if (has_records || !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
+            return false; // intact, or the checkpoints describe an older topic of this name
+        }
+    }
+    return unidentified || log_dir_misses(dir, name, d->index);
+}
+
+// At startup: tells the controller of a replica whose records are gone, so that it cannot lead and erase
 // the other replicas. The controller notices a replaced directory by itself.
 static bool report_if_deleted(struct replica_manager *m, const struct delta_partition *d, const char *name,
                               struct uuid wanted)
@@ -189,16 +206,14 @@ static bool report_if_deleted(struct replica_manager *m, const struct delta_part
     if (m->seen_image || d->after->replicas_count == 1 || uuid_is_reserved(wanted)) {
         return false;
     }
-    char key[300];
-    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
     unsigned dir = find_dir(m, wanted);
     const struct broker_ops *ops = m->broker->ops;
-    if (dir == m->dirs_count || !replica_manager_dir_is_online(m, dir) ||
-        hmap_get(&m->stored, slice_str(key)) || !log_dir_misses(m->dirs[dir].dir, name, d->index) || !ops ||
-        !ops->assign_replica_dir) {
+    if (dir == m->dirs_count || !replica_manager_dir_is_online(m, dir) || !ops || !ops->assign_replica_dir ||
+        !records_are_gone(m, d, name, m->dirs[dir].dir)) {
         return false;
     }
-    log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s", key);
+    log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s-%d", name,
+             d->index);
     struct uuid id = topic_id(d->topic), lost = UUID_DIR_LOST;
     ops->assign_replica_dir(m->broker, &id, d->index, &lost);
     return true;
