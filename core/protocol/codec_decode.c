@@ -33,8 +33,9 @@ static inline bool read_uvarint(struct kp_reader *r, uint32_t *out)
 }
 
 // Reads the length of a string, bytes or array: -1 is null; what follows is checked by the caller.
-static inline int read_length(const struct kp_message_type *t, const struct kp_op *op, struct kp_reader *r,
-                              bool narrow, int64_t *out)
+static inline __attribute__((always_inline)) int read_length(const struct kp_message_type *t,
+                                                             const struct kp_op *op, struct kp_reader *r,
+                                                             bool narrow, int64_t *out)
 {
     if (op->code & KP_COMPACT) {
         uint32_t n;
@@ -58,8 +59,9 @@ static inline int read_length(const struct kp_message_type *t, const struct kp_o
 }
 
 // A string or bytes: a slice of the input.
-static inline int decode_slice(const struct kp_message_type *t, const struct kp_op *op, uint8_t *at,
-                               struct kp_reader *r, bool is_string)
+static inline __attribute__((always_inline)) int decode_slice(const struct kp_message_type *t,
+                                                              const struct kp_op *op, uint8_t *at,
+                                                              struct kp_reader *r, bool is_string)
 {
     int64_t len = 0;
     int rc = read_length(t, op, r, is_string, &len);

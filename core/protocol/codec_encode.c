@@ -22,7 +22,7 @@ struct writer {
 static void encode_struct(const struct kp_message_type *t, unsigned program, const uint8_t *s,
                           struct writer *w);
 
-static void flush(struct writer *w)
+static void __attribute__((noinline)) flush(struct writer *w)
 {
     if (w->pos != w->gathered)
         rope_write(w->out, w->gathered, (size_t)(w->pos - w->gathered));
@@ -53,19 +53,24 @@ static void put_bytes(struct writer *w, struct slice s)
     memcpy(take(w, s.len), s.data, s.len);
 }
 
-static void put_uvarint(struct writer *w, uint64_t value)
+static void __attribute__((noinline)) put_long_uvarint(struct writer *w, uint64_t value)
 {
-    if (value < 0x80) {
-        *take(w, 1) = (uint8_t)value;
-        return;
-    }
     uint8_t bytes[VARLONG_BYTES_MAX];
     size_t n = uvarlong_write(bytes, value);
     memcpy(take(w, n), bytes, n);
 }
 
+static inline void put_uvarint(struct writer *w, uint64_t value)
+{
+    if (value < 0x80)
+        *take(w, 1) = (uint8_t)value;
+    else
+        put_long_uvarint(w, value);
+}
+
 // Length of a string (`narrow`), bytes or array; `null` where the length is to say null.
-static void put_length(struct writer *w, uint8_t code, size_t length, bool narrow, bool null)
+static inline __attribute__((always_inline)) void put_length(struct writer *w, uint8_t code, size_t length,
+                                                             bool narrow, bool null)
 {
     if (length > (narrow ? KP_STRING_BYTES_MAX : INT32_MAX)) {
         w->err = ERR_TOO_LARGE;

@@ -176,7 +176,9 @@ static void appended(struct commit *c)
     if (op->rq->conn != NULL) {
         op->rq->conn->appends--;
     }
-    keep_names(op);
+    if (commit_will_wait(c)) {
+        keep_names(op);
+    }
 }
 
 // ---- taking in ------------------------------------------------------------------------------------------

@@ -49,6 +49,11 @@ void commit_init(struct commit *c, struct data_plane *plane, int16_t acks, int32
 void commit_add(struct commit *c, struct commit_part *part, struct partition *p);
 // Call it in the same callback as commit_add. Never calls back from inside; may be called from `done`.
 void commit_submit(struct commit *c);
+// From `appended`: whether `done` may come in a later turn.
+static inline bool commit_will_wait(const struct commit *c)
+{
+    return c->waiting > 0 || c->flush_pending;
+}
 // Stops waiting: unfinished parts get REQUEST_TIMED_OUT. `done` is still called, possibly inside this call.
 void commit_cancel(struct commit *c);
 
