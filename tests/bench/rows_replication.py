@@ -34,18 +34,18 @@ def produce(bench, trio, partitions, batch_bytes, window, requests, *options):
     shape = ['produce', '--topic', topic, '--acks', -1, '--partitions', partitions, '--batch-bytes', batch_bytes,
              '--window', window]
     bench.load(trio, *shape, '--create', '--requests', 10 * partitions)  # every replica has its files
-    bench.prime(3 * requests * batch_bytes)
+    bench.prime(3 * requests * batch_bytes // 2)  # writes twice that
     result = bench.timed(trio, *shape, '--check', '--requests', requests, *options)
     bench.drop_topic(trio, topic)
     return result
 
 
 def large_batches(bench, trio):
-    return produce(bench, trio, 1, MIB, 5, scaled(bench, 600))
+    return produce(bench, trio, 1, MIB, 5, scaled(bench, 450))
 
 
 def small_requests(bench, trio):
-    return produce(bench, trio, 100, 1024, 64, scaled(bench, 9000 if trio.name == 'kafka' else 150000))
+    return produce(bench, trio, 100, 1024, 64, scaled(bench, 9000 if trio.name == 'kafka' else 90000))
 
 
 def latency(bench, trio):
@@ -120,29 +120,25 @@ def idle_cpu(bench, trios):
         bench.record('M4', trio, {'idle_cpu_percent': (trio.cpu() - cpu) * 100 / seconds / len(trio.nodes)})
 
 
-def wait_quiet(trios):
-    """Gives the last run's aftermath (deleting files, compiling) up to five seconds to end."""
-    for _ in range(25):
-        before = sum(trio.cpu() for trio in trios)
-        time.sleep(0.2)
-        if sum(trio.cpu() for trio in trios) - before < 0.03:
-            return
-
-
 LOADS = {'P6': large_batches, 'P7': small_requests, 'L2': latency, 'F2': session_fetch}
 
 
-def run(bench, rows):
-    loads = [row for row in rows if row in LOADS]
+def measure(bench, names, rows):
+    """The clusters take turns at each row, after runs that warm them up."""
     with contextlib.ExitStack() as stack:
-        trios = [stack.enter_context(bench.trio(name)) for name in bench.opts.peers]
-        for trio in trios:
-            for row in 2 * loads if trio.name == 'kafka' else []:  # warms the JVMs up
-                LOADS[row](bench, trio)
-        for _ in range(bench.opts.pairs):
-            for row in loads:
+        trios = [stack.enter_context(bench.trio(name)) for name in names]
+        for row in (row for row in rows if row in LOADS):
+            for turn in range(-scaled(bench, 3), bench.opts.pairs):
                 for trio in trios:
-                    wait_quiet(trios)
-                    bench.record(row, trio, LOADS[row](bench, trio))
+                    result = LOADS[row](bench, trio)
+                    if turn >= 0:
+                        bench.record(row, trio, result)
         if 'M4' in rows:
             idle_cpu(bench, [trio for trio in trios if trio.name != 'null'])
+
+
+def run(bench, rows):
+    """Kafka runs on its own: three JVMs that compile in the background would disturb the others' turns."""
+    measure(bench, [name for name in bench.opts.peers if name != 'kafka'], rows)
+    if 'kafka' in bench.opts.peers:
+        measure(bench, ['kafka'], rows)
