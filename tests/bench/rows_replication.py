@@ -15,7 +15,8 @@ from brokers import wire
 
 MIB = 1 << 20
 ROWS = ['P6', 'P7', 'L2', 'F2', 'M4']
-FIGURES = [('cpu_us_per_fetch', 'CPU us/fetch', -1), ('idle_cpu_percent', '% of a core per node', -1)]
+FIGURES = [('achieved', 'share of the offered rate', 1),
+           ('cpu_us_per_fetch', 'CPU us/fetch', -1), ('idle_cpu_percent', '% of a core per node', -1)]
 MARKS = [('P6', 'gb_per_s', 'P6 GB/s', 2, 0.6, 1, 'both'),
          ('P7', 'requests_per_s', 'P7 requests/s', 4, 0.4, 1, 'both'),
          ('L2', 'us_p99', 'L2 p99 us', 1 / 3, 3, -1, 'both'),
@@ -33,7 +34,7 @@ def produce(bench, trio, partitions, batch_bytes, window, requests, *options):
     trio.create_topic(topic, partitions, [1, 2, 3])
     shape = ['produce', '--topic', topic, '--acks', -1, '--partitions', partitions, '--batch-bytes', batch_bytes,
              '--window', window]
-    bench.load(trio, *shape, '--create', '--requests', 10 * partitions)  # every replica has its files
+    bench.load(trio, *shape, '--create', '--requests', 2 * partitions)  # every replica has its files
     bench.prime(3 * requests * batch_bytes // 2)  # writes twice that
     result = bench.timed(trio, *shape, '--check', '--requests', requests, *options)
     bench.drop_topic(trio, topic)
@@ -45,7 +46,7 @@ def large_batches(bench, trio):
 
 
 def small_requests(bench, trio):
-    return produce(bench, trio, 100, 1024, 64, scaled(bench, 9000 if trio.name == 'kafka' else 90000))
+    return produce(bench, trio, 100, 1024, 64, scaled(bench, 3000 if trio.name == 'kafka' else 90000))
 
 
 def latency(bench, trio):
