@@ -2,8 +2,8 @@
 """Moving replicas.
 
 V1  a plan for 100,000 partitions on 100 brokers: the planner alone, the whole command, and heartbeats meanwhile (Kraft only)
-V2  an unthrottled move of 4 GB in 8 partitions from one broker to another; a slow disk limits every peer, see --work
-V3  a move throttled to 50 MB/s beside a producer with acks=all on the same brokers (Kraft only)
+V2  an unthrottled move of 4 GB in 8 partitions from one broker to another; a slow disk limits every peer (see --work)
+V3  a move of 16 KiB batches (Java's default) throttled to 50 MB/s beside a producer with acks=all on the same brokers (Kraft only)
 """
 import json
 import os
@@ -27,7 +27,6 @@ ALTER_PARTITION_REASSIGNMENTS, BROKER_REGISTRATION, BROKER_HEARTBEAT = 45, 62, 6
 NO_TAGS = b'\0'
 FEATURES = {'metadata.version': 100, 'kraft.version': 1, 'eligible.leader.replicas.version': 1, 'group.version': 1, 'kraft.release': 1}
 PARTITIONS = 8
-BATCH_BYTES = 1_000_000
 THROTTLE = 50_000_000
 
 
@@ -99,14 +98,14 @@ def plan_large_cluster(bench):
         node.stop()
 
 
-def filled_topic(bench, trio, size):
+def filled_topic(bench, trio, size, batch_bytes=1_000_000):
     """A topic with one replica on node 1; returns its name and its bytes."""
     topic = bench.new_topic()
     trio.create_topic(topic, PARTITIONS, replicas=[1], configs={'min.insync.replicas': 1})
     with wire.Client(trio.port) as client:  # Kafka lists a leader before it serves
         kraft.wait_for('serving leader', lambda: all(client.list_offset(topic, -1, p)[0] == wire.NONE for p in range(PARTITIONS)))
-    written = bench.load(trio, 'produce', '--topic', topic, '--partitions', PARTITIONS, '--batch-bytes', BATCH_BYTES,
-                         '--record-bytes', 1024, '--requests', size // BATCH_BYTES)
+    written = bench.load(trio, 'produce', '--topic', topic, '--partitions', PARTITIONS, '--batch-bytes', batch_bytes,
+                         '--record-bytes', 1024, '--requests', size // batch_bytes)
     os.sync()  # writeback of the source must not fall into the move
     bench.prime(size // 2)
     return topic, written['bytes']
@@ -125,7 +124,7 @@ def move(bench, trio, size):
 
 
 def throttled_move(bench, trio, seconds):
-    topic, size = filled_topic(bench, trio, THROTTLE * (seconds + 2))
+    topic, size = filled_topic(bench, trio, THROTTLE * (seconds + 2), batch_bytes=16384)
     live = bench.new_topic()
     trio.create_topic(live, 1, replicas=[1, 2, 3])
 

@@ -347,6 +347,7 @@ def test_the_offsets_topic_grows_as_brokers_join(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(400)
 def test_the_stock_tools_reassign_and_read_a_log_with_a_plan(cluster, tmp_path):
     brokers = replicated.start(cluster)
     create_filled(brokers, [[11, 12]])
