@@ -56,7 +56,7 @@ def fetch_kafka(lib):
 class Bench:
     def __init__(self, opts):
         self.opts = opts
-        self.work = os.path.join(getattr(opts, 'work', None) or opts.build, 'bench-work')
+        self.work = os.path.join(getattr(opts, 'work', None) or opts.build, f'bench-work-{os.getpid()}')
         self.results, self.topic = {}, 0
 
     def single(self, name):
