@@ -9,6 +9,7 @@
 #include <pcre2.h>
 
 #include "core/base/mem.h"
+#include "core/base/strbuf.h"
 
 #define STATES_MAX 2048                             // simultaneous states; bounds the work per character
 #define WORKSPACE_INTS ((size_t)STATES_MAX * 6 + 2) // two lists of three ints per state
@@ -21,8 +22,7 @@ struct pattern {
     int workspace[WORKSPACE_INTS];
 };
 
-// ---- restricting the syntax to RE2's. Each function returns what follows its construct, or NULL to refuse
-// it.
+// ---- from RE2's syntax to PCRE2's. Each function returns what follows its construct, or NULL to refuse it.
 
 static bool is_one_of(char c, const char *set)
 {
@@ -41,21 +41,17 @@ static const char *skip_escape(const char *at)
         return skip_past(at + 2, "\\E");
     if (is_one_of(at[1], "pPx") && at[2] == '{')
         return skip_past(at, "}");
+    if (is_one_of(at[1], "pP") && at[2] != '\0')
+        return at + 3;
     return at[1] == '\0' || is_one_of(at[1], "ceghkoCEGHKNRVXZ") ? NULL : at + 2;
 }
 
-static const char *skip_class(const char *at)
+static const char *skip_class_item(const char *at)
 {
-    at += at[1] == '^' ? 2 : 1;
-    at += *at == ']';
-    while (at && *at != '\0' && *at != ']') {
-        size_t name = at[0] == '[' && at[1] == ':' ? strspn(at + 2, "^abcdefghijklmnopqrstuvwxyz") : 0;
-        if (name > 0 && strncmp(at + 2 + name, ":]", 2) == 0)
-            at += name + 4;
-        else
-            at = *at == '\\' ? skip_escape(at) : at + 1;
-    }
-    return at;
+    size_t name = at[0] == '[' && at[1] == ':' ? strspn(at + 2, "^abcdefghijklmnopqrstuvwxyz") : 0;
+    if (name > 0 && strncmp(at + 2 + name, ":]", 2) == 0)
+        return at + name + 4;
+    return *at == '\\' ? skip_escape(at) : at + 1;
 }
 
 static const char *skip_group_start(const char *at)
@@ -80,22 +76,58 @@ static const char *skip_counts(const char *at)
     return at[0] == '}' && at[1] == '+' ? NULL : at;
 }
 
-static bool is_re2_syntax(struct slice text)
+static const char *skip_token(const char *at)
+{
+    if (*at == '\\')
+        return skip_escape(at);
+    if (*at == '(')
+        return skip_group_start(at);
+    if (*at == '{')
+        return skip_counts(at);
+    return is_one_of(*at, "*+?") && at[1] == '+' ? NULL : at + 1;
+}
+
+// Escapes literals that PCRE2 would take for a bad range, as in [\w-.], or for POSIX syntax, as in [._.].
+static const char *translate_class(const char *at, struct strbuf *out)
+{
+    const char *first = at + (at[1] == '^' ? 2 : 1);
+    const char *special = "[.:=";
+    strbuf_add(out, at, (size_t)(first - at));
+    for (at = first; *at != '\0' && (*at != ']' || at == first);) {
+        const char *next = skip_class_item(at);
+        if (!next)
+            return NULL;
+        if (next == at + 1 && is_one_of(*at, special))
+            strbuf_add_char(out, '\\');
+        strbuf_add(out, at, (size_t)(next - at));
+        bool is_set = next > at + 1 && is_one_of(at[1], *at == '[' ? ":" : "dDsSwWpP");
+        special = is_set ? "[-" : "[";
+        at = next;
+    }
+    return at;
+}
+
+// PCRE2 repeats an anchor, as in ^*, only inside a group.
+static const char *translate_token(const char *at, struct strbuf *out)
+{
+    const char *next = skip_token(at);
+    if (!next)
+        return NULL;
+    bool is_anchor = *at == '\\' ? is_one_of(at[1], "AbBz") : is_one_of(*at, "^$");
+    if (is_anchor && is_one_of(*next, "*+?{"))
+        strbuf_printf(out, "(?:%.*s)", (int)(next - at), at);
+    else
+        strbuf_add(out, at, (size_t)(next - at));
+    return next;
+}
+
+// False if `text` uses syntax that RE2 does not have.
+static bool translate(struct slice text, struct strbuf *out)
 {
     char *copy = slice_dup_str(text);
     const char *at = strlen(copy) == text.len ? copy : NULL;
-    while (at && *at != '\0') {
-        if (*at == '\\')
-            at = skip_escape(at);
-        else if (*at == '[')
-            at = skip_class(at);
-        else if (*at == '(')
-            at = skip_group_start(at);
-        else if (*at == '{')
-            at = skip_counts(at);
-        else
-            at = is_one_of(*at, "*+?") && at[1] == '+' ? NULL : at + 1;
-    }
+    while (at && *at != '\0')
+        at = *at == '[' ? translate_class(at, out) : translate_token(at, out);
     bool accepted = at != NULL;
     mem_free(copy);
     return accepted;
@@ -121,10 +153,8 @@ static struct pattern *refuse_syntax(struct errmsg *msg)
     return NULL;
 }
 
-struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
+static struct pattern *compile(struct slice text, struct errmsg *msg)
 {
-    if (!is_re2_syntax(text))
-        return refuse_syntax(msg);
     pcre2_general_context *memory = pcre2_general_context_create(allocate, release, NULL);
     pcre2_compile_context *context = pcre2_compile_context_create(memory);
     int error = 0;
@@ -147,8 +177,17 @@ struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
         return refuse_syntax(msg);
     PCRE2_UCHAR reason[ERRMSG_BYTES / 2];
     pcre2_get_error_message(error, reason, sizeof reason);
-    err_set(msg, ERR_INVALID, "%s at position %zu", (const char *)reason, position);
+    err_set(msg, ERR_INVALID, "%s near position %zu", (const char *)reason, position);
     return NULL;
+}
+
+struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
+{
+    struct strbuf translated = {0};
+    struct pattern *p =
+        translate(text, &translated) ? compile(strbuf_slice(&translated), msg) : refuse_syntax(msg);
+    strbuf_fini(&translated);
+    return p;
 }
 
 void pattern_free(struct pattern *p)

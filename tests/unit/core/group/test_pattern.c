@@ -36,6 +36,16 @@ static void the_whole_name_must_match(void **state)
         assert_int_equal(match(others[i], "logs.eu1"), PATTERN_NO_MATCH);
 }
 
+static void what_only_re2_allows_is_accepted(void **state)
+{
+    static const char *const patterns[] = {"[\\w-.]+",     "[[:alnum:]-_.]+", "[\\pL-\\d-.]+", "[.a-z1\\-.]+",
+                                           "[:\\w.\\-:]+", "[\\w-[..]+",      "(^*logs.*1$?)"};
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
+        assert_int_equal(match(patterns[i], "logs.eu-1"), PATTERN_MATCH);
+        assert_int_equal(match(patterns[i], "logs eu"), PATTERN_NO_MATCH);
+    }
+}
+
 static void what_re2_lacks_is_refused(void **state)
 {
     static const char *const refused[] = {"[",
@@ -86,6 +96,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_whole_name_must_match),
+        cmocka_unit_test(what_only_re2_allows_is_accepted),
         cmocka_unit_test(what_re2_lacks_is_refused),
         cmocka_unit_test(exponential_patterns_finish),
         cmocka_unit_test(a_list_of_many_names_is_not_too_complex),
