@@ -11,6 +11,7 @@ import pytest
 import consumers
 import kraft
 import messages
+import replicated
 import wire
 
 HOUR = 3600000
@@ -122,6 +123,7 @@ def test_a_group_can_be_changed_once_its_members_are_removed(group, background, 
     assert consumers.wait_stable(group.address, group.name, 2, 2)['type'] == protocol
     assert f'{group.name}:1' in group.run('describe', '--members').stdout
     assert 'has members' in group.reset('--to-earliest', check=False).stderr
+    assert 'has members' in group.reset('--to-earliest', '--dry-run').stderr
     assert 'has members' in group.run('delete', check=False).stderr
     assert 'GROUP_SUBSCRIBED_TO_TOPIC' in group.run('delete-offsets', '--topic', group.name, check=False).stderr
     assert 'no member c' in group.run('remove-members', '--member=a', '--member=c', check=False).stderr
@@ -134,6 +136,43 @@ def test_a_group_can_be_changed_once_its_members_are_removed(group, background, 
     assert group.offsets() == [10]
     group.run('delete')
     assert consumers.describe(group.address, group.name) is None
+
+
+def test_delete_offsets_reports_only_offsets_that_existed(group):
+    group.run('reset-offsets', '--topic', f'{group.name}:1', '--to-latest')
+    assert group.run('delete-offsets', '--topic', group.name).stdout == f'deleted the offset of {group.name}-1\n'
+    assert group.run('delete-offsets', '--topic', group.name).stdout == 'no offset was deleted\n'
+
+
+def test_list_refuses_an_unknown_state(node):
+    done = kraft.admin(node.address, 'groups', 'list', '--state=Stabel', check=False)
+    assert done.returncode == 2 and 'Stable|Empty' in done.stderr
+
+
+def start_two_coordinators(cluster, replicas):
+    """Two brokers, of which one coordinates group a and the other group b."""
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11]])
+    brokers.create_topic('__consumer_offsets', [[12, 11][:replicas], [11, 12][:replicas]], {'cleanup.policy': 'compact'})
+    for name in 'ab':
+        kraft.admin(brokers.bootstrap, 'groups', 'reset-offsets', '--group', name, '--topic=t', '--to-latest')
+    return brokers
+
+
+def test_list_follows_the_groups_of_a_killed_broker(cluster):
+    brokers = start_two_coordinators(cluster, replicas=2)
+    brokers[12].kill()
+    listed = json.loads(kraft.admin(brokers[11].address, 'groups', 'list', '--timeout=40', '--output=json').stdout)
+    assert [(g['group'], g['coordinator']) for g in listed] == [('a', 11), ('b', 11)]
+
+
+def test_list_says_when_groups_may_have_no_coordinator(cluster):
+    brokers = start_two_coordinators(cluster, replicas=1)
+    brokers[12].kill()
+    kraft.wait_for('fenced broker', lambda: len(kraft.live_brokers(brokers[11].port)) == 1, 40)
+    done = kraft.admin(brokers[11].address, 'groups', 'list', '--lag', '--timeout=2', '--output=json', check=False)
+    assert done.returncode != 0 and 'may be incomplete' in done.stderr
+    assert [(g['group'], g['lag']) for g in json.loads(done.stdout)] == [('a', 0)]
 
 
 def test_consume_commits_exactly_what_it_has_written(group, background):

@@ -26,19 +26,25 @@ static int groups_delete(struct group_client *g)
 
 static int groups_delete_offsets(struct group_client *g)
 {
-    static const struct view view = {.line = "deleted the offset of {topic}-{partition}"};
-    json_t *table, *r;
+    static const struct view view = {.line = "deleted the offset of {topic}-{partition}",
+                                     .empty = "no offset was deleted"};
+    json_t *table, *committed, *r;
     if (!admin_need(g->a, "topic"))
         return ADMIN_USAGE;
     int status = group_select(g, &table);
-    if (status)
+    if (status || (status = group_committed(g, &committed)))
         return status;
     status = group_call(g, KP_API_OFFSET_DELETE, 0,
                         json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
     if (status)
         return status;
     status = group_check_rows(g, r, table);
-    (void)admin_print(g->a, json_incref(group_sorted(g, table, "topic")), &view);
+    // The coordinator also reports success for a partition that had no offset.
+    json_t *rows = group_sorted(g, table, "topic"), *deleted = json_array(), *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        if (group_find_row(committed, field_text(row, "topic"), field_number(row, "partition")))
+            json_array_append(deleted, row);
+    (void)admin_print(g->a, deleted, &view);
     return status;
 }
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin groups list and describe: state, members, and lag in records and in time.
+#include <strings.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "core/base/strbuf.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/consumer_protocol_assignment.h"
 #include "tools/kraft-admin/groups.h"
 #include "tools/kraft-admin/topics.h"
@@ -222,47 +224,95 @@ int groups_describe(struct group_client *g)
 
 // ---- list
 
+// A broker answers an unknown state with an empty list, which would hide a typing error.
+static int check_state(struct admin *a)
+{
+    static const char *const states[] = {
+        "Stable",    "Empty",       "PreparingRebalance", "CompletingRebalance",
+        "Assigning", "Reconciling", "NotReady",           "Dead"};
+    const char *state = args_value(&a->args, "state"), *all = "";
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        if (!state || strcasecmp(state, states[i]) == 0)
+            return ADMIN_OK;
+        all = arena_printf(&a->arena, "%s%s%s", all, i ? "|" : "", states[i]);
+    }
+    return admin_usage(a, "--state must be one of %s", all);
+}
+
+// Returns 0 or an ERR_ code, and prints nothing.
 static int list_broker(struct group_client *g, node_id broker, json_t *groups)
 {
     struct admin *a = g->a;
     json_t *r, *listed;
-    int64_t since = 0;
-    do {
-        json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&a->args, "state"),
-                              "typesFilter", args_value(&a->args, "type"));
-        int rc = group_call_node(g, broker, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, &r);
-        if (rc)
-            return admin_failed(a, rc);
-    } while (group_error(r) == KE_COORDINATOR_LOAD_IN_PROGRESS && admin_retry(a, &since));
+    json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&a->args, "state"), "typesFilter",
+                          args_value(&a->args, "type"));
+    int rc = group_call_node(g, broker, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, &r);
+    if (rc)
+        return rc;
     if (group_error(r))
-        return admin_refusal(a, slice_str(arena_printf(&a->arena, "broker %d", broker)), group_error(r),
-                             SLICE_NULL);
+        return err_set(&a->err, ERR_AGAIN, "broker %d: %s", broker, kafka_error_name(group_error(r)));
     for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
         json_object_set_new(groups, field_text(listed, "groupId"),
                             json_pack("{s:s, s:s, s:s, s:s, s:i}", "group", field_text(listed, "groupId"),
                                       "type", field_text(listed, "groupType"), "protocol_type",
                                       field_text(listed, "protocolType"), "state",
                                       field_text(listed, "groupState"), "coordinator", broker));
-    return ADMIN_OK;
+    return 0;
+}
+
+// Asks every broker, even after one has failed. `shards` are the partitions of the offsets topic: no broker
+// lists the groups of one without a leader.
+static int list_brokers(struct group_client *g, json_t *shards, json_t *groups)
+{
+    struct admin *a = g->a;
+    struct errmsg why = {""};
+    int rc = 0;
+    for (void *it = json_object_iter(shards); it && rc == 0; it = json_object_iter_next(shards, it))
+        if (field_number(json_object_iter_value(it), "leader") < 0)
+            rc = err_set(&why, ERR_AGAIN, TOPIC_CONSUMER_OFFSETS "-%lld has no leader",
+                         field_number(json_object_iter_value(it), "partition"));
+    for (size_t i = 0; i < a->client->brokers_count; i++) {
+        int one = list_broker(g, a->client->brokers[i].id, groups);
+        if (one)
+            rc = err_set(&why, one, "%s", a->err.text);
+    }
+    return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
+}
+
+// Starts over after a failure, because the groups of a failed broker move to those that were already asked.
+static int list_cluster(struct group_client *g, json_t **found)
+{
+    int64_t since = 0;
+    int rc;
+    do {
+        group_release(g);
+        *found = group_hold(g, json_object());
+        json_t *topic = group_hold(g, json_object()), *shards;
+        (void)group_row(topic, TOPIC_CONSUMER_OFFSETS, 0);
+        int status = group_partitions(g, topic, &shards);
+        if (status)
+            return status;
+        rc = list_brokers(g, shards, *found);
+    } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
+    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
 }
 
 int groups_list(struct group_client *g)
 {
     struct admin *a = g->a;
     bool lag = args_flag(&a->args, "lag");
-    int rc = kclient_refresh(a->client, &a->err), status = ADMIN_OK;
+    if (check_state(a))
+        return ADMIN_USAGE;
+    int rc = kclient_refresh(a->client, &a->err);
     if (rc)
         return admin_failed(a, rc);
-    json_t *found = group_hold(g, json_object()), *group, *rows;
-    for (size_t i = 0; i < a->client->brokers_count; i++) {
-        int one = list_broker(g, a->client->brokers[i].id, found);
-        status = one ? one : status;
-    }
+    json_t *found, *group, *rows;
+    int status = list_cluster(g, &found), lag_status = ADMIN_OK;
     json_t *groups = json_incref(group_sorted(g, found, "group"));
-    for (size_t i = 0; lag && status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
+    for (size_t i = 0; lag && lag_status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
         g->id = field_text(group, "group");
         g->coordinator = (node_id)field_number(group, "coordinator");
-        status = add_lag(g, group, &rows);
+        lag_status = add_lag(g, group, &rows);
         group_release(g);
     }
     const struct view view = {.empty = status ? NULL : "no groups",
@@ -274,5 +324,5 @@ int groups_list(struct group_client *g)
                                           {lag ? "LAG" : NULL, "{lag|-}"},
                                           {"TIME LAG", "{lag_time|-}"}}};
     (void)admin_print(a, groups, &view);
-    return status;
+    return status ? status : lag_status;
 }

@@ -249,6 +249,16 @@ static void print_plan(const struct reset *r, bool dry_run)
             &table);
 }
 
+static int warn_of_members(struct group_client *g)
+{
+    json_t *group;
+    int status = group_lookup(g, &group);
+    if (status == ADMIN_OK && field_at(group, "members", 0))
+        (void)admin_refused(g->a, "warning: group %s has members; stop its consumers before the reset",
+                            g->id);
+    return status;
+}
+
 int groups_reset_offsets(struct group_client *g)
 {
     struct reset r = {.g = g, .plan = group_hold(g, json_object())};
@@ -256,7 +266,9 @@ int groups_reset_offsets(struct group_client *g)
     int status = read_options(&r);
     if (status || (status = plan(&r)))
         return status;
-    if (!dry_run) {
+    if (dry_run) {
+        status = warn_of_members(g);
+    } else {
         json_t *q = json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, r.plan)), *response;
         if ((status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response)))
             return status;
