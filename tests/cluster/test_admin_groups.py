@@ -144,6 +144,19 @@ def test_delete_offsets_reports_only_offsets_that_existed(group):
     assert group.run('delete-offsets', '--topic', group.name).stdout == 'no offset was deleted\n'
 
 
+def test_the_offsets_topic_cannot_be_given_more_partitions(group):
+    group.reset('--to-latest')
+    done = kraft.admin(group.address, 'topics', 'alter', '--topic=__consumer_offsets', '--partitions=61', check=False)
+    assert done.returncode == 1 and 'lose their offsets' in done.stderr
+    assert group.offsets() == [10, 10]
+
+
+def test_produce_says_that_a_compacted_topic_needs_keys(node):
+    kraft.admin(node.address, 'topics', 'create', '--topic=table', '--config', 'cleanup.policy=compact')
+    done = kraft.admin(node.address, 'produce', '--topic=table', input='value\n', check=False)
+    assert done.returncode == 1 and 'line 1' in done.stderr and 'without key' in done.stderr
+
+
 def test_list_refuses_an_unknown_state(node):
     done = kraft.admin(node.address, 'groups', 'list', '--state=Stabel', check=False)
     assert done.returncode == 2 and 'Stable|Empty' in done.stderr

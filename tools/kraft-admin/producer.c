@@ -175,8 +175,13 @@ static void receive_from(struct producer *p, int32_t leader, int version)
     for (int32_t i = 0; r.responses_count == 1 && i < r.responses[0].partition_responses_count; i++) {
         const struct kp_produce_response_partition_produce_response *row =
             &r.responses[0].partition_responses[i];
+        // The batch's message only counts the records that were refused.
+        bool explained =
+            row->record_errors_count > 0 && row->record_errors[0].batch_index_error_message.len > 0;
+        struct slice message =
+            explained ? row->record_errors[0].batch_index_error_message : row->error_message;
         if (row->index >= 0 && row->index < p->lanes_count && p->lanes[row->index].batch.data)
-            take_result(p, &p->lanes[row->index], row->error_code, row->error_message);
+            take_result(p, &p->lanes[row->index], row->error_code, message);
     }
 }
 

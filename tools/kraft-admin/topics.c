@@ -2,6 +2,7 @@
 // kraft-admin topics: list, create, delete, alter.
 #include <stdlib.h>
 
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
 #include "core/protocol/gen/create_topics_request.h"
@@ -236,6 +237,9 @@ static int topics_alter(struct admin *a)
     bool configs = args_value(&a->args, "config") || args_value(&a->args, "delete-config");
     if (!partitions && !configs && !factor)
         return admin_usage(a, "--partitions, --replication-factor, --config or --delete-config is needed");
+    if (partitions && strcmp(name, TOPIC_CONSUMER_OFFSETS) == 0)
+        return admin_refused(
+            a, "groups would lose their offsets if %s got more partitions; nothing was changed", name);
     int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
     if (status == ADMIN_OK && partitions)
         status = set_partitions(a, name, (int32_t)partitions);
