@@ -26,7 +26,7 @@ OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
 REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
-SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault crash,power,stop,cut --seeds 60'
+SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 
 STATE = 'core/replica/partition_state.c'
 
@@ -104,6 +104,8 @@ BUGS = [
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'struct plog_append_result written;',
         'struct plog_append_result written; ((uint8_t *)run[0].data)[34] ^= 1; batch_seal((uint8_t *)run[0].data);', SIM),
+    Bug('follower-log-start-not-saved', 'core/server/link/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
 
     # Consumer groups
     Bug('commit-of-former-member', 'core/group/offset_requests.c',

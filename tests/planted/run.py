@@ -70,9 +70,9 @@ def plant(build: Path, bug: Bug, scratch: Path) -> Path:
     return program
 
 
-def run_finder(build: Path, program: Path, finder: str) -> str | None:
+def run_finder(program: Path, finder: str) -> str | None:
     """What made the finder fail, or None if it passed."""
-    with subprocess.Popen([program, *finder.split()[1:]], cwd=build, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    with subprocess.Popen([program, *finder.split()[1:]], cwd=TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors='replace', start_new_session=True) as process:
         try:
             output = process.communicate(timeout=FINDER_SECONDS)[0]
@@ -89,12 +89,12 @@ def run_finder(build: Path, program: Path, finder: str) -> str | None:
 
 @functools.cache
 def failure_without_bug(build: Path, finder: str) -> str | None:
-    return run_finder(build, build / finder.split()[0], finder)
+    return run_finder(build / finder.split()[0], finder)
 
 
 def find(build: Path, bug: Bug) -> str:
     with tempfile.TemporaryDirectory(prefix='kraft-planted-') as scratch:
-        caught_by = run_finder(build, plant(build, bug, Path(scratch)), bug.finder)
+        caught_by = run_finder(plant(build, bug, Path(scratch)), bug.finder)
     if caught_by is None:
         raise RowError(f'`{bug.finder}` passes with the bug')
     if failure := failure_without_bug(build, bug.finder):

@@ -55,7 +55,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
 {
     struct partition_state *s = &p->state;
     int err = plog_append_copied(p->log, a->records, now, why);
-    if (err != 0 && why->text[0] == '\0') // a full disk refuses without a message
+    if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
