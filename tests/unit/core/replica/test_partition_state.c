@@ -144,6 +144,10 @@ static void a_pending_expansion_counts_before_it_is_committed(void **unused)
     (void)fetched(&s, 2, 100, 1001);
     (void)fetched(&s, 3, 100, 1002);
     assert_true(partition_state_may_expand(&s, 3));
+    (void)partition_state_appended(&s, 110, 100000);
+    (void)fetched(&s, 2, 110, 100001);
+    assert_int_equal(s.high_watermark, 110);
+    assert_false(partition_state_may_expand(&s, 3)); // in this epoch, but below the high watermark
     partition_state_propose_expand(&s, 3);
     assert_true(partition_state_in_maximal_isr(&s, 3));
     partition_state_set_broker(&s, 3, false, 13);
