@@ -150,6 +150,7 @@ void quorum__leave(struct quorum *q)
     quorum__proposals_settle(q);
     quorum__change_settle(q);
     quorum__timeout_now_settle(q);
+    quorum__announce_commit(q);
     advance_high_watermark(q);
     if (q->voters_changed) {
         transport_update(q);

@@ -308,6 +308,7 @@ void quorum__replaced_settle(struct quorum *q);
 void quorum__change_answer(struct quorum *q, int err, const char *why);
 
 // ---- take_over.c ----
+void quorum__announce_commit(struct quorum *q);
 void quorum__leader_process_gone(struct quorum *q, raft_id leader);
 void quorum__take_over_stop(struct quorum *q);
 

@@ -218,6 +218,31 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
     } while (i < a->n_entries);
 }
 
+// The library sends the commit index only with the next entry or heartbeat, which would delay every metadata
+// change on combined nodes. Followers that have acknowledged the whole log get an extra heartbeat instead.
+void quorum__announce_commit(struct quorum *q)
+{
+    raft_index last = raft_last_index(&q->raft);
+    if (q->closing || q->raft.state != RAFT_LEADER || q->raft.commit_index != last)
+        return;
+    const struct mlog_entry *entry = mlog_entry_at(q->log_store, last);
+    if (!entry)
+        return;
+    struct raft_append_entries heartbeat = {.term = q->raft.current_term,
+                                            .prev_log_index = last,
+                                            .prev_log_term = (raft_term)entry->epoch,
+                                            .leader_commit = last};
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        struct peer *p = LIST_ENTRY(it, struct peer, node);
+        raft_index match = 0;
+        if (p->commit_sent == last || raft_match_index(&q->raft, p->id, &match) != 0 || match != last)
+            continue;
+        p->commit_sent = last;
+        send_append(q, p, &heartbeat);
+    }
+}
+
 static void send_install(struct quorum *q, struct peer *p, const struct raft_install_snapshot *s)
 {
     struct wire_install w = {

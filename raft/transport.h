@@ -43,6 +43,7 @@ struct peer {
     uint32_t retry_ms;               // pause before the next dial
     struct node_timer retry;         // of it
     bool gone_suspected;             // its link broke: a refused dial means that its process is gone
+    raft_index commit_sent;          // by quorum__announce_commit
     unsigned short capacity;         // KiB free, from its answers
     bool answered;                   // capacity is known
     mono_us heard_at;                // monotonic time of its last answer; 0: never

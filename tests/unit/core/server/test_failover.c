@@ -47,6 +47,21 @@ static void a_killed_node_is_fenced_at_once_whatever_its_role(void **state)
     nodes_free(&n);
 }
 
+// The brokers of combined nodes learn of new leaders from their own standby controller.
+static void standbys_learn_of_a_commit_without_waiting_for_a_raft_heartbeat(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 9, 3, 0, true, NULL);
+    start_all(&n);
+    for (char name[] = "a"; name[0] < 'k'; name[0]++) {
+        assert_int_equal(nodes_create_topic(&n, nodes_active(&n), name, 1, LONG_MS), KE_NONE);
+        world_run(n.world, 15);
+        for (unsigned i = 0; i < n.count; i++)
+            assert_true(node_has_topic(&n.node[i], name));
+    }
+    nodes_free(&n);
+}
+
 static void a_broker_that_dies_with_the_active_controller_is_fenced_by_the_next(void **state)
 {
     struct nodes n;
@@ -63,13 +78,11 @@ static void a_first_candidate_with_a_short_log_does_not_delay_the_election(void 
     struct nodes n;
     nodes_init(&n, 3, 3, 0, false, "metadata.max.idle.interval.ms=50");
     start_all(&n);
-    struct sim_node *leader = nodes_active(&n), *behind = NULL;
-    for (unsigned i = 0; i < n.count; i++) { // the lowest Raft id stands first
-        struct sim_node *s = &n.node[i];
-        if (s != leader && (!behind || quorum_raft_id(s->id, s->dirs[0], true) <
-                                           quorum_raft_id(behind->id, behind->dirs[0], true)))
-            behind = s;
-    }
+    struct sim_node *leader = nodes_active(&n), *a = &n.node[leader->id % 3],
+                    *b = &n.node[(leader->id + 1) % 3];
+    // The lowest Raft id stands first.
+    struct sim_node *behind =
+        quorum_raft_id(a->id, a->dirs[0], true) < quorum_raft_id(b->id, b->dirs[0], true) ? a : b;
     world_cut(n.world, leader->host, behind->host, true);
     world_run(n.world, 200);
     world_reset_links(n.world, leader->host, behind->host);
@@ -302,6 +315,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_node_is_fenced_at_once_whatever_its_role),
+        cmocka_unit_test(standbys_learn_of_a_commit_without_waiting_for_a_raft_heartbeat),
         cmocka_unit_test(a_broker_that_dies_with_the_active_controller_is_fenced_by_the_next),
         cmocka_unit_test(a_first_candidate_with_a_short_log_does_not_delay_the_election),
         cmocka_unit_test(a_split_vote_is_repeated_before_the_election_timeout),
