@@ -52,8 +52,31 @@ static void dial_cb(struct node_timer *t)
     mem_free(host);
 }
 
+static void line_lost(struct peer_line *l, int err, bool was_ready)
+{
+    struct watched *b = LIST_ENTRY(l, struct watched, line);
+    if (err == ERR_CANCELED)
+        return;
+    node_timer_start(l->opts.loop, &b->timer, b->pause_ms);
+    b->pause_ms += b->pause_ms / 2 + 1;
+    if (b->pause_ms > PAUSE_MS_MAX)
+        b->pause_ms = PAUSE_MS_MAX;
+    if (b->presence.state == PRESENCE_UNKNOWN)
+        b->endpoint++;
+    else if (b->presence.state == PRESENCE_REACHED)
+        enter(b, PRESENCE_BROKEN);
+    else if (b->presence.state == PRESENCE_BROKEN && err == ERR_REFUSED)
+        enter(b, PRESENCE_REFUSED);
+}
+
 static void line_ready(struct peer_line *l)
 {
+    if (peer_line_version(l, KP_API_METADATA, METADATA_VERSION, METADATA_VERSION) <
+        0) { // a controller listener
+        peer_line_close(l);
+        line_lost(l, ERR_UNSUPPORTED, true);
+        return;
+    }
     struct kp_metadata_request request;
     kp_metadata_request_init(&request);
     request.topics_count = 0;
@@ -93,23 +116,6 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     b->pause_ms = 0;
     enter(b, PRESENCE_REACHED);
     return 0;
-}
-
-static void line_lost(struct peer_line *l, int err, bool was_ready)
-{
-    struct watched *b = LIST_ENTRY(l, struct watched, line);
-    if (err == ERR_CANCELED)
-        return;
-    node_timer_start(l->opts.loop, &b->timer, b->pause_ms);
-    b->pause_ms += b->pause_ms / 2 + 1;
-    if (b->pause_ms > PAUSE_MS_MAX)
-        b->pause_ms = PAUSE_MS_MAX;
-    if (b->presence.state == PRESENCE_UNKNOWN)
-        b->endpoint++;
-    else if (b->presence.state == PRESENCE_REACHED)
-        enter(b, PRESENCE_BROKEN);
-    else if (b->presence.state == PRESENCE_BROKEN && err == ERR_REFUSED)
-        enter(b, PRESENCE_REFUSED);
 }
 
 static void watch(struct broker_presence *w, const struct image_broker *broker)

@@ -110,8 +110,9 @@ static void a_split_vote_is_repeated_before_the_election_timeout(void **state)
 
 static void an_address_that_leads_elsewhere_never_gets_a_broker_fenced(void **state)
 {
-    static const char *const addresses[] = {"n1:9999", "n12:9092"}; // nobody, and another broker
-    for (unsigned i = 0; i < 2; i++) {
+    static const char *const addresses[] = {"n1:9999", "n12:9092",
+                                            "n1:9093"}; // nobody, a broker, a controller
+    for (unsigned i = 0; i < 3; i++) {
         struct nodes n;
         nodes_init(&n, 4, 3, 2, false, NULL);
         struct sim_node *broker = nodes_get(&n, 11);
