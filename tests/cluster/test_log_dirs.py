@@ -164,6 +164,7 @@ def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):
     brokers.produce('t', wire.batch())
     brokers.wait_isr('t', [2])
     brokers.produce('t', wire.batch())
+    assert [row.split()[-1] for row in kraft.admin(brokers.bootstrap, 'log-dirs').stdout.splitlines() if 'STORAGE_ERROR' in row] == ['-']
     retry = (brokers.bootstrap, 'log-dirs', 'retry', '--broker', '1', '--output', 'json')
     refused = kraft.admin(*retry, check=False)
     assert refused.returncode == 1 and 'mount its disk' in refused.stderr

@@ -85,6 +85,31 @@ def test_abbreviated_options_are_refused(shared_node):
     assert 'unknown option: --all' in admin(shared_node, 'configs', 'alter', '--all', '--set', 'a=b', status=2).stderr
 
 
+def test_an_option_is_not_taken_for_a_missing_value(shared_node):
+    assert 'option needs a value: --topic' in admin(shared_node, 'topics', 'create', '--topic', '--dry-run', status=2).stderr
+    for name in ['--topic=--dry-run'], ['--topic', '--no-option']:
+        admin(shared_node, 'topics', 'create', *name, '--dry-run')
+
+
+def test_a_command_written_as_an_option_is_reported(shared_node):
+    message = admin(shared_node, 'topics', '--list', status=2).stderr
+    assert 'unknown option: --list' in message and 'topics list' in message
+
+
+def test_a_bootstrap_address_may_have_a_listener_name(shared_node):
+    assert kraft.admin(f'PLAINTEXT://{shared_node.address}', 'cluster').stdout == admin(shared_node, 'cluster').stdout
+
+
+def test_metadata_version_can_be_set_by_name(shared_node):
+    assert 'level 33' in admin(shared_node, 'features', 'set', '--feature', 'metadata.version=4.4-IV2', '--dry-run').stdout
+    for bad in 'metadata.version=9.9', 'metadata.version=', 'metadata.version', 'group.version=4.3-IV0':
+        admin(shared_node, 'features', 'set', '--feature', bad, status=2)
+
+
+def test_dumping_a_directory_suggests_its_segments(tmp_path):
+    assert 'DIRECTORY/*.log' in dump('log', str(tmp_path), status=2).stderr
+
+
 def test_tables_show_the_values_of_the_json_answer(shared_node):
     n = shared_node
     assert admin(n, 'topics', 'create', '--topic', 'table', '--config', 'retention.ms=5').stdout == 'created topic table: 1 partition, replication factor 1\n'

@@ -49,6 +49,14 @@ static const struct args_option *grammar_find(const struct grammar *g, int code)
     return NULL;
 }
 
+static bool grammar_has(const struct grammar *g, const char *argument)
+{
+    for (int i = 0; i < g->count; i++)
+        if (strncmp(argument, "--", 2) == 0 && strcmp(argument + 2, g->names[i]) == 0)
+            return true;
+    return false;
+}
+
 static bool reject(struct args *a, const char *problem, const char *argument)
 {
     snprintf(a->error, sizeof a->error, "%s: %.100s", problem, argument);
@@ -76,6 +84,9 @@ static bool add_option(struct args *a, const struct grammar *g, int code, const 
         return reject(a, "unknown option", argument);
     if (code == ':' || code == '?')
         return reject(a, o->value ? "option needs a value" : "option takes no value", argument);
+    // `--topic $unset --dry-run` must not take the second option as a name; `--topic=--dry-run` does.
+    if (o->value && !strchr(argument, '=') && grammar_has(g, optarg))
+        return reject(a, "option needs a value", argument);
     if (o->value && !is_allowed(o->value, optarg)) {
         snprintf(a->error, sizeof a->error, "%.*s must be one of %s", (int)strcspn(argument, "="), argument,
                  o->value);
@@ -154,6 +165,8 @@ static int without_command(const struct args *a, bool scanned, bool help)
     bool listed = help_print_commands(help ? stdout : stderr, a->program, first);
     bool group = a->words_count == 0 || (a->words_count == 1 && listed) ||
                  (listed && strcmp(a->words[1], "help") == 0);
+    if (group && !scanned && !help)
+        return args_usage(a, "%s (choose one of the commands above first)", a->error);
     if (group)
         return help ? 0 : ARGS_USAGE;
     return args_usage(a, "there is no command %s%s%s", first, a->words_count > 1 ? " " : "",

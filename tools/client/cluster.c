@@ -41,6 +41,9 @@ static int dial_bootstrap(struct kclient *c, struct errmsg *err)
     for (const char *at = c->bootstrap; *(at += strspn(at, ", "));) {
         char host[KCLIENT_HOST_BYTES];
         uint16_t port;
+        size_t scheme = strcspn(at, ":, "); // Kafka's clients also ignore a listener name: PLAINTEXT://
+        if (strncmp(at + scheme, "://", 3) == 0)
+            at += scheme + 3;
         size_t len = strcspn(at, ", ");
         if (!kclient_parse_address(at, len, host, &port))
             return err_set(err, ERR_INVALID, "%.*s is not an address; HOST:PORT is wanted", (int)len, at);

@@ -2,6 +2,7 @@
 // kraft-admin apis and features: what the server can do, and what the cluster does.
 #include <stdlib.h>
 
+#include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/update_features_request.h"
@@ -70,6 +71,17 @@ static int features_describe(struct admin *a)
     return admin_print(a, rows, &view);
 }
 
+// A number, or for metadata.version also a release name. Returns -1 for anything else.
+static long parse_level(struct slice feature, const char *text)
+{
+    char *end;
+    long level = strtol(text, &end, 10);
+    if (end != text && !*end)
+        return level;
+    level = metadata_version_parse(slice_of(text, strlen(text)));
+    return level > 0 && slice_equal_str(feature, "metadata.version") ? level : -1;
+}
+
 static int features_set(struct admin *a)
 {
     struct kp_update_features_request q;
@@ -83,11 +95,11 @@ static int features_set(struct admin *a)
         struct kp_update_features_request_feature_update_key *u = &updates[q.feature_updates_count++];
         kp_update_features_request_feature_update_key_init(u);
         const char *equals = strchr(text, '=');
-        char *end = NULL;
-        long level = equals ? strtol(equals + 1, &end, 10) : -1;
-        if (!end || end == equals + 1 || *end || level < 0 || level > INT16_MAX)
-            return admin_usage(a, "--feature is NAME=LEVEL");
-        u->feature = slice_of(text, (size_t)(equals - text));
+        u->feature = slice_of(text, strcspn(text, "="));
+        long level = equals ? parse_level(u->feature, equals + 1) : -1;
+        if (level < 0 || level > INT16_MAX)
+            return admin_usage(
+                a, "--feature is NAME=LEVEL, such as group.version=1 or metadata.version=4.3-IV0");
         u->max_version_level = (int16_t)level;
         u->upgrade_type = args_flag(&a->args, "unsafe")      ? DOWNGRADE_ANY
                           : args_flag(&a->args, "downgrade") ? DOWNGRADE_SAFE
@@ -116,7 +128,8 @@ static int features_set(struct admin *a)
 }
 
 static const struct args_option set_options[] = {
-    {"feature", "NAME=LEVEL", "the new level; 0 disables the feature; repeatable"},
+    {"feature", "NAME=LEVEL",
+     "the new level, or a metadata.version such as 4.3-IV0; 0 disables the feature; repeatable"},
     {"downgrade", NULL, "allow a downgrade that loses no metadata"},
     {"unsafe", NULL, "allow a downgrade that may lose metadata"},
     {"dry-run", NULL, "validate the request without changing anything"},

@@ -59,7 +59,9 @@ static int show(const struct args *args, const char *path, const struct dump_log
     struct dump_file f;
     show_file *kind = kind_of(path);
     if (!kind)
-        return args_usage(args, "%s: unknown file extension", path);
+        return args_usage(
+            args, "%s: unknown file extension; name segments, indexes or snapshots, as in DIRECTORY/*.log",
+            path);
     int status = dump_file_open(&f, path);
     if (status)
         return status;
