@@ -21,7 +21,7 @@ x-node: &node
 
 x-cluster: &cluster
   CLUSTER_ID: ${CLUSTER_ID:-5L6g3nShT-eMCtK--X86sw}
-  KAFKA_CONTROLLER_QUORUM_VOTERS: 101@controller-1:9093,102@controller-2:9093,103@controller-3:9093
+  KAFKA_CONTROLLER_QUORUM_VOTERS: 101@controller-1:19093,102@controller-2:19093,103@controller-3:19093
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
@@ -30,7 +30,8 @@ x-cluster: &cluster
 x-controller: &controller
   <<: *cluster
   KAFKA_PROCESS_ROLES: controller
-  KAFKA_LISTENERS: CONTROLLER://:9093
+  KAFKA_LISTENERS: CONTROLLER://:19093
+  KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 10 # after `down` and `up`, the broker that stopped last leads everything
 
 x-broker: &broker
   <<: *cluster

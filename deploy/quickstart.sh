@@ -6,15 +6,14 @@
 #   deploy/quickstart.sh --cluster      the same with three nodes and three replicas of each partition
 #   deploy/quickstart.sh --stop         stop the nodes (their data stays)
 #
-#   --data DIR    where the nodes keep their data and logs     (./data)
+#   --data DIR    where the nodes keep their data and logs     (data/ in this tree)
 #   --port N      first client port; each node takes two ports (9092)
 #   --topic T     topic that the lines go through              (quickstart)
 #   --file F      text whose lines are sent                    (LICENSE of this tree)
 #
 # Safe to run again: what is installed, built, formatted or running already is used as it is.
 set -eu
-cd "$(dirname "$0")/.."
-top=$PWD
+top=$(cd "$(dirname "$0")/.." && pwd)
 data=$top/data port=9092 topic=quickstart file=$top/LICENSE stop= nodes=1
 
 say() { printf '%s\n' "$*"; }
@@ -124,6 +123,7 @@ if [ -n "$stop" ]; then
     exit 0
 fi
 
+cd "$top" # only now: paths on the command line are relative to the caller's directory
 say "1. Packages"
 deploy/setup.sh build
 say "2. Build (a minute or two the first time)"
@@ -173,10 +173,9 @@ cat <<EOF
 
 Kraft runs on $at with its data and logs in $data. What next:
 
-  build/tools/kraft-admin topics list --bootstrap-server $at
-  build/tools/kraft-admin consume --topic $topic --from-beginning --bootstrap-server $at
-  build/tools/kraft-admin quorum describe --bootstrap-server $at
-  kcat -b $at -L                                                    any Kafka client works (kcat: apt-get install kcat)
-  echo hello | kcat -b $at -t $topic -P
-  deploy/quickstart.sh --stop$([ "$data" = "$top/data" ] || printf ' --data %q' "$data")
+  export PATH=$(printf %q "$bin"):\$PATH KRAFT_BOOTSTRAP_SERVER=$at
+  kraft-admin brokers list
+  kraft-admin consume --topic $topic --from-beginning --exit-eof
+  echo hello | kcat -b ${at%%,*} -t $topic -P    # any Kafka client works (apt-get install kcat)
+  $(printf %q "$0") --stop$([ "$data" = "$top/data" ] || printf ' --data %q' "$data")
 EOF

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kraft-server --health and the image's scripts, run without Docker."""
+"""kraft-server --health and the scripts in deploy/, run without Docker."""
 import os
 import subprocess
 
@@ -85,3 +85,11 @@ def test_the_names_of_kafkas_scripts_work(cluster, tmp_path):
     assert script('cluster', 'cluster-id') == f'Cluster ID: {cluster.cluster_id}\n'
     assert 'Produce' in script('broker-api-versions')
     assert 'leader' in script('metadata-quorum', 'describe', '--status').lower()
+
+
+def test_quickstart_resolves_paths_from_the_callers_directory(tmp_path):
+    deploy = os.path.dirname(IMAGE)
+    assert '--cluster' in subprocess.check_output(['./quickstart.sh', '--help'], cwd=deploy, text=True)
+    (tmp_path / 'lines').touch()
+    done = subprocess.run([f'{deploy}/quickstart.sh', '--file', 'lines', '--data', 'here', '--stop'], cwd=tmp_path, capture_output=True, text=True)
+    assert f'no node of {tmp_path}/here is running' in done.stderr
