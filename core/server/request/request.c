@@ -394,9 +394,11 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     c->current = rq;
     int err = start(rq, rq->frame);
     if (err != 0) {
-        log_warn(c->loop->log, "request", "request refused, connection closed",
-                 "api=%d version=%d listener=%s client=%s error=%s", rq->api_key, rq->version,
-                 c->listener->name, c->host, err_text(err));
+        bool stopping =
+            c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
+        log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
+                  "request refused, connection closed", "api=%d version=%d listener=%s client=%s error=%s",
+                  rq->api_key, rq->version, c->listener->name, c->host, err_text(err));
         c->current = NULL;
         rq->answered = true; // given back when the connection closes
         return err;
