@@ -35,7 +35,7 @@ def test_health_follows_the_quorum_and_the_broker(cluster):
     controllers[0].start()
     broker.start(wait=False)
     alone = health(controllers[0].config)
-    assert alone.returncode == 1 and 'no leader' in alone.stderr
+    assert alone.returncode == 1 and 'no leader' in alone.stderr and 'is a voter' in alone.stderr
     assert health(broker.config).returncode == 1
     controllers[1].start()
     for node in (*controllers[:2], broker):

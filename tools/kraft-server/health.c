@@ -24,10 +24,10 @@ static int judge(const struct kp_describe_cluster_response *answer, enum role ro
     if (answer->error_code != KE_NONE)
         return err_set(msg, ERR_INVALID, "DescribeCluster failed with error %d", answer->error_code);
     if (role == ROLE_CONTROLLER)
-        return answer->controller_id >= 0
-                   ? 0
-                   : err_set(msg, ERR_NOTFOUND,
-                             "the quorum has no leader; check that a majority of the controllers is running");
+        return answer->controller_id >= 0 ? 0
+                                          : err_set(msg, ERR_NOTFOUND,
+                                                    "the quorum has no leader; check that a majority of the "
+                                                    "controllers is running and that this one is a voter");
     for (int32_t i = 0; i < answer->brokers_count; i++)
         if (answer->brokers[i].broker_id == id)
             return 0;
