@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replication between real brokers: copying, truncation, the ISR and the log start."""
+import os
 import shutil
 import signal
 
@@ -85,6 +86,40 @@ def test_idle_partitions_rejoin_after_a_rolling_restart(cluster):
         brokers.wait_equal('t', ALL, partition)
 
 
+def test_a_leader_that_finds_its_log_damaged_copies_it_back(cluster):
+    """An idle follower does not read its log after a clean stop, so it can be elected with the damage unnoticed."""
+    brokers = replicated.start(cluster)
+    brokers.create_topic('t', [ALL])
+    for value in (b'first', b'second', b'third'):
+        brokers.produce('t', wire.batch([value]))
+    log = brokers.wait_equal('t', ALL)
+    brokers[12].stop()
+    os.truncate(os.path.join(brokers[12].data, 't-0', f'{0:020}.log'), len(log) - 10)
+    brokers[12].start()
+    brokers.wait_isr('t', ALL)
+    brokers[11].stop()
+    assert brokers.produce('t', wire.batch([b'fourth'])) == 3
+    brokers.wait_isr('t', [12, 13])
+    assert brokers.wait_equal('t', [12, 13]).startswith(log)
+    brokers[13].stop()
+    assert brokers.produce('t', wire.batch([b'fifth'])) == 4
+
+
+def test_a_damaged_last_leader_gives_way_to_an_eligible_replica(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]], {'min.insync.replicas': 2})
+    for value in (b'first', b'second'):
+        brokers.produce('t', wire.batch([value]))
+    log = brokers.wait_equal('t', [11, 12])
+    brokers[12].stop()
+    brokers[11].stop()
+    os.truncate(os.path.join(brokers[11].data, 't-0', f'{0:020}.log'), len(log) - 10)
+    brokers[11].start()
+    brokers[12].start()
+    brokers.wait_isr('t', [11, 12])
+    assert brokers.wait_equal('t', [11, 12]) == log
+
+
 def test_an_empty_follower_starts_inside_the_leaders_first_batch(cluster):
     brokers = replicated.start(cluster, 2)
     brokers.create_topic('t', [[11, 12]])
@@ -130,7 +165,7 @@ def test_a_throttle_holds_back_only_replicas_that_are_out_of_sync(cluster, side,
 
 def test_thousands_of_partitions_fail_over_and_rejoin(cluster):
     """More than one AlterPartition request holds, over several data loops."""
-    brokers = replicated.start(cluster, extra={'num.network.threads': 3, 'num.replica.fetchers': 2})
+    brokers = replicated.start(cluster, extra={'kraft.network.loops': 3, 'num.replica.fetchers': 2})
     brokers.create_topic('t', [ALL] * 2500)
     brokers.produce('t', wire.batch(), 2499)
     brokers[11].kill()

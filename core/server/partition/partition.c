@@ -74,7 +74,7 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
     if (current_epoch >= 0 && current_epoch > p->state.epoch) {
         return KE_UNKNOWN_LEADER_EPOCH;
     }
-    if (leader_only && p->state.role != REPLICA_LEADER) {
+    if (p->resigned || (leader_only && p->state.role != REPLICA_LEADER)) {
         return KE_NOT_LEADER_OR_FOLLOWER;
     }
     return KE_NONE;
@@ -179,6 +179,33 @@ bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack)
     return done;
 }
 
+// Whether another replica is known to hold every committed record.
+static bool has_successor(struct broker *b, const struct partition *p)
+{
+    bool found = p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
+    const struct image *image = broker_image(b);
+    const struct image_partition *assigned = image_partition(image, p->topic_id, p->index);
+    for (int32_t i = 0; assigned != NULL && i < assigned->elr_count; i++) {
+        found |= partition_elr(assigned)[i] != p->state.self;
+    }
+    image_unref(image);
+    return found;
+}
+
+// A replica that lost records must not stay in the ISR: as leader it would make the others truncate theirs.
+// The controller removes a replica that is assigned to the LOST directory, and elects another leader.
+static void leave_isr(struct partition *p)
+{
+    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
+    if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL || !has_successor(b, p)) {
+        return;
+    }
+    struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
+    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
+    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
+    p->resigned = p->state.role == REPLICA_LEADER;
+}
+
 // What a clean stop had left is damaged, however often it is read: the log ends before the damage from now
 // on.
 static int load_damaged(struct partition *p, struct errmsg *why)
@@ -197,6 +224,7 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     }
     if (r.end_offset < p->state.log_end) {
         partition_state_truncated(&p->state, r.end_offset);
+        leave_isr(p);
     }
     return 0;
 }
@@ -290,6 +318,9 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     log_offset before = p->state.high_watermark;
     bool leads_on = p->state.role == REPLICA_LEADER && a->epoch - 1 == p->state.epoch;
     enum partition_change change = partition_state_apply(&p->state, a, now);
+    if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
+        p->resigned = false;
+    }
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.
         if (change == PARTITION_CHANGE_LEADER) {

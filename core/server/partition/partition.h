@@ -3,7 +3,7 @@
 //
 // A monitor: every function takes the lock itself, for a short critical section, and never calls back under
 // it. Those whose name ends in _locked are called with the lock held. Any thread. Lock order: partition's
-// io_lock, replica manager, partition, log directory.
+// io_lock, partition, then replica manager or log directory.
 //
 // An append is one critical section: leader and epoch, duplicates, offsets, write, log end, high watermark.
 // Offsets are given out only together with the write, so two loops can never leave a hole.
@@ -36,6 +36,7 @@ struct partition {
     struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
     bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
+    bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
