@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
 #include "core/controller/controller_priv.h"
+#include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
+#include "core/protocol/kraft_tags.h"
 
 typedef struct kp_alter_partition_request_partition_data proposal;
 typedef struct kp_alter_partition_response_partition_data verdict;
@@ -100,14 +102,29 @@ static void answer(struct controller *c, const struct image_partition *p,
     }
 }
 
+// After a refusal the leader stops waiting for the proposed member. A delayed copy of the proposal must not
+// admit that member once it is eligible again, so an empty change raises the partition epoch.
+static void outdate_copies(struct controller *c, const struct image_topic *t, partition_id index,
+                           struct record_list *records)
+{
+    struct metadata_record *m =
+        record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
+    m->body.partition_change.topic_id = topic_id(t);
+    m->body.partition_change.partition_id = index;
+}
+
 static void alter(struct controller *c, broker_id leader, const struct image_topic *t, const proposal *in,
                   int16_t version, verdict *out, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, in->partition_index);
     struct proposed isr = proposed_of(c, in, version);
     enum kafka_error err = judge(c, leader, p, in, &isr);
-    if (err == KE_NONE && records->count >= CONTROLLER_RECORDS_MAX)
+    bool refuses_retry = err == KE_INELIGIBLE_REPLICA &&
+                         !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPEATED_PROPOSAL));
+    if ((err == KE_NONE || refuses_retry) && records->count >= CONTROLLER_RECORDS_MAX)
         err = KE_INVALID_UPDATE_VERSION; // asked again with the next request
+    else if (refuses_retry)
+        outdate_copies(c, t, in->partition_index, records);
     out->error_code = (int16_t)err;
     if (err != KE_NONE)
         return;
@@ -122,14 +139,6 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
         *out = (verdict){.partition_index = in->partition_index, .error_code = KE_NEW_LEADER_ELECTED};
 }
 
-static bool named_before(const struct kp_alter_partition_request_topic_data *in, int32_t k)
-{
-    for (int32_t i = 0; i < k; i++)
-        if (in->partitions[i].partition_index == in->partitions[k].partition_index)
-            return true;
-    return false;
-}
-
 void controller_alter_partition(struct controller *c, const struct kp_alter_partition_request *in,
                                 int16_t version, struct kp_alter_partition_response *out,
                                 struct record_list *records)
@@ -142,6 +151,8 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
     int32_t count = in->topics_count > 0 ? in->topics_count : 0;
     out->topics = arena_zalloc(c->arena, (size_t)count * sizeof *out->topics + 1);
     out->topics_count = count;
+    struct hmap seen;
+    hmap_init_for_peers(&seen, HMAP_SLICE);
     for (int32_t i = 0; i < count; i++) {
         const struct kp_alter_partition_request_topic_data *asked = &in->topics[i];
         const struct image_topic *t = image_topic(c->image, asked->topic_id);
@@ -154,10 +165,12 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
             v->partition_index = asked->partitions[k].partition_index;
             if (!t)
                 v->error_code = KE_UNKNOWN_TOPIC_ID;
-            else if (named_before(asked, k))
+            else if (controller__seen(&seen,
+                                      reassignment__key(c->arena, asked->topic_id, v->partition_index)))
                 v->error_code = KE_INVALID_REQUEST;
             else
                 alter(c, in->broker_id, t, &asked->partitions[k], version, v, records);
         }
     }
+    hmap_fini(&seen);
 }

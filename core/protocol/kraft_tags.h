@@ -9,6 +9,8 @@
 #define KP_TAG_UNCLEANABLE_REASON 10000
 // ListOffsets request, per partition: a search by time ignores records below this offset (int64).
 #define KP_TAG_SEARCH_FROM_OFFSET 10000
+// AlterPartition request, per partition: an earlier copy of this proposal may still arrive (one byte, 1).
+#define KP_TAG_REPEATED_PROPOSAL 10000
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

@@ -14,6 +14,7 @@
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
 #include "core/protocol/gen/apis.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/link/controller_channel.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_isr.h"
@@ -36,6 +37,7 @@ struct proposal {
     leader_epoch epoch;          // when it was made
     int32_t partition_epoch;     // when it was made
     bool expands;                // else it shrinks
+    bool repeated;               // it was sent before
     int32_t count;               // of members
     struct isr_member members[]; // the new ISR
 };
@@ -64,6 +66,8 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
+    if (p->repeated)
+        kp_tag_add(&out->unknown_tags, KP_TAG_REPEATED_PROPOSAL, SLICE_LIT("\1"), arena);
     out->new_isr = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr);
     out->new_isr_with_epochs = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr_with_epochs);
     for (const struct isr_member *m = p->members; m < p->members + p->count; m++) {
@@ -90,7 +94,7 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     struct kp_alter_partition_request_topic_data *topic = NULL;
     LIST_FOR_EACH(node, &q->sent)
     {
-        const struct proposal *p = LIST_ENTRY(node, struct proposal, link);
+        struct proposal *p = LIST_ENTRY(node, struct proposal, link);
         if (!topic || !uuid_equal(topic->topic_id, p->key.topic_id)) {
             topic = &request.topics[request.topics_count++];
             topic->topic_id = p->key.topic_id;
@@ -98,6 +102,7 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
         }
         topic->partitions_count++;
         fill_partition(next++, p, version, &arena);
+        p->repeated = true;
     }
     int err = kp_alter_partition_request_encode(&request, out, version);
     arena_fini(&arena);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/protocol/kraft_tags.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "tests/unit/core/controller/cluster.h"
@@ -218,6 +219,33 @@ static void a_replica_with_an_old_epoch_or_fenced_is_not_let_in(void **state)
     assert_int_equal(cluster_alter(k, in).error_code, KE_NONE);
     cluster_gone(k, 3);
     assert_int_equal(cluster_alter(k, cluster_proposal(k, "a", all, 3)).error_code, KE_INELIGIBLE_REPLICA);
+}
+
+static void a_delayed_proposal_fails_after_its_retry_was_refused(void **state)
+{
+    struct cluster *k = *state;
+    cluster_gone(k, 3);
+    struct kp_alter_partition_request *delayed = cluster_proposal(k, "a", all, 3);
+    struct kp_alter_partition_request *retry = cluster_proposal(k, "a", all, 3);
+    kp_tag_add(&retry->topics[0].partitions[0].unknown_tags, KP_TAG_REPEATED_PROPOSAL, SLICE_LIT("\1"),
+               &k->arena);
+    assert_int_equal(cluster_alter(k, retry).error_code, KE_INELIGIBLE_REPLICA);
+    unfence(k, 3);
+    assert_int_equal(cluster_alter(k, delayed).error_code, KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(a0(k)->isr_count, 2);
+    assert_int_equal(a0(k)->epoch, 0);
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "a", all, 3)).error_code, KE_NONE);
+}
+
+static void a_partition_under_two_topic_entries_changes_once(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_alter_partition_request *in = cluster_proposal(k, "a", first_two, 2);
+    struct kp_alter_partition_request_topic_data twice[] = {in->topics[0], in->topics[0]};
+    in->topics = twice;
+    in->topics_count = 2;
+    assert_int_equal(cluster_alter(k, in).error_code, KE_NONE);
+    assert_int_equal(a0(k)->partition_epoch, 1);
 }
 
 static void an_asker_with_a_stale_epoch_is_refused_as_a_whole(void **state)
@@ -526,6 +554,8 @@ int main(void)
         T(the_swap_needs_both_epochs),
         T(only_the_leader_may_ask_and_must_stay_in),
         T(a_replica_with_an_old_epoch_or_fenced_is_not_let_in),
+        T(a_delayed_proposal_fails_after_its_retry_was_refused),
+        T(a_partition_under_two_topic_entries_changes_once),
         T(an_asker_with_a_stale_epoch_is_refused_as_a_whole),
         T(an_unclean_leader_stays_alone_until_it_has_recovered),
         T(a_reassignment_is_done_when_what_it_adds_is_in_sync),
