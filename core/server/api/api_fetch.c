@@ -23,6 +23,7 @@
 
 #define REPLICA_STATE_FROM 15 // version with ReplicaState
 #define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
+#define PASSES_MAX 3          // over its partitions before a fetch lets the loop serve others
 #define SLOT_BYTES                                                                                           \
     (3 * sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                       \
      sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
@@ -120,8 +121,22 @@ static bool park(struct fetch_op *op, const struct fetch_tally *t)
     if (t->throttled_ms > 0 && (uint64_t)t->throttled_ms < left_ms) {
         left_ms = (uint64_t)t->throttled_ms;
     }
+    op->timer.fire = timer_fired;
     node_timer_start(op->rq->loop->loop, &op->timer, left_ms);
     return true;
+}
+
+static void yield_over(struct node_timer *t)
+{
+    wake(&LIST_ENTRY(t, struct fetch_op, timer)->waiter);
+}
+
+// Other loops can change some partition during every pass, so that the fetch never gets to park.
+static void yield(struct fetch_op *op)
+{
+    op->state = FETCH_PARKED;
+    op->timer.fire = yield_over;
+    node_timer_start(op->rq->loop->loop, &op->timer, 1);
 }
 
 // ---- reading from disk ----------------------------------------------------------------------------------
@@ -174,9 +189,8 @@ static void start_reading(struct fetch_op *op, void (*work)(struct node_job *j))
 static void try_fetch(struct fetch_op *op, bool final)
 {
     final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0;
-    struct fetch_tally t;
-    do {
-        t = fetch_slots_read(op);
+    for (int pass = 0; pass < PASSES_MAX; pass++) {
+        struct fetch_tally t = fetch_slots_read(op);
         if (t.unloaded) {
             op->loaded = true;
             start_reading(op, load_logs);
@@ -194,7 +208,11 @@ static void try_fetch(struct fetch_op *op, bool final)
             end(op);
             return;
         }
-    } while (!park(op, &t));
+        if (park(op, &t)) {
+            return;
+        }
+    }
+    yield(op);
 }
 
 // ---- taking in ------------------------------------------------------------------------------------------
@@ -262,7 +280,6 @@ static void handle(struct request *rq)
     }
     op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
     op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
-    op->timer.fire = timer_fired;
     fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
     fetch_slots_begin(op);
     rq->state = op;
