@@ -61,8 +61,7 @@ void image_unref(const struct image *img)
 struct image *image__copy(const struct image *from)
 {
     struct image *img = mem_alloc(sizeof *img);
-    memcpy((void *)img, (const void *)from, sizeof *img);
-    atomic_init(&img->refs, 1);
+    image__copy_fields(img, from, sizeof *img);
     img->brokers = imap_copy(&from->brokers);
     img->controllers = imap_copy(&from->controllers);
     img->topics = imap_copy(&from->topics);

@@ -54,8 +54,7 @@ static struct image_broker *broker_pack(const struct image_broker *from)
     for (int32_t i = 0; i < from->features_count; i++)
         size += from->features[i].name.len;
     struct image_broker *b = mem_alloc(size);
-    memcpy((void *)b, (const void *)from, sizeof *b);
-    atomic_init(&b->refs, 1);
+    image__copy_fields(b, from, sizeof *b);
     struct packer p = {(uint8_t *)(b + 1)};
     struct image_endpoint *endpoints =
         pack(&p, from->endpoints, (size_t)from->endpoints_count * sizeof *from->endpoints);
@@ -121,7 +120,7 @@ struct image_broker *broker__changed(const struct image_broker *b, bool fenced, 
                                      const struct uuid *cordoned, int32_t cordoned_count)
 {
     struct image_broker loose;
-    memcpy((void *)&loose, (const void *)b, sizeof loose);
+    image__copy_fields(&loose, b, sizeof loose);
     loose.fenced = fenced;
     loose.in_controlled_shutdown = in_controlled_shutdown;
     if (log_dirs) {

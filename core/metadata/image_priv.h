@@ -95,6 +95,13 @@ static inline void *image__ref(const void *object)
     atomic_fetch_add_explicit((atomic_uint *)(uintptr_t)object, 1, memory_order_relaxed);
     return (void *)(uintptr_t)object;
 }
+// Copies a shared object for one owner. Its reference count is not read: other threads may be changing it.
+static inline void image__copy_fields(void *to, const void *from, size_t size)
+{
+    size_t skip = sizeof(atomic_uint);
+    memcpy((char *)to + skip, (const char *)from + skip, size - skip);
+    atomic_init((atomic_uint *)to, 1);
+}
 // True: the caller was the last owner and frees.
 static inline bool image__unref(void *object)
 {
