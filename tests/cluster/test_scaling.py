@@ -10,13 +10,13 @@ import subprocess
 import threading
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
 
 import kafka
 import kraft
 import quorum
 import replicated
 import wire
+from steady_load import Load
 
 CRAWL = ('--throttle', '10KB')  # a filled topic then stays mid-move until the throttle is lifted
 
@@ -83,53 +83,6 @@ def running_move(brokers):
 def assert_no_throttle(brokers):
     controller = next(c for c in brokers.controllers if c.running())
     kraft.wait_for('end of the throttle', lambda: 'throttled' not in quorum.dump(controller), 20, 0.1)
-
-
-class Load:
-    """A producer with default settings (acks=all) that writes to 'events' until the block ends."""
-
-    def __init__(self, brokers):
-        self.brokers, self.acked, self.errors = brokers, [], []
-        self.producer = Producer({'bootstrap.servers': brokers.bootstrap, 'log_level': 0})
-        self.stop = threading.Event()
-        self.thread = threading.Thread(target=self.produce)
-
-    def delivered(self, error, message):
-        if error:
-            self.errors.append(error)
-        else:
-            self.acked.append((message.partition(), message.offset(), message.value()))
-
-    def produce(self):
-        for number in range(90_000):
-            self.producer.produce('events', b'%d' % number, b'%d' % number, on_delivery=self.delivered)
-            self.producer.poll(0)
-            if self.stop.wait(0.002):
-                return
-
-    def wait_for_more(self):
-        goal = len(self.acked) + 100
-        kraft.wait_for('more acknowledgements', lambda: len(self.acked) >= goal, 60)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stop.set()
-        self.thread.join()
-
-    def assert_nothing_lost(self):
-        assert self.producer.flush(60) == 0 and not self.errors
-        missing = set(self.acked)
-        consumer = Consumer({'bootstrap.servers': self.brokers.bootstrap, 'group.id': 'check', 'enable.auto.commit': False, 'log_level': 0})
-        with contextlib.closing(consumer):
-            consumer.assign([TopicPartition('events', p, 0) for p in {p for p, _, _ in missing}])
-
-            def all_read():
-                missing.difference_update((m.partition(), m.offset(), m.value()) for m in consumer.consume(1000, 0.1))
-                return not missing
-            kraft.wait_for('complete set of acknowledged records', all_read, 60)
 
 
 def move_undisturbed(brokers, command):
