@@ -17,8 +17,9 @@
 #include "tests/sim/check/checkers.h"
 
 #define NAME "answers-in-time"
-#define ELECTION_MS 1000  // where the plan leaves it to the default
-#define LATE_ELECTIONS 4u // so many election timeouts after the last faults
+#define ELECTION_MS 1000         // where the plan leaves it to the default
+#define FETCH_BACKOFF_US 1000000 // replica.fetch.backoff.ms
+#define LATE_ELECTIONS 4u        // so many election timeouts after the last faults
 
 struct bound {
     uint32_t pause_ms; // whatever the world's times are
@@ -74,6 +75,9 @@ static void check(const struct in_time *t, const struct sim_note *n)
     mono_us took = world_now(t->sim->world) - n->request->since_us;
     if (n->request->since_us < t->disks_us)
         most += t->disks_us - n->request->since_us;
+    // A follower that failed during the recovery may still be backing off.
+    if (plan_is_replicated(p) && n->request->since_us < t->well_us + FETCH_BACKOFF_US)
+        most += t->well_us + FETCH_BACKOFF_US - n->request->since_us;
     // A connection of before may have lost its other end.
     if (!n->request->answered)
         most += by_controller.pause_ms * 1000ull;

@@ -110,6 +110,7 @@ static void draw_replication(struct plan *p, struct plan_random *r)
         p->lag_ms = (uint32_t)plan_scaled(r, 1000, 10000);
     if (plan_chance(r, 50))
         p->balance_s = (uint32_t)plan_between(r, 1, 10);
+    p->calm_ms = 1500; // beyond the followers' last backoff
     p->clients[0].kind = PLAN_IDEMPOTENT_PRODUCER;
     p->clients[0].acks = -1;
 }
