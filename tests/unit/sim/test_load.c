@@ -136,6 +136,7 @@ static struct plan small_plan(uint64_t seed, bool combined)
                      .combined = combined,
                      .dynamic = true,
                      .topics = 3,
+                     .replicas = 1,
                      .flushed_topics = 1,
                      .log_dirs = 1 + (seed & 1),
                      .data_loops = 1 + (seed & 2),
