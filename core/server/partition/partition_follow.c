@@ -155,7 +155,12 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
     }
     if (result == FOLLOW_READY)
         result = carry_out(p, at, a, now, wl, why);
+    bool emptied = result == FOLLOW_READY && a->step == FOLLOWER_TRUNCATE && p->state.log_end == 0;
+    struct log_dir *dir = emptied ? plog_dir(p->log) : NULL;
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
+    // At startup, an empty log with an older high watermark checkpoint would be reported as lost.
+    if (emptied)
+        (void)log_dir_checkpoint_hw(dir, NULL);
     return result;
 }
