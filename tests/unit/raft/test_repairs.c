@@ -75,6 +75,10 @@ static void rule_9_entries_from_before_our_snapshot_are_taken_as_matching(void *
     cluster_run(c, 2000);
     unsigned from = leader(c), to = (from + 1) % 3;
     struct quorum *q = c->servers[to].q;
+    if (raft_last_index(&q->raft) == q->raft.trail.snapshot.index) { // an entry must follow the snapshot
+        assert_true(cluster_commit(c, 1, 2000));
+        cluster_run(c, 200);
+    }
     raft_index snapshot = q->raft.trail.snapshot.index, last = raft_last_index(&q->raft), prev = snapshot - 2;
     assert_true(snapshot > 6 && last > snapshot);
     struct mlog *m = q->log_store;

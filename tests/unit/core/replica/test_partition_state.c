@@ -144,16 +144,26 @@ static void a_pending_expansion_counts_before_it_is_committed(void **unused)
     (void)fetched(&s, 2, 100, 1001);
     (void)fetched(&s, 3, 100, 1002);
     assert_true(partition_state_may_expand(&s, 3));
-    (void)partition_state_appended(&s, 110, 100000);
-    (void)fetched(&s, 2, 110, 100001);
-    assert_int_equal(s.high_watermark, 110);
-    assert_false(partition_state_may_expand(&s, 3)); // in this epoch, but below the high watermark
     partition_state_propose_expand(&s, 3);
     assert_true(partition_state_in_maximal_isr(&s, 3));
     partition_state_set_broker(&s, 3, false, 13);
     (void)partition_state_appended(&s, 200, 1003);
     assert_false(fetched(&s, 2, 200, 1004));
     assert_int_equal(s.high_watermark, 100);
+    partition_state_fini(&s);
+}
+
+static void a_replica_below_the_high_watermark_may_not_join(void **unused)
+{
+    (void)unused;
+    const broker_id isr[] = {1, 2};
+    struct partition_state s = leader_with(isr, 2);
+    (void)fetched(&s, 3, 100, 1002);
+    assert_true(partition_state_may_expand(&s, 3));
+    (void)partition_state_appended(&s, 110, 100000);
+    (void)fetched(&s, 2, 110, 100001);
+    assert_int_equal(s.high_watermark, 110);
+    assert_false(partition_state_may_expand(&s, 3));
     partition_state_fini(&s);
 }
 
@@ -380,6 +390,7 @@ int main(void)
         cmocka_unit_test(a_caught_up_replica_outside_the_isr_counts_for_the_high_watermark),
         cmocka_unit_test(a_fenced_replica_outside_the_isr_does_not_hold_the_high_watermark),
         cmocka_unit_test(a_pending_expansion_counts_before_it_is_committed),
+        cmocka_unit_test(a_replica_below_the_high_watermark_may_not_join),
         cmocka_unit_test(a_pending_shrink_keeps_the_committed_isr),
         cmocka_unit_test(a_committed_shrink_lets_the_high_watermark_go_on),
         cmocka_unit_test(a_follower_that_keeps_pace_under_load_is_not_dropped),
