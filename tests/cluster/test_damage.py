@@ -139,6 +139,7 @@ def derived(path):
 
 @pytest.mark.parametrize('how', ['clean', 'killed'])
 @pytest.mark.parametrize('damage', DAMAGES, ids=lambda d: d.__name__)
+@pytest.mark.slow
 def test_what_is_derived_is_made_again(prepared, how, damage):
     for path in sorted(p for p in prepared.files(how) if derived(p)):
         prepared.restore(how)

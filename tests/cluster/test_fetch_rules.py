@@ -146,6 +146,7 @@ def test_big_produce_requests_without_reading_are_paused(node):
     kraft.api_versions(node.port)
 
 
+@pytest.mark.slow
 def test_500_connections_with_10_mb_frames_share_the_budget(node):
     """Each sends most of a frame and stops; others are served; who goes on is finished or closed, one after the other."""
     held, filler = [], b'\0' * 262144

@@ -9,6 +9,8 @@ import history
 import metadata_clients
 import wire
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.timeout(300)
 def test_the_model_refuses_what_it_must():

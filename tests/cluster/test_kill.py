@@ -65,6 +65,7 @@ def read_all(address, topic, starts):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.slow
 def test_acked_records_survive_kills_at_random_instants(cluster):
     seed = int(os.environ.get('KRAFT_SEED', random.randrange(1 << 32)))
     print(f'seed {seed}')

@@ -203,6 +203,7 @@ def snappy_blocks_bomb():
 
 
 @pytest.mark.parametrize('codec,make', [(1, gzip_bomb), (2, snappy_bomb), (2, snappy_blocks_bomb), (3, lz4_bomb), (4, zstd_bomb)])
+@pytest.mark.slow
 def test_a_bomb_is_refused_in_bounded_memory(node, client, codec, make):
     bomb = make()
     assert len(bomb) < 1048000, len(bomb)
@@ -216,6 +217,7 @@ def test_a_bomb_is_refused_in_bounded_memory(node, client, codec, make):
         assert node.memory_kib()[1] < 96 * 1024
 
 
+@pytest.mark.slow
 def test_a_bomb_of_many_records_is_refused(node, client):
     one = wire.record(0, b'')
     count = 60000000
