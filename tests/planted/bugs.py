@@ -92,7 +92,7 @@ BUGS = [
 
     # Replication
     Bug('diverging-epoch-not-compared', 'core/server/partition/partition_read.c', 'found < args->last_epoch ||', '', REPLICAS),
-    Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', SIM),
+    Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', REPLICA_STATE),
     Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
     Bug('isr-entry-below-high-watermark', STATE, 'o->log_end >= s->high_watermark &&', '', REPLICA_STATE),
     Bug('isr-entry-below-epoch-start', STATE, 'o->log_end >= s->epoch_start &&', '', REPLICA_STATE),
@@ -109,7 +109,8 @@ BUGS = [
 
     # Consumer groups
     Bug('commit-of-former-member', 'core/group/offset_requests.c',
-        'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL', SIM),
+        'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 ]
