@@ -110,11 +110,11 @@ fuzz_all() {
 processor_stages() {
     renice -n 19 -p "$BASHPID" >/dev/null
     stage build-tests ninja -C build || return 0
-    stage unit unit build quick
+    MALLOC_PERTURB_=165 stage unit unit build quick
     [ "$mode" = --all ] || return 0
     stage format check_format
     stage lint-new-files "$python" tools/lint/new_files.py
-    stage unit-long unit build long
+    MALLOC_PERTURB_=0 stage unit-long unit build long # filling freed memory would take up to half of the time
     stage sim timeout 1800 "build/$sim" --quiet --first 1 --seeds 400
     stage sim-break timeout 900 "build/$sim" --quiet --break --first 1 --seeds 100
     stage sim-replicated timeout 900 "build/$sim" --quiet --replicated --first 1 --seeds 60

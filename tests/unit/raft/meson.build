@@ -12,15 +12,15 @@ test('raft metadata log', executable('test_raft_metadata_log', 'test_metadata_lo
 test('raft encodings', executable('test_raft_encodings', 'test_encodings.c', include_directories: root_inc,
   dependencies: raft_cluster_dep), suite: 'quick')
 raft_random = executable('test_raft_random', 'test_random.c', include_directories: root_inc, dependencies: raft_cluster_dep)
-test('raft random', raft_random, args: ['all', '1', '1'], suite: 'quick', timeout: 180)
+test('raft random', raft_random, args: ['all', '1', '1'], suite: 'long', timeout: 180)
 foreach seed : [['members', '1081'], ['heavy', '886003009'], # a change given up by a leader that hands over kept memory
                 ['dynamic3', '1002']] # a snapshot was fetched when the term of its offer was over
   test('raft random ' + seed[0] + ' ' + seed[1], raft_random, args: seed + ['1'], suite: 'quick')
 endforeach
 test('raft random strangers', raft_random, args: ['strangers', '2', '8'], suite: 'quick')
-test('raft random returns', raft_random, args: ['returns', '2', '20'], suite: 'quick')
+test('raft random returns', raft_random, args: ['returns', '2', '20'], suite: 'long')
 test('raft random late', raft_random, args: ['late', '2', '8'], suite: 'quick')
-test('raft random turns', raft_random, args: ['turns', '2', '8'], suite: 'quick')
+test('raft random turns', raft_random, args: ['turns', '2', '8'], suite: 'long')
 test('raft random alone', raft_random, args: ['alone', '2', '8'], suite: 'quick')
 foreach first : ['1000', '1010'] # two halves, side by side
   test('raft random long ' + first, raft_random, args: ['all', first, '4'], suite: 'long', timeout: 600)
@@ -30,7 +30,7 @@ test('raft durable', executable('test_raft_durable', 'test_durable.c', include_d
 test('raft identity', executable('test_raft_identity', 'test_identity.c', include_directories: root_inc, dependencies: raft_cluster_dep),
   suite: 'quick')
 test('raft repairs', executable('test_raft_repairs', 'test_repairs.c', include_directories: root_inc, dependencies: raft_cluster_dep),
-  suite: 'quick', timeout: 120)
+  suite: 'long', timeout: 120)
 # What a controller keeps on its disk against simple models: fixed seeds in every run, many more in the long suite.
 raft_model = executable('raft_model', model_runner, model_caught, files('model_list.c', 'model_log.c', 'model_member.c'), include_directories: root_inc,
   implicit_include_directories: false, dependencies: raft_cluster_dep)
