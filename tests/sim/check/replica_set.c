@@ -70,7 +70,8 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
     for (unsigned i = 0; i < p->replicas_count; i++) {
         broker_id other = partition_replicas(p)[i];
         whole += replica_set_must_hold(r, other);
-        if (v.loss >= DAMAGE_UNFLUSHED && whole > dropped)
+        // A restored disk may be that of the last clean shutdown, which rightly keeps the replica eligible.
+        if ((v.loss == DAMAGE_UNFLUSHED || v.loss == DAMAGE_WIPED) && whole > dropped)
             v.unsafe = "may have lost records that another in-sync or eligible replica holds";
         else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK && (r->filled & bit(other)))
             v.unsafe = "has lost its log, while another replica has one";
