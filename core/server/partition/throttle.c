@@ -7,9 +7,9 @@
 #include "core/base/mem.h"
 #include "core/config/check.h"
 
-#define STEPS_PER_SECOND 50 // small steps delay the in-sync partitions of the same connection less
-#define BURST_SECONDS 0.2   // of unused rate that is kept, to make up for late timers and round trips
-#define WAIT_MS_MAX 200     // a new rate takes effect within this time
+#define STEPS_PER_SECOND 1000 // small steps delay the in-sync partitions of the same connection less
+#define BURST_SECONDS 0.2     // of unused rate that is kept, to make up for late timers and round trips
+#define WAIT_MS_MAX 200       // a new rate takes effect within this time
 
 void throttle_init(struct throttle *t)
 {
