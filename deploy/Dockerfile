@@ -13,6 +13,8 @@ COPY raft raft
 COPY storage storage
 COPY tools tools
 RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --destdir /image
+# Many health checks use `nc -z`, which Debian's BusyBox lacks.
+RUN apt-get install -y --no-install-recommends netcat-openbsd
 COPY deploy/image deploy/image
 RUN deploy/image/assemble.sh /image
 

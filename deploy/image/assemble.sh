@@ -8,7 +8,7 @@ mkdir -p "$root"/{usr/lib,usr/lib64,etc/kafka/secrets,mnt/shared/config,opt/kafk
 for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 
 # Each file comes with its package's licence and version, which vulnerability scanners read.
-shell=(/bin/bash /bin/busybox /usr/bin/getent)
+shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent)
 for file in "${shell[@]}" $(ldd "${shell[@]}" "$root"/usr/bin/kraft-* | grep -o '/[^ ]*\.so[^ ]*' | sort -u); do
     install -D "$file" "$root$file"
     real=$(realpath "$file")
