@@ -193,6 +193,16 @@ class Node:
 
     def signal(self, number):
         self.process.send_signal(number)
+        if number == signal.SIGSTOP:  # the threads stop one by one; one that waits for a disk stops later
+            end = time.monotonic() + 2
+            while self.running() and not self.all_threads_stopped() and time.monotonic() < end:
+                time.sleep(0.001)
+
+    def all_threads_stopped(self):
+        try:
+            return os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
+        except (ChildProcessError, AttributeError):  # another thread has killed the node
+            return True
 
     def memory_kib(self):
         """(VmRSS, RssAnon) in KiB."""
