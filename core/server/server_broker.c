@@ -404,11 +404,12 @@ void server_broker_start(struct server *s)
     s->heartbeats =
         server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_heartbeat_line);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);
-    s->forwarder = forwarder_create(s->broker_loop, s->forwards, REQUEST_TIMEOUT_MS, c->request_bytes_max);
+    s->applier = image_applier_create(&s->broker, s->broker_loop, s, on_applied);
+    s->forwarder =
+        forwarder_create(s->broker_loop, s->forwards, s->applier, REQUEST_TIMEOUT_MS, c->request_bytes_max);
     s->broker.forwarder = s->forwarder;
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
-    s->applier = image_applier_create(&s->broker, s->broker_loop, s, on_applied);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
     s->fetchers = replica_fetchers_start(&s->broker);

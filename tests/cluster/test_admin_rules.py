@@ -160,3 +160,11 @@ def test_a_stop_under_load_is_clean_and_quick(cluster):
     with wire.Client(node.port) as c:
         assert c.end_offset('stopped') >= 5 * sum(load.stored for load in loads)
     node.stop()
+
+
+def test_a_single_node_serves_a_topic_as_soon_as_it_is_created(cluster):
+    node = cluster.single()
+    with wire.Client(node.port) as c:
+        for i in range(10):
+            kraft.admin(node.address, 'topics', 'create', '--topic', f'new-{i}', '--partitions', '9000')
+            assert c.produce(f'new-{i}', wire.batch(), partition=8999) == (0, 0)

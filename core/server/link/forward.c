@@ -15,12 +15,14 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/request/address.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/image_applier.h"
 #include "core/server/link/controller_channel.h"
 #include "core/server/request/limits.h"
 
 struct forwarder {
     struct node_loop *loop;        // of the channel
     struct controller_channel *ch; // to the active controller
+    struct image_applier *applier; // answers wait for it
     uint32_t timeout_ms;           // request.timeout.ms
     uint32_t request_bytes_max;    // longest frame that a controller takes
 };
@@ -28,6 +30,7 @@ struct forwarder {
 struct forwarded {
     struct channel_request channel; // first member; on the broker loop
     struct node_task hop;           // brings it there and back
+    struct image_barrier barrier;   // holds the answer back
     struct forwarder *fw;           // whose
     struct request *rq;             // on its own loop
     struct slice envelope;          // encoded body of the Envelope
@@ -39,12 +42,14 @@ struct forwarded {
     uint8_t bytes[]; // of `envelope`
 };
 
-struct forwarder *forwarder_create(struct node_loop *loop, struct controller_channel *ch, uint32_t timeout_ms,
+struct forwarder *forwarder_create(struct node_loop *loop, struct controller_channel *ch,
+                                   struct image_applier *applier, uint32_t timeout_ms,
                                    uint32_t request_bytes_max)
 {
     struct forwarder *fw = mem_zalloc(sizeof *fw);
     fw->loop = loop;
     fw->ch = ch;
+    fw->applier = applier;
     fw->timeout_ms = timeout_ms;
     fw->request_bytes_max = request_bytes_max;
     return fw;
@@ -73,6 +78,13 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     return 0;
 }
 
+static void send_back(struct image_barrier *b)
+{
+    struct forwarded *f = LIST_ENTRY(b, struct forwarded, barrier);
+    f->hop.run = come_back;
+    node_loop_post(f->rq->loop->loop, &f->hop);
+}
+
 static enum channel_verdict take_answer(struct channel_request *r, int err, int16_t version,
                                         struct slice body)
 {
@@ -99,8 +111,10 @@ static enum channel_verdict take_answer(struct channel_request *r, int err, int1
         if (f->error == KE_NOT_CONTROLLER)
             return CHANNEL_ELSEWHERE;
     }
-    f->hop.run = come_back;
-    node_loop_post(f->rq->loop->loop, &f->hop);
+    // The answer must not overtake metadata that arrived before it: the client's next request expects the
+    // change.
+    f->barrier.passed = send_back;
+    image_applier_wait(f->fw->applier, &f->barrier);
     return CHANNEL_DONE;
 }
 

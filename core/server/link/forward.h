@@ -11,10 +11,12 @@
 
 struct controller_channel;
 struct forwarder;
+struct image_applier;
 struct node_loop;
 
 // `request_bytes_max`: what the controllers take, as socket.request.max.bytes here.
-struct forwarder *forwarder_create(struct node_loop *loop, struct controller_channel *ch, uint32_t timeout_ms,
+struct forwarder *forwarder_create(struct node_loop *loop, struct controller_channel *ch,
+                                   struct image_applier *applier, uint32_t timeout_ms,
                                    uint32_t request_bytes_max);
 void forwarder_free(struct forwarder *fw); // after its channel was closed and what was queued has come back
 

@@ -34,6 +34,8 @@ struct image_applier {
     struct image *applied;         // what the partitions follow
     struct image *next;            // newest image that waits; NULL none
     struct apply_job *running;     // NULL when idle
+    struct list after_running;     // image_barrier: wait for `running`
+    struct list after_next;        // image_barrier: wait for `next`
     struct node_timer watchdog;    // ticks while a job runs
     struct node_timer probe_timer; // runs after a stall
     atomic_uint probes;            // data loops that have not answered since
@@ -57,6 +59,20 @@ static void apply(struct node_job *j)
     broker_publish_guarded(b, job->to, &job->delta, &job->guard);
 }
 
+static void pass(struct list *barriers)
+{
+    for (struct list_node *n; (n = list_pop(barriers)) != NULL;) {
+        struct image_barrier *b = LIST_ENTRY(n, struct image_barrier, link);
+        b->passed(b);
+    }
+}
+
+static void pass_all(struct image_applier *a)
+{
+    pass(&a->after_running);
+    pass(&a->after_next);
+}
+
 // Reports the job unless it was abandoned, and frees it.
 static void finish(struct apply_job *job)
 {
@@ -69,6 +85,7 @@ static void finish(struct apply_job *job)
             a->applied_cb(a->data, job->to, &job->delta);
         }
         a->running = NULL;
+        pass(&a->after_running);
     }
     mutex_fini(&job->guard.lock);
     arena_fini(&job->arena);
@@ -112,6 +129,7 @@ static void apply_next(struct image_applier *a)
     while (a->running == NULL && a->next != NULL && !a->stopped) {
         struct image *to = a->next;
         a->next = NULL;
+        list_splice_tail(&a->after_running, &a->after_next);
         start(a, to, NULL);
     }
 }
@@ -155,6 +173,7 @@ static void watchdog_cb(struct node_timer *t)
 {
     struct image_applier *a = LIST_ENTRY(t, struct image_applier, watchdog);
     struct log_dir *stalled = stall_guard_tick(&a->running->guard, TICKS_PER_TIMEOUT);
+    pass_all(a);
     if (stalled == NULL) {
         node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
         return;
@@ -178,6 +197,8 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
                                 .applied = image_empty(),
                                 .watchdog.fire = watchdog_cb,
                                 .probe_timer.fire = probe_timer_cb};
+    list_init(&a->after_running);
+    list_init(&a->after_next);
     return a;
 }
 
@@ -188,9 +209,19 @@ void image_applier_submit(struct image_applier *a, struct image *image)
     apply_next(a);
 }
 
+void image_applier_wait(struct image_applier *a, struct image_barrier *b)
+{
+    if (a->running == NULL || a->stopped) {
+        b->passed(b);
+    } else {
+        list_add_tail(a->next != NULL ? &a->after_next : &a->after_running, &b->link);
+    }
+}
+
 void image_applier_stop(struct image_applier *a)
 {
     a->stopped = true;
+    pass_all(a);
     node_timer_stop(a->loop, &a->watchdog);
     node_timer_stop(a->loop, &a->probe_timer);
 }

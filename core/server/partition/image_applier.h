@@ -10,6 +10,7 @@
 #ifndef KRAFT_SERVER_IMAGE_APPLIER_H
 #define KRAFT_SERVER_IMAGE_APPLIER_H
 
+#include "core/base/list.h"
 #include "core/server/partition/broker.h"
 
 // The partitions follow `image` and the data loops are about to see it. Both arguments are borrowed.
@@ -22,5 +23,13 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
 void image_applier_submit(struct image_applier *a, struct image *image);
 void image_applier_stop(struct image_applier *a); // starts nothing more and stops calling back
 void image_applier_free(struct image_applier *a); // after the loops and pools have ended; NULL allowed
+
+struct image_barrier {
+    struct list_node link;                   // private
+    void (*passed)(struct image_barrier *b); // called once, on the applier's loop; may free the barrier
+};
+// Calls `passed`, possibly at once, when the images submitted so far are applied. A stop ends the wait, and
+// so does a disk that takes over a tenth of the stall timeout.
+void image_applier_wait(struct image_applier *a, struct image_barrier *b);
 
 #endif
