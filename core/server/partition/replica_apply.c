@@ -371,11 +371,26 @@ static void set_brokers(void *data, struct partition *p)
     (void)step_end(a);
 }
 
+// A replica that is removed and added again between two images keeps its log, but the controller forgets
+// where it is.
+static void report_if_unassigned(struct broker *b, struct partition *p, const struct delta_partition *d)
+{
+    struct log_dir *dir = p->dir;
+    if (dir != NULL && b->ops != NULL && b->ops->assign_replica_dir != NULL &&
+        uuid_equal(partition_directory_of(d->after, b->settings.id), UUID_DIR_UNASSIGNED)) {
+        struct uuid id = log_dir_id(dir);
+        b->ops->assign_replica_dir(b, &p->topic_id, p->index, &id);
+    }
+}
+
 static void follow(struct applying *a, const struct delta_partition *d)
 {
     struct replica_manager *m = a->m;
     struct uuid id = topic_id(d->topic);
     struct partition *p = replica_manager_find(m, &id, d->index);
+    if (p != NULL) {
+        report_if_unassigned(m->broker, p, d);
+    }
     p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
     if (p == NULL) {
         return;
