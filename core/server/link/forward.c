@@ -85,6 +85,14 @@ static void send_back(struct image_barrier *b)
     node_loop_post(f->rq->loop->loop, &f->hop);
 }
 
+// The answer must not overtake metadata that arrived before it: the client's next request expects the change.
+static void wait_for_metadata(struct node_task *t)
+{
+    struct forwarded *f = LIST_ENTRY(t, struct forwarded, hop);
+    f->barrier.passed = send_back;
+    image_applier_wait(f->fw->applier, &f->barrier);
+}
+
 static enum channel_verdict take_answer(struct channel_request *r, int err, int16_t version,
                                         struct slice body)
 {
@@ -111,10 +119,12 @@ static enum channel_verdict take_answer(struct channel_request *r, int err, int1
         if (f->error == KE_NOT_CONTROLLER)
             return CHANNEL_ELSEWHERE;
     }
-    // The answer must not overtake metadata that arrived before it: the client's next request expects the
-    // change.
-    f->barrier.passed = send_back;
-    image_applier_wait(f->fw->applier, &f->barrier);
+    if (f->error != KE_NONE) {
+        send_back(&f->barrier);
+        return CHANNEL_DONE;
+    }
+    f->hop.run = wait_for_metadata; // queued behind any image that this node's controller has posted
+    node_loop_post(f->fw->loop, &f->hop);
     return CHANNEL_DONE;
 }
 
