@@ -198,6 +198,9 @@ static void leave_isr(struct partition *p)
 {
     struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
     if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL || !has_successor(b, p)) {
+        if (p->state.role == REPLICA_LEADER) {
+            p->lost_end = 0; // nobody is known to have more
+        }
         return;
     }
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
@@ -223,6 +226,7 @@ static int load_damaged(struct partition *p, struct errmsg *why)
             (unsigned long long)r.cut_bytes, r.batches_after, r.kept_as, (long long)r.end_offset);
     }
     if (r.end_offset < p->state.log_end) {
+        p->lost_end = p->state.log_end;
         partition_state_truncated(&p->state, r.end_offset);
         leave_isr(p);
     }
@@ -245,7 +249,7 @@ static int16_t load(struct partition *p)
     }
     p->load_error = (int16_t)error_map(err);
     atomic_store(&p->unloaded, err != 0);
-    return p->load_error;
+    return err == 0 && p->resigned ? KE_NOT_LEADER_OR_FOLLOWER : p->load_error;
 }
 
 int16_t partition_load_locked(struct partition *p)
@@ -320,6 +324,10 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     enum partition_change change = partition_state_apply(&p->state, a, now);
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
+    }
+    // The controller may have elected this replica before it learned of the damage.
+    if (change == PARTITION_CHANGE_LEADER && p->lost_end > 0 && p->log != NULL && !p->resigned) {
+        leave_isr(p);
     }
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.

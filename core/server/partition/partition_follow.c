@@ -58,6 +58,8 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
+    if (s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark))
+        p->lost_end = 0;
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
     if (start > s->log_start && plog_advance_start(p->log, start, NULL) == 0) {
         (void)partition_state_log_start(s, start);

@@ -419,6 +419,57 @@ static void a_repeated_batch_is_answered_with_its_stored_time(void **state)
     assert_int_equal(produce_response()->log_append_time_ms, 1002);
 }
 
+static unsigned losses_reported;
+
+static void count_loss(struct broker *b, const struct uuid *topic, partition_id index, const struct uuid *dir)
+{
+    losses_reported += uuid_equal(*dir, UUID_DIR_LOST);
+}
+
+// Leaves partition 0 unloaded, with its second record cut short.
+static void restart_with_damage(void)
+{
+    produce(0, 1);
+    produce(0, 1);
+    fixture_restart(&f, true);
+    struct vfs *fs = world_host_fs(f.host);
+    struct vfs_file *file;
+    uint64_t size;
+    assert_int_equal(fs->ops->open(fs, "/data/" TOPIC "-0/00000000000000000000.log", VFS_WRITE, &file, NULL),
+                     0);
+    assert_int_equal(fs->ops->size(file, &size), 0);
+    assert_int_equal(fs->ops->truncate(file, size - 1), 0);
+    vfs_file_unref(file);
+    f.ops.assign_replica_dir = count_loss;
+    losses_reported = 0;
+    client = fixture_connect(&f, 0);
+}
+
+static int16_t try_produce(void)
+{
+    return client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1), NULL);
+}
+
+static void a_follower_that_found_damage_does_not_serve_when_elected(void **state)
+{
+    restart_with_damage();
+    fixture_change(&f, hand_over);
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
+    assert_int_equal(losses_reported, 1);
+    fixture_change(&f, lead_again);
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(losses_reported, 2);
+}
+
+static void a_damaged_leader_does_not_serve_when_elected_again(void **state)
+{
+    restart_with_damage();
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
+    fixture_change(&f, hand_over);
+    fixture_change(&f, lead_again);
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
+}
+
 #define LEADER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -441,6 +492,8 @@ int main(void)
         LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
         LEADER_TEST(a_full_pipeline_is_read_again_when_half_of_it_is_answered),
         LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
+        LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
+        LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
         LEADER_TEST(a_repeated_batch_is_answered_with_its_stored_time),
     };
