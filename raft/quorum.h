@@ -82,6 +82,7 @@ struct quorum_opts {
     const struct quorum_voter *static_voters; // controller.quorum.voters; NULL = dynamic quorum
     uint32_t static_voters_count;             // voters in it
     struct quorum_endpoint endpoint;          // this node's own controller endpoint, as others reach it
+    bool peers_are_authorized; // before quorum_accept, so only accepted connections may carry requests
     bool disk_replaced; // static quorum: this node's disk was replaced on purpose, peers shall forget the old
                         // directory id
     uint32_t election_timeout_ms; // controller.quorum.election.timeout.ms; 0 = 1000. The heartbeat is a tenth
@@ -119,6 +120,8 @@ void quorum_destroy(struct quorum *q); // after `stopped` (or right after a fail
 struct image *quorum_image(struct quorum *q);  // newest committed image, a new reference of the caller's
 bool quorum_is_active(const struct quorum *q); // leads, and its barrier was applied
 node_id quorum_leader(const struct quorum *q); // -1 none known
+// Whether the last published image holds all that the current leader is known to have committed.
+bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
 leader_epoch quorum_term(const struct quorum *q); // current term
@@ -231,5 +234,6 @@ int quorum_transfer_leadership(struct quorum *q, node_id to);
 // connections must be at least QUORUM_FRAME_BYTES_MAX.
 #define QUORUM_FRAME_BYTES_MAX (QUORUM_BATCH_BYTES_MAX + 1024 * 1024)
 int quorum_accept(struct quorum *q, struct node_conn *c);
+void quorum_close_accepted(struct quorum *q); // the peers dial again
 
 #endif

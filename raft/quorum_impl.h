@@ -201,6 +201,7 @@ struct quorum {
     bool active;                   // it was applied in this term
     mono_us heard_leader_at;       // last AppendEntries
     raft_term heard_term;          // its term: the library remembers a leader over a vote for another one
+    raft_index heard_commit;       // its commit index
     raft_term loss_told;           // term whose leader was said to have lost what is committed; 0: none
     struct raft_transfer transfer; // memory of it
     raft_id timeout_now_to;        // transferee that is told to stand once it has everything; 0: none

@@ -13,6 +13,15 @@ bool quorum_is_active(const struct quorum *q)
     return q->active;
 }
 
+bool quorum_is_caught_up(const struct quorum *q)
+{
+    if (q->told_image != q->image || q->builder)
+        return false;
+    // A new leader's commit index is current only once it has committed an entry of its own term.
+    return q->active || (q->heard_commit > 0 && q->raft.last_applied >= q->heard_commit &&
+                         (raft_term)image_epoch(q->image) == q->heard_term);
+}
+
 node_id quorum_leader(const struct quorum *q)
 {
     raft_id id = q->seen_leader;

@@ -211,6 +211,7 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
         if (!err) {
             q->heard_leader_at = node_clock(q->opts.node);
             q->heard_term = w.term;
+            q->heard_commit = w.leader_commit;
         }
     }
     if (!err)
@@ -326,6 +327,10 @@ int quorum__receive(struct quorum *q, struct link *l, enum wire_kind kind, struc
 {
     struct wire_snapshot_read read;
     struct wire_snapshot_data data;
+    bool request =
+        kind == WIRE_APPEND || kind == WIRE_VOTE || kind == WIRE_TIMEOUT_NOW || kind == WIRE_INSTALL;
+    if (request && l->outgoing && q->opts.peers_are_authorized)
+        return 0; // an authorized peer repeats it once its own connection is up
     switch (kind) {
     case WIRE_APPEND:
         return receive_append(q, l, body);

@@ -437,6 +437,16 @@ int quorum_accept(struct quorum *q, struct node_conn *c)
     return 0;
 }
 
+void quorum_close_accepted(struct quorum *q)
+{
+    LIST_FOR_EACH(it, &q->transport.links)
+    {
+        struct link *l = LIST_ENTRY(it, struct link, node);
+        if (!l->outgoing)
+            transport_close_link(l);
+    }
+}
+
 // ---- the end
 // ---------------------------------------------------------------------------------------------------
 void transport_close(struct quorum *q)

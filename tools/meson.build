@@ -27,6 +27,9 @@ kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: ro
 
 executable('kraft-admin',
   files(
+    'kraft-admin/acls.c',
+    'kraft-admin/acls_explain.c',
+    'kraft-admin/acls_options.c',
     'kraft-admin/admin.c',
     'kraft-admin/brokers.c',
     'kraft-admin/brokers_restart.c',

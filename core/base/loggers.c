@@ -7,6 +7,8 @@ static const struct {
     const char *name, *component;
 } table[] = {
     {"root", ""},
+    {"kraft.audit", "audit"},
+    {"kraft.authorizer", "authorizer"},
     {"kraft.channel", "channel"},
     {"kraft.cleaner", "cleaner"},
     {"kraft.config", "config"},
@@ -22,6 +24,7 @@ static const struct {
     {"kraft.replica", "replica"},
     {"kraft.request", "request"},
     {"kraft.server", "server"},
+    {"kafka.authorizer.logger", "authorizer"},
     {"kafka.log", "log"},
     {"kafka.network", "net"},
     {"kafka.request.logger", "request"},

@@ -7,7 +7,7 @@
 #include "core/base/mutex.h"
 #include "core/base/slice.h"
 
-#define LOGGERS_MAX 32 // room for the table in loggers.c
+#define LOGGERS_MAX 48 // room for the table in loggers.c
 #define LOGGER_ROOT 0  // index of the logger whose level the others inherit
 
 // Log4j's levels. Kraft treats FATAL as ERROR and TRACE as DEBUG.

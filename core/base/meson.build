@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 base_lib = static_library('base', files(
+    'address.c',
     'arena.c',
     'assert.c',
     'base64.c',

@@ -3,12 +3,21 @@
 #include "core/config/table.h"
 
 static const struct config_key keys[] = {
+    {.name = "allow.everyone.if.no.acl.found",
+     .value = "false",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_STRING,
+     .flags = CONFIG_OBEYED,
+     .doc = "If `true`, a resource that no ACL covers is open to everybody."},
     {.name = "authorizer.class.name",
      .value = "",
      .valid = "non-null string",
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_STRING,
-     .importance = CONFIG_LOW},
+     .importance = CONFIG_LOW,
+     .flags = CONFIG_OBEYED,
+     .doc =
+         "Set to `org.apache.kafka.metadata.authorizer.StandardAuthorizer` on every node to enforce ACLs."},
     {.name = "connection.failed.authentication.delay.ms",
      .value = "100",
      .valid = "[0,...]",
@@ -422,5 +431,11 @@ static const struct config_key keys[] = {
      .type = CONFIG_STRING,
      .importance = CONFIG_MEDIUM,
      .dynamic = CONFIG_PER_BROKER},
+    {.name = "super.users",
+     .value = "",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_STRING,
+     .flags = CONFIG_OBEYED,
+     .doc = "Principals that bypass ACLs, separated by semicolons. Include those of the nodes."},
 };
 const struct config_table config__broker_security = CONFIG_TABLE(keys);

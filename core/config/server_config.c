@@ -453,13 +453,6 @@ static int check_times(const struct server_config *c, struct errmsg *msg)
 // What would leave a door open that the operator believes to be shut.
 static int check_security(const struct server_config *c, struct errmsg *msg)
 {
-    struct slice authorizer = config__text(c, "authorizer.class.name");
-    if (!slice_is_null(authorizer) && authorizer.len > 0) {
-        return err_set(msg, ERR_INVALID,
-                       "authorizer.class.name is set, but this release has no access control: every client "
-                       "may do everything. "
-                       "Remove the key only where that is acceptable");
-    }
     for (uint32_t i = 0; i < c->listeners_count; i++) {
         if (c->listeners[i].security != SECURITY_PLAINTEXT) {
             return err_set(msg, ERR_INVALID,
@@ -479,6 +472,22 @@ static int check_security(const struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
+#define STANDARD_AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+static int make_authorizer(struct server_config *c, struct errmsg *msg)
+{
+    struct slice name = config__text(c, "authorizer.class.name");
+    c->authorizer = name.len > 0;
+    c->super_users = config__text(c, "super.users");
+    (void)config_read_bool(config__text(c, "allow.everyone.if.no.acl.found"), &c->allow_if_no_acl);
+    if (c->authorizer && !slice_equal_str(name, STANDARD_AUTHORIZER)) {
+        return err_set(
+            msg, ERR_INVALID,
+            "authorizer.class.name names a Java plug-in, which Kraft cannot load: use " STANDARD_AUTHORIZER);
+    }
+    return 0;
+}
+
 int server_config_make(struct config_values *values, const struct config_warn *w, struct server_config **out,
                        struct errmsg *msg)
 {
@@ -491,6 +500,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     rc = rc ? rc : make_directories(c, msg);
     rc = rc ? rc : config__make_listeners(c, msg);
     rc = rc ? rc : make_quorum(c, msg);
+    rc = rc ? rc : make_authorizer(c, msg);
     if (rc == 0) {
         make_rest(c);
         rc = check_times(c, msg);

@@ -81,6 +81,9 @@ struct server_config {
     int32_t listen_backlog;         // socket.listen.backlog.size
     int64_t connection_idle_ms;     // connections.max.idle.ms
     bool rack_aware_reads;          // replica.selector.class names the rack-aware selector
+    bool authorizer;                // authorizer.class.name is set: ACLs are enforced
+    bool allow_if_no_acl;           // allow.everyone.if.no.acl.found
+    struct slice super_users;       // super.users
     int64_t dir_stall_ms;           // kraft.log.dir.stall.timeout.ms
     int32_t fetch_max_bytes;        // fetch.max.bytes
     int32_t fetch_sessions_max;     // max.incremental.fetch.session.cache.slots

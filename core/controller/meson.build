@@ -3,6 +3,7 @@
 controller_lib = static_library('controller',
   files(
     'controller.c',
+    'controller_acls.c',
     'controller_alter_partition.c',
     'controller_brokers.c',
     'controller_configs.c',
@@ -35,6 +36,6 @@ controller_lib = static_library('controller',
     'topic_growth.c',
   ),
   include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep])
 controller_dep = declare_dependency(link_with: controller_lib, include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep])

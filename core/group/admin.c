@@ -33,7 +33,7 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
                 struct kp_list_groups_response *out)
 {
     const struct hmap *groups = &group_shard_of(s)->groups;
-    bool sees_all = authorize(call->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    bool sees_all = authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
     out->groups = ARENA_ARRAY(call->arena, out->groups, hmap_count(groups));
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
@@ -43,7 +43,7 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
         if (!passes(in->states_filter, in->states_filter_count, state) ||
             !passes(in->types_filter, in->types_filter_count, type))
             continue;
-        if (!sees_all && !authorize(call->ctx, ACL_DESCRIBE, ACL_GROUP, g->id))
+        if (!sees_all && !authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_GROUP, g->id))
             continue;
         struct kp_list_groups_response_listed_group *to = &out->groups[out->groups_count++];
         to->group_id = arena_dup_slice(call->arena, g->id);

@@ -97,7 +97,7 @@ static bool advance(struct shard_job *job)
     if (j->topic) {
         struct slice name = topic_name(j->topic);
         enum pattern_result result = j->pattern ? pattern_match(j->pattern, name) : PATTERN_TOO_COMPLEX;
-        if (result == PATTERN_MATCH && authorize(&j->ctx, ACL_DESCRIBE, ACL_TOPIC, name))
+        if (result == PATTERN_MATCH && authorize_quiet(&j->ctx, ACL_DESCRIBE, ACL_TOPIC, name))
             add_match(j, name);
         r->too_complex = result == PATTERN_TOO_COMPLEX;
         if (!r->too_complex)
@@ -167,6 +167,7 @@ static void start_job(struct consumer_group *c, const struct shard_call *call)
     arena_init(&j->arena);
     j->group_id = arena_dup_slice(&j->arena, c->group->id);
     j->ctx = shard_copy_context(call->ctx, &j->arena);
+    j->ctx.acls = j->image; // the job outlives the request
     struct hmap used;
     list_used(c, &used);
     j->results = ARENA_ARRAY(&j->arena, j->results, hmap_count(&used));

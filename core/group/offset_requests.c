@@ -183,7 +183,7 @@ static void fetch_all(struct group *g, struct shard_call *call, offset_result *o
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *stored = slot->value;
         const struct image_topic *t = image_topic_named(g->shard->image, stored->name);
-        if (!t || !authorize(call->ctx, ACL_DESCRIBE, ACL_TOPIC, stored->name))
+        if (!t || !authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_TOPIC, stored->name))
             continue;
         fetched_topic *to = &out->topics[out->topics_count++];
         to->name = arena_dup_slice(call->arena, stored->name);

@@ -20,6 +20,7 @@ struct image *image_empty(void)
     pmap_init(&img->topic_names, &topic_name__map);
     pmap_init(&img->configs, &config__map);
     pmap_init(&img->acls, &acl__map);
+    pmap_init(&img->acl_index, &acl_index__map);
     pmap_init(&img->scram, &scram__map);
     pmap_init(&img->quotas, &quota__map);
     pmap_init(&img->tokens, &token__map);
@@ -42,6 +43,7 @@ static void drop_content(struct image *img)
     pmap_drop(&img->topic_names);
     pmap_drop(&img->configs);
     pmap_drop(&img->acls);
+    pmap_drop(&img->acl_index);
     pmap_drop(&img->scram);
     pmap_drop(&img->quotas);
     pmap_drop(&img->tokens);
@@ -71,6 +73,7 @@ struct image *image__copy(const struct image *from)
     img->topic_names = pmap_copy(&from->topic_names);
     img->configs = pmap_copy(&from->configs);
     img->acls = pmap_copy(&from->acls);
+    img->acl_index = pmap_copy(&from->acl_index);
     img->scram = pmap_copy(&from->scram);
     img->quotas = pmap_copy(&from->quotas);
     img->tokens = pmap_copy(&from->tokens);

@@ -58,7 +58,9 @@ int acl__add(struct image *img, const struct kp_access_control_entry_record *r, 
     a->pattern_type = r->pattern_type;
     a->operation = r->operation;
     a->permission = r->permission_type;
+    acl_index__update(img, r->id, false);
     pmap_put(&img->acls, a);
+    acl_index__update(img, r->id, true);
     return 0;
 }
 

@@ -69,6 +69,9 @@ struct image {
     struct imap reassigning;         // set_key -> word
     struct pmap configs;             // (type, name) -> struct image_config
     struct pmap acls;                // uuid -> struct image_acl
+    struct pmap acl_index;           // struct acl_key -> group of ACLs
+    uint64_t acl_prefix_lengths;     // bit (length % 64) of every prefixed ACL so far
+    size_t acl_prefix_max;           // the longest of them
     struct pmap scram;               // (mechanism, user) -> struct image_scram
     struct pmap quotas;              // entity -> struct image_quota
     struct pmap tokens;              // token id -> struct image_token
@@ -164,6 +167,8 @@ int quota__apply(struct image *img, const struct kp_client_quota_record *r, stru
 // ---- image_credentials.c
 // -------------------------------------------------------------------------------------------
 int acl__add(struct image *img, const struct kp_access_control_entry_record *r, struct errmsg *msg);
+extern const struct pmap_type acl_index__map;
+void acl_index__update(struct image *img, struct uuid id, bool present); // while the ACL is in img->acls
 void scram__add(struct image *img, const struct kp_user_scram_credential_record *r);
 void token__add(struct image *img, const struct kp_delegation_token_record *r);
 

@@ -2,6 +2,7 @@
 # The cluster image: value, replay, difference, snapshot.
 metadata_lib = static_library('metadata',
   files(
+    'acl_index.c',
     'delta.c',
     'image.c',
     'image_config.c',

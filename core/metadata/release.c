@@ -13,6 +13,7 @@ static const struct {
 } capabilities[CAPABILITY_COUNT] = {
     [CAPABILITY_REPLICATION] = {RELEASE_REPLICATED, true, "replicate partitions", NULL, NULL},
     [CAPABILITY_REASSIGNMENT] = {RELEASE_REPLICATED, true, "move replicas", NULL, NULL},
+    [CAPABILITY_SECURITY] = {RELEASE_REPLICATED, true, "enforce ACLs, logins or quotas", NULL, NULL},
     [CAPABILITY_GROUPS] = {RELEASE_REPLICATED, true, "coordinate consumer groups", "group.version",
                            "__consumer_offsets"},
     [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},

@@ -154,6 +154,7 @@ static int dispatch(struct image *img, const struct metadata_record *r, struct e
     case METADATA_ACCESS_CONTROL_ENTRY:
         return acl__add(img, &b->access_control_entry, msg);
     case METADATA_REMOVE_ACCESS_CONTROL_ENTRY:
+        acl_index__update(img, b->remove_access_control_entry.id, false);
         return replay_remove(&img->acls, &b->remove_access_control_entry.id, "the access control entry", msg);
     case METADATA_NO_OP:
     case METADATA_ZK_MIGRATION_STATE:

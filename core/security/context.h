@@ -6,6 +6,9 @@
 #include "core/base/slice.h"
 #include "core/base/types.h"
 
+struct authorizer;
+struct image;
+
 // Who asks. Kept by the connection; rebuilt for a request that came in an Envelope. The strings live as long
 // as the request.
 struct request_context {
@@ -16,6 +19,11 @@ struct request_context {
     int16_t security_protocol;   // SecurityProtocol id: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
     bool token_authenticated;    // authenticated by a delegation token
     bool forwarded;              // rebuilt from an Envelope
+
+    bool super_user;               // listed in super.users
+    struct authorizer *authorizer; // NULL: everything is allowed
+    const struct image *acls;      // lives as long as the request; NULL: only super users are allowed
+    const char *api_name;          // for the authorizer's log
 };
 
 #endif

@@ -2,6 +2,7 @@
 # The node assembly and its folders. Each folder includes only the folders listed before it.
 server_sources = files(
   'server.c',
+  'server_access.c',
   'server_broker.c',
   'server_controller.c',
 )

@@ -70,8 +70,9 @@ static int accept_controller(struct node_conn *c, void *data)
 static int accept_quorum(struct node_conn *c, void *data)
 {
     struct server_listener *l = data;
+    bool admitted = server_admits_peer(l->server, request_conn_context(c));
     request_hand_on(c);
-    if (!atomic_load(&l->server->controller_accepts))
+    if (!admitted)
         return ERR_STATE;
     return quorum_accept(controller_node_quorum(l->server->controller), c);
 }
@@ -100,6 +101,7 @@ static void prepare_listener(struct server *s, struct server_listener *l, const 
                                            .kraft_version = s->config->voters_count > 0 ? 0 : 1,
                                            .image = controller ? controller_image : NULL,
                                            .controller_id = controller ? active_controller : NULL};
+    server_guard_listener(s, &l->request);
     if (controller) {
         l->request.loops = s->controller_requests_list;
         l->request.loops_count = 1;
@@ -284,6 +286,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->advertised = mem_calloc(c->advertised_count + 1, sizeof *s->advertised);
     atomic_store(&s->active_controller, -1);
     mutex_init(&s->mail_lock);
+    server_init_authorizer(s);
     // Threads start on demand. With several directories, jobs stuck on one must leave some for the others.
     s->pool_short = node_pool_create(s->node, "short", c->log_dirs_count > 1 ? 4 * c->log_dirs_count : 2);
     suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
@@ -411,6 +414,7 @@ void server_free(struct server *s)
     image_applier_free(s->applier);
     image_unref(s->published);
     image_unref(s->mail);
+    image_unref(s->peer_acls);
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);
     mem_free(s->listeners);

@@ -38,6 +38,7 @@ static void mail_image(struct server *s, struct image *image)
 static void on_image(void *data, struct image *image)
 {
     struct server *s = data;
+    server_recheck_peers(s, image);
     if (s->broker_loop)
         mail_image(s, image);
     if (s->registration)
@@ -164,6 +165,7 @@ void server_controller_start(struct server *s)
                             .static_voters = voters,
                             .static_voters_count = c->voters_count,
                             .disk_replaced = s->opts.disk_replaced,
+                            .peers_are_authorized = c->authorizer,
                             .election_timeout_ms = c->election_timeout_ms,
                             .snapshot_bytes = c->snapshot_bytes,
                             .snapshot_interval_ms = c->snapshot_interval_ms,

@@ -11,6 +11,7 @@
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
+#include "core/security/authorizer.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
@@ -112,11 +113,22 @@ struct server {
     struct controller_membership *membership;         // its place in a dynamic quorum
     struct config_endpoint controller_endpoint;       // as others reach it, with the port that was got
 
+    // access control
+    struct authorizer authorizer; // in use if config->authorizer
+    struct image *peer_acls; // controller loop: the ACLs that admitted a quorum peer who is no super user
+
     // start and stop
     struct node_task start_broker, start_controller, stop_broker, stop_controller; // the steps
     _Atomic node_id active_controller;                                             // as last seen; -1
     bool controller_announced; // `running` was called for a controller-only node
 };
+
+void server_init_authorizer(struct server *s);
+void server_guard_listener(struct server *s, struct request_listener *listener);
+// Whether a connection may carry Raft messages. `peer` is NULL if it has not logged in.
+bool server_admits_peer(struct server *s, const struct request_context *peer);
+// Makes peers connect again if the ACLs that admitted them have changed.
+void server_recheck_peers(struct server *s, const struct image *image);
 
 // Steps on their loops.
 void server_broker_start(struct server *s);

@@ -69,12 +69,6 @@ void controller_node_handle(struct request *rq, const struct controller_op_type 
     op->in = in;
     op->out = arena_zalloc(&rq->arena, out_size);
     op->node = rq->listener->controller_node;
-    if (type->cluster_operation != 0 &&
-        !authorize(rq->ctx, type->cluster_operation, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        type->fail(op, KE_CLUSTER_AUTHORIZATION_FAILED);
-        type->reply(op);
-        return;
-    }
     controller_node_submit(rq->listener->controller_node, op);
 }
 
@@ -149,16 +143,16 @@ static void decide_activate(struct controller_op *op, struct controller *c, stru
     controller_activate(c, boot, count, records);
 }
 
-const struct controller_op_type controller_op_balance = {
-    "balance leaders", 0, decide_balance, internal_fail, internal_reply, false};
-const struct controller_op_type controller_op_unclean = {
-    "unclean elections", 0, decide_unclean, internal_fail, internal_reply, false};
-const struct controller_op_type controller_op_expire = {"expire sessions", 0,    decide_expire, internal_fail,
-                                                        internal_reply,    false};
-static const struct controller_op_type op_fence = {"fence a gone broker", 0,    decide_fence, internal_fail,
-                                                   internal_reply,        false};
-const struct controller_op_type controller_op_activate = {
-    "activate", 0, decide_activate, internal_fail, internal_reply, false};
+const struct controller_op_type controller_op_balance = {"balance leaders", decide_balance, internal_fail,
+                                                         internal_reply, false};
+const struct controller_op_type controller_op_unclean = {"unclean elections", decide_unclean, internal_fail,
+                                                         internal_reply, false};
+const struct controller_op_type controller_op_expire = {"expire sessions", decide_expire, internal_fail,
+                                                        internal_reply, false};
+static const struct controller_op_type op_fence = {"fence a gone broker", decide_fence, internal_fail,
+                                                   internal_reply, false};
+const struct controller_op_type controller_op_activate = {"activate", decide_activate, internal_fail,
+                                                          internal_reply, false};
 
 static struct internal_op *internal_create(struct controller_node *cn, const struct controller_op_type *type)
 {
@@ -223,6 +217,7 @@ static void batch_done(void *data, int err, log_offset base_offset)
     struct controller_node *cn = b->node;
     list_remove(&b->link);
     cn->outstanding_bytes -= b->bytes;
+    controller_audit_write(&b->ops, err == 0);
     if (b->confirms)
         cn->confirming = false;
     if (err == 0)
@@ -395,6 +390,7 @@ void controller_node_process(struct controller_node *cn)
             continue;
         }
         list_remove(&op->link);
+        controller_audit_prepare(op, &records);
         if (records.count == 0) {
             attach(cn, b, op);
             continue;

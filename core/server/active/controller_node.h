@@ -33,8 +33,6 @@ struct server_config;
 // What an operation is; constant. One per API (in the API's file) and per internal job.
 struct controller_op_type {
     const char *name; // for log lines
-    enum acl_operation
-        cluster_operation; // asked of the cluster before it is queued; 0: it asks by itself, for each item
     // Decides: fills op->out and adds records. May be called again when the batch could not be proposed.
     void (*decide)(struct controller_op *op, struct controller *c, struct record_list *records);
     void (*fail)(struct controller_op *op,
@@ -53,6 +51,8 @@ struct controller_op {
     const void *in;                        // decoded request
     void *out;                             // response to be filled
     bool committed;                        // set before `reply`: it was carried out (not failed)
+    struct audit_line *audit;              // what its records change
+    uint32_t audit_count;                  // lines
 };
 
 // One who fetches the metadata log without a vote (DescribeQuorum).
@@ -105,6 +105,8 @@ void controller_node_context(struct controller_node *cn, struct arena *arena, st
 struct quorum *controller_node_quorum(struct controller_node *cn);
 struct image *
 controller_node_image(struct controller_node *cn); // newest committed image; borrowed for this turn
+// The image to authorize by, borrowed; NULL until this node has caught up with the quorum once.
+const struct image *controller_node_acls(struct controller_node *cn);
 const struct controller_opts *controller_node_opts_of(struct controller_node *cn);
 const struct server_config *controller_node_config(struct controller_node *cn);
 struct node_loop *controller_node_loop(struct controller_node *cn);

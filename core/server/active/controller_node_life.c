@@ -118,6 +118,7 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
     struct controller_node *cn = data;
     image_unref(cn->committed);
     cn->committed = image_ref(image);
+    cn->caught_up = cn->caught_up || (cn->quorum && quorum_is_caught_up(cn->quorum));
     if (cn->state != CONTROLLER_FOLLOWING && list_is_empty(&cn->batches)) {
         image_unref(cn->latest);
         cn->latest = image_ref(image);
@@ -193,6 +194,12 @@ struct quorum *controller_node_quorum(struct controller_node *cn)
 struct image *controller_node_image(struct controller_node *cn)
 {
     return cn->committed;
+}
+
+const struct image *controller_node_acls(struct controller_node *cn)
+{
+    cn->caught_up = cn->caught_up || quorum_is_caught_up(cn->quorum);
+    return cn->caught_up ? image_visible(cn->committed) : NULL;
 }
 
 const struct controller_opts *controller_node_opts_of(struct controller_node *cn)

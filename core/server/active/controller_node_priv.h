@@ -37,6 +37,7 @@ struct controller_node {
     struct quorum *quorum;               // the log and its voters
     int16_t kraft_version;               // of the quorum: 0 static voters, 1 dynamic
     enum controller_state state;         // see above
+    bool caught_up;                      // `committed` has been up to date at least once
     bool activate_again;                 // its first records found no room: the tick tries again
     struct log_limit refused_limit;      // of the line that tells of refused proposals
     struct image *committed;             // newest committed image; one reference
@@ -83,6 +84,10 @@ void controller_node_activated(struct controller_node *cn); // the first records
 // Logs the unclean elections among records that lead from `latest` to `after`.
 void controller_node_log_elections(struct controller_node *cn, const struct image *after,
                                    const struct record_list *records);
+// Describes an operation's records, before they are replayed on `latest`.
+void controller_audit_prepare(struct controller_op *op, const struct record_list *records);
+// Logs the descriptions of a proposed batch. If it is not `committed`, the next leader may still commit it.
+void controller_audit_write(struct list *ops, bool committed);
 void controller_node_start_watching(struct controller_node *cn);
 void controller_node_stop_watching(struct controller_node *cn);
 void controller_node_fence_gone_brokers(struct controller_node *cn);

@@ -5,7 +5,7 @@
 
 #include "core/server/request/request.h"
 
-#define API(key, name) extern const struct request_api api_##name;
+#define API(key, name, access) extern const struct request_api api_##name;
 #include "core/server/api/api_list.h"
 #undef API
 

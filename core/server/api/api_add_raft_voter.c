@@ -5,6 +5,7 @@
 
 #include "core/protocol/gen/add_raft_voter_request.h"
 #include "core/protocol/gen/add_raft_voter_response.h"
+#include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
 
 static void answer(struct request *rq, enum kafka_error error, struct slice why)
@@ -29,11 +30,6 @@ static void handle_on_controller(struct request *rq)
     struct kp_add_raft_voter_request *in = REQUEST_DECODE(rq, add_raft_voter_request);
     if (!in)
         return;
-    if (!authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        answer(rq, KE_CLUSTER_AUTHORIZATION_FAILED,
-               slice_str(kafka_error_text(KE_CLUSTER_AUTHORIZATION_FAILED)));
-        return;
-    }
     struct controller_node *cn = rq->listener->controller_node;
     if (!controller_node_is_serving(cn)) {
         answer(rq, KE_NOT_CONTROLLER, slice_str("this node is not the active controller"));
@@ -59,6 +55,7 @@ static void handle_on_controller(struct request *rq)
                slice_str("the voter needs at least one controller listener with a host name"));
         return;
     }
+    audit_change(rq->loop->log, rq->ctx, "voter addition requested", "voter=%d", in->voter_id);
     quorum_add_voter(controller_node_quorum(cn), &voter, change_done, rq);
 }
 

@@ -8,9 +8,35 @@
 
 CONTROLLER_API_DECIDE(alter_partition_reassignments, controller_alter_reassignments)
 CONTROLLER_API_FAIL(alter_partition_reassignments)
-CONTROLLER_API(alter_partition_reassignments, ACL_ALTER)
+CONTROLLER_API(alter_partition_reassignments)
+
+static void deny(struct request *rq)
+{
+    const struct kp_alter_partition_reassignments_request *in =
+        REQUEST_DECODE(rq, alter_partition_reassignments_request);
+    if (!in)
+        return;
+    struct kp_alter_partition_reassignments_response out = {.error_code = KE_CLUSTER_AUTHORIZATION_FAILED};
+    int32_t count = in->topics_count;
+    out.responses_count = count;
+    out.responses = arena_zalloc(&rq->arena, (size_t)count * sizeof *out.responses);
+    for (int32_t i = 0; i < count; i++) {
+        struct kp_alter_partition_reassignments_response_reassignable_topic_response *t = &out.responses[i];
+        t->name = in->topics[i].name;
+        t->partitions_count = in->topics[i].partitions_count;
+        if (!request_has_room(rq, (size_t)t->partitions_count, sizeof *t->partitions))
+            return;
+        t->partitions = arena_zalloc(&rq->arena, (size_t)t->partitions_count * sizeof *t->partitions);
+        for (int32_t k = 0; k < t->partitions_count; k++) {
+            t->partitions[k].partition_index = in->topics[i].partitions[k].partition_index;
+            t->partitions[k].error_code = out.error_code;
+        }
+    }
+    REQUEST_REPLY(rq, alter_partition_reassignments_response, &out);
+}
 
 const struct request_api api_alter_partition_reassignments = {.key = KP_API_ALTER_PARTITION_REASSIGNMENTS,
                                                               .version_max = 1,
                                                               .on_broker = forward_handler,
-                                                              .on_controller = handle_on_controller};
+                                                              .on_controller = handle_on_controller,
+                                                              .deny = deny};

@@ -5,7 +5,7 @@
 #include "core/metadata/image.h"
 #include "core/protocol/gen/alter_replica_log_dirs_request.h"
 #include "core/protocol/gen/alter_replica_log_dirs_response.h"
-#include "core/security/authorize.h"
+#include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/log_mover.h"
@@ -16,8 +16,6 @@ typedef struct kp_alter_replica_log_dirs_response_alter_replica_log_dir_topic_re
 
 static int16_t check_dir(struct request *rq, int dir)
 {
-    if (!authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
-        return KE_CLUSTER_AUTHORIZATION_FAILED;
     if (dir < 0)
         return KE_LOG_DIR_NOT_FOUND;
     return replica_manager_dir_is_online(request_broker(rq)->replicas, (unsigned)dir)
@@ -41,10 +39,10 @@ static int16_t move_replica(struct request *rq, struct slice name, partition_id 
     return exists ? KE_REPLICA_NOT_AVAILABLE : KE_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-static topic_result move_topic(struct request *rq, const topic_request *asked, struct slice path)
+static topic_result move_topic(struct request *rq, const topic_request *asked, struct slice path, bool denied)
 {
     int dir = replica_manager_dir_named(request_broker(rq)->replicas, path);
-    int16_t error = check_dir(rq, dir);
+    int16_t error = denied ? KE_CLUSTER_AUTHORIZATION_FAILED : check_dir(rq, dir);
     topic_result result = {.topic_name = asked->name, .partitions_count = asked->partitions_count};
     result.partitions = arena_zalloc(&rq->arena, (size_t)asked->partitions_count * sizeof *result.partitions);
     for (int32_t i = 0; i < asked->partitions_count; i++) {
@@ -53,6 +51,9 @@ static topic_result move_topic(struct request *rq, const topic_request *asked, s
         if (error == KE_NONE)
             result.partitions[i].error_code =
                 move_replica(rq, asked->name, asked->partitions[i], (unsigned)dir);
+        if (result.partitions[i].error_code == KE_NONE)
+            audit_change(rq->loop->log, rq->ctx, "replica directory set", "topic=%s partition=%d dir=%s",
+                         AUDIT_TEXT(asked->name), asked->partitions[i], AUDIT_TEXT(path));
     }
     return result;
 }
@@ -81,7 +82,7 @@ static void merge_topics(struct request *rq, struct kp_alter_replica_log_dirs_re
     out->results_count = merged;
 }
 
-static void handle(struct request *rq)
+static void answer(struct request *rq, bool denied)
 {
     struct kp_alter_replica_log_dirs_request *in = REQUEST_DECODE(rq, alter_replica_log_dirs_request);
     if (!in)
@@ -98,9 +99,20 @@ static void handle(struct request *rq)
         .results = arena_alloc(&rq->arena, topics * sizeof(topic_result))};
     for (int32_t d = 0; d < in->dirs_count; d++)
         for (int32_t t = 0; t < in->dirs[d].topics_count; t++)
-            out.results[out.results_count++] = move_topic(rq, &in->dirs[d].topics[t], in->dirs[d].path);
+            out.results[out.results_count++] =
+                move_topic(rq, &in->dirs[d].topics[t], in->dirs[d].path, denied);
     merge_topics(rq, &out, partitions);
     REQUEST_REPLY(rq, alter_replica_log_dirs_response, &out);
+}
+
+static void handle(struct request *rq)
+{
+    answer(rq, false);
+}
+
+static void deny(struct request *rq)
+{
+    answer(rq, true);
 }
 
 const struct request_api api_alter_replica_log_dirs = {
@@ -108,4 +120,5 @@ const struct request_api api_alter_replica_log_dirs = {
     .version_min = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MIN_VERSION,
     .version_max = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MAX_VERSION,
     .advertised_min = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MIN_VERSION,
-    .on_broker = handle};
+    .on_broker = handle,
+    .deny = deny};

@@ -15,20 +15,18 @@ static void reply(struct controller_op *op)
 }
 
 // Most change nothing and come all the time: an old leader may answer one that its successor would refuse.
-static const struct controller_op_type op_type = {
-    "broker_heartbeat", ACL_CLUSTER_ACTION, decide, fail, reply, true};
+static const struct controller_op_type op_type = {"broker_heartbeat", decide, fail, reply, true};
 
 static void handle_on_controller(struct request *rq)
 {
     struct kp_broker_heartbeat_request *in = REQUEST_DECODE(rq, broker_heartbeat_request);
     struct controller_node *cn = rq->listener->controller_node;
+    if (!in)
+        return;
     // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
-    if (in && authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
-        controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
-    }
-    if (in)
-        controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
+    controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
+    controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
+    controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
 }
 
 const struct request_api api_broker_heartbeat = {.key = KP_API_BROKER_HEARTBEAT,

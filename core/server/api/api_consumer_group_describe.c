@@ -27,7 +27,8 @@ static void reply(struct request *rq, const struct coordinator_item *items)
         if (items[i].error != KE_NONE)
             clear_group(&out->groups[i], in->group_ids[i]);
         else if (in->include_authorized_operations)
-            out->groups[i].authorized_operations = group_api_operations(rq->ctx, in->group_ids[i]);
+            out->groups[i].authorized_operations =
+                authorized_operations(rq->ctx, ACL_GROUP, in->group_ids[i]);
         out->groups[i].error_code = items[i].error;
         out->groups[i].error_message = slice_str(items[i].message);
     }

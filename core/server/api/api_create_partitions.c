@@ -5,13 +5,6 @@
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
 
-// Alter on the topic.
-static bool may(struct controller_op *op,
-                const struct kp_create_partitions_request_create_partitions_topic *item)
-{
-    return authorize(op->rq->ctx, ACL_ALTER, ACL_TOPIC, item->name);
-}
-
 static void refuse(struct kp_create_partitions_response *out,
                    const struct kp_create_partitions_request_create_partitions_topic *item)
 {
@@ -29,9 +22,12 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     struct kp_create_partitions_request *asked = arena_dup(op->arena, in, sizeof *in);
     asked->topics = arena_alloc(op->arena, ((size_t)in->topics_count + 1) * sizeof *in->topics);
     asked->topics_count = 0;
-    for (int32_t i = 0; i < in->topics_count; i++)
-        if (may(op, &in->topics[i]))
+    bool *allowed = arena_alloc(op->arena, (size_t)in->topics_count * sizeof *allowed);
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        allowed[i] = authorize(op->rq->ctx, ACL_ALTER, ACL_TOPIC, in->topics[i].name);
+        if (allowed[i])
             asked->topics[asked->topics_count++] = in->topics[i];
+    }
     kp_create_partitions_response_init(out);
     controller_create_partitions(c, asked, out, records);
     if (asked->topics_count == in->topics_count)
@@ -43,7 +39,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
         memcpy(more, out->results, (size_t)out->results_count * sizeof *more);
     out->results = more;
     for (int32_t i = 0; i < in->topics_count; i++)
-        if (!may(op, &in->topics[i]))
+        if (!allowed[i])
             refuse(out, &in->topics[i]);
 }
 
@@ -64,7 +60,7 @@ static void fail(struct controller_op *op, enum kafka_error error)
     }
 }
 
-CONTROLLER_API(create_partitions, 0)
+CONTROLLER_API(create_partitions)
 
 const struct request_api api_create_partitions = {.key = KP_API_CREATE_PARTITIONS,
                                                   .version_min = 0,

@@ -5,11 +5,13 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 
-// Create on the cluster, or on the topic.
-static bool may(struct controller_op *op, const struct kp_create_topics_request_creatable_topic *item)
+// The caller may create this topic but not see its configs.
+static void hide_configs(struct kp_create_topics_response_creatable_topic_result *t)
 {
-    return authorize(op->rq->ctx, ACL_CREATE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
-           authorize(op->rq->ctx, ACL_CREATE, ACL_TOPIC, item->name);
+    t->topic_config_error_code = KE_TOPIC_AUTHORIZATION_FAILED;
+    t->num_partitions = -1;
+    t->replication_factor = -1;
+    t->configs_count = 0;
 }
 
 static void refuse(struct kp_create_topics_response *out,
@@ -19,6 +21,7 @@ static void refuse(struct kp_create_topics_response *out,
     kp_create_topics_response_creatable_topic_result_init(t);
     t->name = item->name;
     t->error_code = KE_TOPIC_AUTHORIZATION_FAILED;
+    t->error_message = SLICE_LIT("Authorization failed.");
 }
 
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -28,14 +31,18 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     struct kp_create_topics_request *asked = arena_dup(op->arena, in, sizeof *in);
     asked->topics = arena_alloc(op->arena, ((size_t)in->topics_count + 1) * sizeof *in->topics);
     asked->topics_count = 0;
-    for (int32_t i = 0; i < in->topics_count; i++)
-        if (may(op, &in->topics[i]))
+    bool *allowed = arena_alloc(op->arena, (size_t)in->topics_count * sizeof *allowed);
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        allowed[i] = authorize_topic_creation(op->rq->ctx, in->topics[i].name);
+        if (allowed[i])
             asked->topics[asked->topics_count++] = in->topics[i];
+    }
     kp_create_topics_response_init(out);
-    bool describe = true;
-    for (int32_t i = 0; i < asked->topics_count; i++)
-        describe &= authorize(op->rq->ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, asked->topics[i].name);
-    controller_create_topics(c, asked, describe, out, records);
+    controller_create_topics(c, asked, true, out, records);
+    for (int32_t i = 0; i < out->topics_count; i++)
+        if (out->topics[i].error_code == KE_NONE &&
+            !authorize_quiet(op->rq->ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, out->topics[i].name))
+            hide_configs(&out->topics[i]);
     if (asked->topics_count == in->topics_count)
         return;
     size_t room = (size_t)out->topics_count + (size_t)in->topics_count;
@@ -45,7 +52,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
         memcpy(more, out->topics, (size_t)out->topics_count * sizeof *more);
     out->topics = more;
     for (int32_t i = 0; i < in->topics_count; i++)
-        if (!may(op, &in->topics[i]))
+        if (!allowed[i])
             refuse(out, &in->topics[i]);
 }
 
@@ -65,7 +72,7 @@ static void fail(struct controller_op *op, enum kafka_error error)
     }
 }
 
-CONTROLLER_API(create_topics, 0)
+CONTROLLER_API(create_topics)
 
 const struct request_api api_create_topics = {.key = KP_API_CREATE_TOPICS,
                                               .version_min = 2,

@@ -3,6 +3,7 @@
 #include "core/base/hmap.h"
 #include "core/protocol/gen/delete_groups_request.h"
 #include "core/protocol/gen/delete_groups_response.h"
+#include "core/security/audit.h"
 #include "core/server/api/group_api.h"
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
@@ -22,6 +23,9 @@ static void reply(struct request *rq, const struct coordinator_item *items)
     for (int32_t i = 0; i < out->results_count; i++) {
         out->results[i].group_id = in->groups_names[i];
         out->results[i].error_code = items[i].error;
+        if (items[i].error == KE_NONE)
+            audit_change(rq->loop->log, rq->ctx, "group deleted", "group=%s",
+                         AUDIT_TEXT(in->groups_names[i]));
     }
     out->throttle_time_ms = rq->throttle_ms;
     group_api_reply(rq);

@@ -9,6 +9,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
+#include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_lookup.h"
@@ -104,7 +105,7 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
 {
     struct wake_list wl = {.count = 0};
     a->low_watermark = -1;
-    if (topic_name_is_internal(topic)) {
+    if (topic_name_is_internal(topic) && authorize_quiet(op->rq->ctx, ACL_DELETE, ACL_TOPIC, topic)) {
         a->error_code = KE_INVALID_TOPIC_EXCEPTION;
         return;
     }
@@ -117,6 +118,8 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
     a->error_code = partition_delete_records(p, offset, &target, &low, &wl);
     wake_list_send(&wl);
     if (a->error_code == KE_NONE) {
+        audit_change(op->rq->loop->log, op->rq->ctx, "records deleted", "topic=%s partition=%d before=%lld",
+                     AUDIT_TEXT(topic), a->partition_index, (long long)target);
         op->parts[op->parts_count++] = (struct delete_part){.partition = p, .target = target, .answer = a};
         return;
     }

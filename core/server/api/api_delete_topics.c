@@ -15,18 +15,25 @@ static void add_failed(struct kp_delete_topics_response *out, struct slice name,
     t->error_code = (int16_t)error;
 }
 
-// Delete on the topic. One that is named by id and may not even be described is not told apart from one that
-// is not there.
-static enum kafka_error judge(struct controller_op *op, const struct image *image, struct slice name,
-                              struct uuid id)
+// Needs DELETE on the cluster or on the topic. A topic's name and existence are revealed only with DESCRIBE.
+static bool may_delete(struct controller_op *op, const struct image *image, struct slice name, struct uuid id,
+                       struct kp_delete_topics_response *refused)
 {
-    const struct image_topic *t = slice_is_null(name) ? image_topic(image, id) : NULL;
-    struct slice known = t ? topic_name(t) : name;
-    if (slice_is_null(known)) // unknown id: the decider says so
-        return KE_NONE;
-    if (t && !authorize(op->rq->ctx, ACL_DESCRIBE, ACL_TOPIC, known))
-        return KE_UNKNOWN_TOPIC_ID;
-    return authorize(op->rq->ctx, ACL_DELETE, ACL_TOPIC, known) ? KE_NONE : KE_TOPIC_AUTHORIZATION_FAILED;
+    const struct request_context *ctx = op->rq->ctx;
+    if (authorize_quiet(ctx, ACL_DELETE, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return true;
+    bool by_id = slice_is_null(name);
+    const struct image_topic *t = by_id ? image_topic(image, id) : image_topic_named(image, name);
+    if (by_id && !t) // the decider reports the unknown id
+        return true;
+    struct slice known = by_id ? topic_name(t) : name;
+    if ((by_id || authorize(ctx, ACL_DESCRIBE, ACL_TOPIC, name)) &&
+        (!t || authorize(ctx, ACL_DELETE, ACL_TOPIC, known)))
+        return true;
+    if (by_id && authorize_quiet(ctx, ACL_DESCRIBE, ACL_TOPIC, known))
+        name = arena_dup_slice(op->arena, known);
+    add_failed(refused, name, id, KE_TOPIC_AUTHORIZATION_FAILED);
+    return false;
 }
 
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -41,20 +48,12 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     asked->topic_names =
         arena_alloc(op->arena, ((size_t)in->topic_names_count + 1) * sizeof *asked->topic_names);
     asked->topics_count = asked->topic_names_count = 0;
-    for (int32_t i = 0; i < in->topic_names_count; i++) {
-        enum kafka_error error = judge(op, c->image, in->topic_names[i], UUID_ZERO);
-        if (error == KE_NONE)
+    for (int32_t i = 0; i < in->topic_names_count; i++)
+        if (may_delete(op, c->image, in->topic_names[i], UUID_ZERO, &refused))
             asked->topic_names[asked->topic_names_count++] = in->topic_names[i];
-        else
-            add_failed(&refused, in->topic_names[i], UUID_ZERO, error);
-    }
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        enum kafka_error error = judge(op, c->image, in->topics[i].name, in->topics[i].topic_id);
-        if (error == KE_NONE)
+    for (int32_t i = 0; i < in->topics_count; i++)
+        if (may_delete(op, c->image, in->topics[i].name, in->topics[i].topic_id, &refused))
             asked->topics[asked->topics_count++] = in->topics[i];
-        else
-            add_failed(&refused, in->topics[i].name, in->topics[i].topic_id, error);
-    }
     kp_delete_topics_response_init(out);
     controller_delete_topics(c, asked, op->rq->version, out, records);
     if (refused.responses_count == 0)
@@ -82,7 +81,7 @@ static void fail(struct controller_op *op, enum kafka_error error)
         add_failed(out, in->topics[i].name, in->topics[i].topic_id, error);
 }
 
-CONTROLLER_API(delete_topics, 0)
+CONTROLLER_API(delete_topics)
 
 const struct request_api api_delete_topics = {.key = KP_API_DELETE_TOPICS,
                                               .version_min = 1,

@@ -63,7 +63,8 @@ static struct kp_describe_cluster_request *begin(struct request *rq, struct kp_d
         out->cluster_id = slice_str(rq->listener->cluster_id);
         out->endpoint_type = in->endpoint_type;
         if (in->include_cluster_authorized_operations) {
-            out->cluster_authorized_operations = cluster_view_cluster_operations();
+            out->cluster_authorized_operations =
+                authorized_operations(rq->ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);
         }
     }
     return in;
@@ -136,11 +137,24 @@ static void describe_controllers(struct request *rq, const struct image *image,
     }
 }
 
+// Kafka requires ALTER. Kraft's brokers find the active controller with version 1, so there CLUSTER_ACTION
+// is enough, as it is for their other requests.
+static bool may_describe_controllers(const struct request *rq)
+{
+    return (rq->version == 1 &&
+            authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) ||
+           authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
 static void handle_controller(struct request *rq)
 {
     struct kp_describe_cluster_response out;
     struct kp_describe_cluster_request *in = begin(rq, &out);
     if (in == NULL) {
+        return;
+    }
+    if (!may_describe_controllers(rq)) {
+        refuse(rq, KE_CLUSTER_AUTHORIZATION_FAILED, "Describing controllers needs ALTER on the cluster.");
         return;
     }
     if (in->endpoint_type == ENDPOINT_BROKERS) {

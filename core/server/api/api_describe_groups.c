@@ -27,7 +27,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
             g->error_code = items[i].error;
         g->error_message = slice_str(items[i].message);
         if (g->error_code == KE_NONE && in->include_authorized_operations)
-            g->authorized_operations = group_api_operations(rq->ctx, g->group_id);
+            g->authorized_operations = authorized_operations(rq->ctx, ACL_GROUP, g->group_id);
     }
     out->throttle_time_ms = rq->throttle_ms;
     group_api_reply(rq);

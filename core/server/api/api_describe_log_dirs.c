@@ -4,7 +4,6 @@
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/log_move.h"
@@ -171,11 +170,6 @@ static void handle(struct request *rq)
     struct kp_describe_log_dirs_response out;
     kp_describe_log_dirs_response_init(&out);
     out.throttle_time_ms = rq->throttle_ms;
-    if (!authorize(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED; // before version 3: an empty answer
-        REQUEST_REPLY(rq, describe_log_dirs_response, &out);
-        return;
-    }
     struct broker *b = request_broker(rq);
     struct finding f = {.rq = rq};
     list_wanted(&f, in);

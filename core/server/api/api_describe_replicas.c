@@ -8,7 +8,7 @@
 
 CONTROLLER_API_DECIDE(describe_replicas, controller_describe_replicas)
 CONTROLLER_API_FAIL(describe_replicas)
-CONTROLLER_API(describe_replicas, ACL_DESCRIBE)
+CONTROLLER_API(describe_replicas)
 
 const struct request_api api_describe_replicas = {.key = KP_API_DESCRIBE_REPLICAS,
                                                   .version_max = 0,

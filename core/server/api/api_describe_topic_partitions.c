@@ -33,7 +33,7 @@ static struct slice *list_names(struct request *rq, const struct kp_describe_top
         names = arena_alloc(&rq->arena, (size_t)image_topic_count(image) * sizeof *names);
         for (const struct image_topic *t = image_topic_next(image, NULL); t != NULL;
              t = image_topic_next(image, t)) {
-            if (authorize(rq->ctx, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))) {
+            if (authorize_quiet(rq->ctx, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))) {
                 names[n++] = topic_name(t);
             }
         }
@@ -75,7 +75,7 @@ static partition_id answer_topic(struct request *rq, const struct image *image, 
                                  partition_id from, int32_t *room, topic_answer *a)
 {
     a->topic_id = topic_id(t);
-    a->topic_authorized_operations = cluster_view_topic_operations();
+    a->topic_authorized_operations = authorized_operations(rq->ctx, ACL_TOPIC, a->name);
     int32_t all = topic_partition_count(t);
     int32_t n = all - from < *room ? all - from : *room;
     n = n > 0 ? n : 0;
@@ -159,7 +159,7 @@ static void handle(struct request *rq)
             continue;
         }
         if (t == NULL) {
-            a->topic_authorized_operations = cluster_view_topic_operations();
+            a->topic_authorized_operations = authorized_operations(rq->ctx, ACL_TOPIC, a->name);
             a->error_code = topic_name_check(names[i]) == NULL ? KE_UNKNOWN_TOPIC_OR_PARTITION
                                                                : KE_INVALID_TOPIC_EXCEPTION;
             continue;

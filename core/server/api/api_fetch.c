@@ -248,6 +248,10 @@ static void handle(struct request *rq)
     op->in = in;
     op->replica = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_id : in->replica_id;
     op->replica_epoch = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_epoch : -1;
+    if (op->replica >= 0 && !authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        op->denied = true;
+        op->replica = -1; // it must not get a follower's privileged session either
+    }
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
     op->may_redirect = op->any_replica && nearest_replica_applies(b, in->rack_id);
@@ -258,10 +262,6 @@ static void handle(struct request *rq)
     op->min_bytes = in->min_bytes < op->max_bytes ? in->min_bytes : op->max_bytes;
     if (!slice_is_null(in->cluster_id) && !slice_equal_str(in->cluster_id, b->settings.cluster_id)) {
         refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
-        return;
-    }
-    if (op->replica >= 0 && !authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        refuse(rq, KE_CLUSTER_AUTHORIZATION_FAILED);
         return;
     }
     mono_us now = node_now(rq->loop->loop);

@@ -6,7 +6,6 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/list_config_resources_request.h"
 #include "core/protocol/gen/list_config_resources_response.h"
-#include "core/security/authorize.h"
 #include "core/server/api/api.h"
 
 // Each resource type is a bit of its own.
@@ -69,8 +68,6 @@ static void handle(struct request *rq)
     }
     if (l.types == 0)
         l.types = rq->version == 0 ? CONFIG_RESOURCE_CLIENT_METRICS : ALL_TYPES;
-    if (!authorize(rq->ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME))
-        l.out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
     if (l.out.error_code == KE_NONE)
         list(rq, &l);
     REQUEST_REPLY(rq, list_config_resources_response, &l.out);

@@ -108,7 +108,7 @@ static void answer_topic(struct request *rq, const struct metadata_op *op, const
     to->topic_id = topic_id(t);
     to->is_internal = topic_name_is_internal(to->name);
     if (op->in->include_topic_authorized_operations) {
-        to->topic_authorized_operations = cluster_view_topic_operations();
+        to->topic_authorized_operations = authorized_operations(rq->ctx, ACL_TOPIC, to->name);
     }
     to->partitions_count = topic_partition_count(t);
     to->partitions = arena_alloc(&rq->arena, (size_t)to->partitions_count * sizeof *to->partitions);
@@ -127,7 +127,7 @@ static void answer_all(struct request *rq, struct metadata_op *op, const struct 
     op->out.topics = arena_alloc(&rq->arena, (size_t)image_topic_count(image) * sizeof *op->out.topics);
     for (const struct image_topic *t = image_topic_next(image, NULL); t != NULL;
          t = image_topic_next(image, t)) {
-        if (authorize(rq->ctx, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))) {
+        if (authorize_quiet(rq->ctx, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))) {
             answer_topic(rq, op, image, t, &op->out.topics[op->out.topics_count++]);
         }
     }
@@ -177,19 +177,19 @@ static void answer_named(struct request *rq, struct metadata_op *op, const struc
         to->name = asked->name;
         to->topic_id = asked->topic_id;
         to->is_internal = !by_id && topic_name_is_internal(asked->name);
+        told = told && (by_id || !may_create || authorize_topic_creation(rq->ctx, asked->name));
         if (told && !by_id && in->include_topic_authorized_operations) {
-            to->topic_authorized_operations = cluster_view_topic_operations();
+            to->topic_authorized_operations = authorized_operations(rq->ctx, ACL_TOPIC, to->name);
         }
         if (!told) {
-            to->error_code = by_id ? KE_UNKNOWN_TOPIC_ID : KE_TOPIC_AUTHORIZATION_FAILED;
+            to->error_code = KE_TOPIC_AUTHORIZATION_FAILED;
         } else if (by_id) {
             to->error_code = KE_UNKNOWN_TOPIC_ID;
         } else if (topic_name_check(asked->name) != NULL) {
             to->error_code = KE_INVALID_TOPIC_EXCEPTION;
         } else {
             to->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
-            if (may_create && (authorize(rq->ctx, ACL_CREATE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
-                               authorize(rq->ctx, ACL_CREATE, ACL_TOPIC, asked->name))) {
+            if (may_create) {
                 op->missing[op->missing_count] = asked->name;
                 op->missing_at[op->missing_count++] = op->out.topics_count - 1;
             }
@@ -291,7 +291,7 @@ static void answer(struct metadata_op *op)
     op->out.cluster_id = slice_str(rq->listener->cluster_id);
     op->out.controller_id = cluster_view_controller(rq, image);
     if (in->include_cluster_authorized_operations) {
-        op->out.cluster_authorized_operations = cluster_view_cluster_operations();
+        op->out.cluster_authorized_operations = authorized_operations(rq->ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);
     }
     if (in->topics_count < 0 || (rq->version == 0 && in->topics_count == 0)) {
         answer_all(rq, op, image);

@@ -2,12 +2,24 @@
 // OffsetDelete: removes a group's offsets for topics that it no longer reads (KIP-496).
 #include "core/protocol/gen/offset_delete_request.h"
 #include "core/protocol/gen/offset_delete_response.h"
+#include "core/security/audit.h"
 #include "core/server/api/group_api.h"
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
 {
     struct exchange *x = state;
     return group_delete_offsets(s, call, x->in, x->out);
+}
+
+static void audit(struct request *rq, const struct kp_offset_delete_request *in,
+                  const struct kp_offset_delete_response_offset_delete_response_topic *t)
+{
+    int32_t deleted = 0;
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        deleted += t->partitions[i].error_code == KE_NONE;
+    if (deleted > 0)
+        audit_change(rq->loop->log, rq->ctx, "offsets deleted", "group=%s topic=%s partitions=%d",
+                     AUDIT_TEXT(in->group_id), AUDIT_TEXT(t->name), deleted);
 }
 
 static void reply(struct request *rq, const struct coordinator_item *items)
@@ -17,6 +29,8 @@ static void reply(struct request *rq, const struct coordinator_item *items)
     out->error_code = items->error;
     if (items->error != KE_NONE)
         out->topics_count = 0;
+    for (int32_t i = 0; i < out->topics_count; i++)
+        audit(rq, x->in, &out->topics[i]);
     out->throttle_time_ms = rq->throttle_ms;
     group_api_reply(rq);
 }

@@ -5,6 +5,7 @@
 
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
+#include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
 
 static void answer(struct request *rq, enum kafka_error error, struct slice why)
@@ -29,11 +30,6 @@ static void handle_on_controller(struct request *rq)
     struct kp_remove_raft_voter_request *in = REQUEST_DECODE(rq, remove_raft_voter_request);
     if (!in)
         return;
-    if (!authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        answer(rq, KE_CLUSTER_AUTHORIZATION_FAILED,
-               slice_str(kafka_error_text(KE_CLUSTER_AUTHORIZATION_FAILED)));
-        return;
-    }
     struct controller_node *cn = rq->listener->controller_node;
     if (!controller_node_is_serving(cn)) {
         answer(rq, KE_NOT_CONTROLLER, slice_str("this node is not the active controller"));
@@ -47,6 +43,7 @@ static void handle_on_controller(struct request *rq)
         REQUEST_REPLY(rq, remove_raft_voter_response, &out);
         return;
     }
+    audit_change(rq->loop->log, rq->ctx, "voter removal requested", "voter=%d", in->voter_id);
     quorum_remove_voter(controller_node_quorum(cn), in->voter_id, in->voter_directory_id, change_done, rq);
 }
 

@@ -5,7 +5,7 @@
 // register as a new incarnation without a clean stop. So the node restarts inside its process.
 #include "core/protocol/gen/retry_log_dirs_request.h"
 #include "core/protocol/gen/retry_log_dirs_response.h"
-#include "core/security/authorize.h"
+#include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/replica_manager.h"
@@ -80,6 +80,9 @@ static void probe_done(struct node_job *j)
     }
     if (r->repaired && !r->blocked && !r->validate_only)
         r->out.restarting = r->broker->ops->restart(r->broker);
+    if (r->out.restarting)
+        audit_change(r->broker->log, r->rq->ctx, "log directories retried", "broker=%d",
+                     r->broker->settings.id);
     REQUEST_REPLY(r->rq, retry_log_dirs_response, &r->out);
 }
 
@@ -93,12 +96,7 @@ static void handle(struct request *rq)
                         .rq = rq,
                         .broker = request_broker(rq),
                         .validate_only = in->validate_only};
-    if (authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        node_pool_run(r->broker->pool_long, &r->job);
-    } else {
-        r->out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
-        REQUEST_REPLY(rq, retry_log_dirs_response, &r->out);
-    }
+    node_pool_run(r->broker->pool_long, &r->job);
 }
 
 const struct request_api api_retry_log_dirs = {.key = KP_API_RETRY_LOG_DIRS, .on_broker = handle};

@@ -4,6 +4,7 @@
 // The response means that the transfer has begun. DescribeQuorum shows its outcome.
 #include "core/protocol/gen/transfer_quorum_leader_request.h"
 #include "core/protocol/gen/transfer_quorum_leader_response.h"
+#include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_change.h"
 #include "core/server/api/controller_api.h"
@@ -11,13 +12,12 @@
 static enum kafka_error transfer(struct request *rq, const struct kp_transfer_quorum_leader_request *in)
 {
     struct controller_node *cn = rq->listener->controller_node;
-    if (!authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
-        return KE_CLUSTER_AUTHORIZATION_FAILED;
     if (!controller_node_is_serving(cn))
         return KE_NOT_CONTROLLER;
     struct quorum *quorum = controller_node_quorum(cn);
     if (in->leader_epoch != quorum_term(quorum))
         return KE_FENCED_LEADER_EPOCH;
+    audit_change(rq->loop->log, rq->ctx, "quorum leader transfer requested", "voter=%d", in->voter_id);
     return quorum_change_error(quorum_transfer_leadership(quorum, in->voter_id), CHANGE_UPDATE);
 }
 

@@ -24,7 +24,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 }
 
 CONTROLLER_API_FAIL(unregister_controller)
-CONTROLLER_API(unregister_controller, ACL_ALTER)
+CONTROLLER_API(unregister_controller)
 
 const struct request_api api_unregister_controller = {.key = KP_API_UNREGISTER_CONTROLLER,
                                                       .version_min = 0,

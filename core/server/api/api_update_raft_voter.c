@@ -47,10 +47,6 @@ static void handle_on_controller(struct request *rq)
                                  .directory_id = in->voter_directory_id,
                                  .kraft_version_min = in->kraft_version_feature.min_supported_version,
                                  .kraft_version_max = in->kraft_version_feature.max_supported_version};
-    if (!authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        answer(rq, KE_CLUSTER_AUTHORIZATION_FAILED);
-        return;
-    }
     if (!slice_is_null(in->cluster_id) && !slice_equal(in->cluster_id, cluster)) {
         answer(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;

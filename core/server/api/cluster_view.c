@@ -2,20 +2,7 @@
 // What clients of one listener may see of brokers and topics.
 #include "core/server/api/cluster_view.h"
 
-#include "core/security/authorize.h"
 #include "core/server/partition/broker.h"
-
-int32_t cluster_view_topic_operations(void)
-{
-    return 1 << ACL_READ | 1 << ACL_WRITE | 1 << ACL_CREATE | 1 << ACL_DELETE | 1 << ACL_ALTER |
-           1 << ACL_DESCRIBE | 1 << ACL_DESCRIBE_CONFIGS | 1 << ACL_ALTER_CONFIGS;
-}
-
-int32_t cluster_view_cluster_operations(void)
-{
-    return 1 << ACL_CREATE | 1 << ACL_ALTER | 1 << ACL_DESCRIBE | 1 << ACL_CLUSTER_ACTION |
-           1 << ACL_DESCRIBE_CONFIGS | 1 << ACL_ALTER_CONFIGS | 1 << ACL_IDEMPOTENT_WRITE;
-}
 
 const struct image_endpoint *cluster_view_endpoint(const struct image_broker *b, struct slice listener)
 {

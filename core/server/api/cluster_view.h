@@ -23,9 +23,6 @@ int16_t cluster_view_partition(const struct image *image, const struct image_par
 int32_t *cluster_view_offline(struct request *rq, const struct image *image, const struct image_partition *p,
                               int32_t *count);
 int32_t *cluster_view_ids(struct request *rq, const broker_id *ids, int32_t count); // a copy for an answer
-// ACL operations bits that everybody has while there is no authorizer.
-int32_t cluster_view_topic_operations(void);
-int32_t cluster_view_cluster_operations(void);
 // Controller to show: any live broker where the controllers are not reachable by clients (as Kafka does in
 // KRaft).
 broker_id cluster_view_controller(struct request *rq, const struct image *image);

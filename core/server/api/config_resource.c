@@ -6,6 +6,7 @@
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/image.h"
+#include "core/security/audit.h"
 
 enum { OP_SET = 0, OP_DELETE = 1 };
 
@@ -16,6 +17,9 @@ enum kafka_error config_resource_authorize(const struct request *rq, enum acl_op
         return authorize(rq->ctx, operation, ACL_TOPIC, name) ? KE_NONE : KE_TOPIC_AUTHORIZATION_FAILED;
     if (type == CONFIG_RESOURCE_GROUP)
         return authorize(rq->ctx, operation, ACL_GROUP, name) ? KE_NONE : KE_GROUP_AUTHORIZATION_FAILED;
+    if (type == CONFIG_RESOURCE_BROKER_LOGGER && operation == ACL_ALTER_CONFIGS && rq->listener->controller &&
+        !rq->ctx->forwarded)
+        operation = ACL_CLUSTER_ACTION;
     return authorize(rq->ctx, operation, ACL_CLUSTER, ACL_CLUSTER_NAME) ? KE_NONE
                                                                         : KE_CLUSTER_AUTHORIZATION_FAILED;
 }
@@ -78,8 +82,8 @@ enum kafka_error config_loggers_alter(struct request *rq, const altered_resource
     for (int i = 0; i < LOGGERS_MAX && !validate_only; i++)
         if (named[i]) {
             loggers_set(l, i, levels[i]);
-            log_info(l->output, "config", "log level changed", "logger=%s level=%s", logger_name(i),
-                     loggers_get(l, i));
+            audit_change(l->output, rq->ctx, "log level changed", "logger=%s level=%s", logger_name(i),
+                         loggers_get(l, i));
         }
     return KE_NONE;
 }

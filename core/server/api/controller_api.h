@@ -9,17 +9,35 @@
 
 // `reply`, the operation type and `handle_on_controller` of the API whose messages are kp_<message>_request
 // and _response; the file defines `decide` and `fail` before.
-#define CONTROLLER_API(message, operation)                                                                   \
+#define CONTROLLER_API(message)                                                                              \
     static void reply(struct controller_op *op)                                                              \
     {                                                                                                        \
         REQUEST_REPLY(op->rq, message##_response, (const struct kp_##message##_response *)op->out);          \
     }                                                                                                        \
-    static const struct controller_op_type op_type = {#message, operation, decide, fail, reply, false};      \
+    static const struct controller_op_type op_type = {#message, decide, fail, reply, false};                 \
     static void handle_on_controller(struct request *rq)                                                     \
     {                                                                                                        \
         struct kp_##message##_request *in = REQUEST_DECODE(rq, message##_request);                           \
         if (in)                                                                                              \
             controller_node_handle(rq, &op_type, in, sizeof(struct kp_##message##_response));                \
+    }
+
+// `deny` of an API whose response has error codes per item, after CONTROLLER_API.
+#define CONTROLLER_API_DENY(message)                                                                         \
+    static void refuse_with(struct request *rq, enum kafka_error error)                                      \
+    {                                                                                                        \
+        struct kp_##message##_response out;                                                                  \
+        kp_##message##_response_init(&out);                                                                  \
+        struct controller_op op = {.type = &op_type, .rq = rq, .arena = &rq->arena, .out = &out};            \
+        op.in = REQUEST_DECODE(rq, message##_request);                                                       \
+        if (op.in) {                                                                                         \
+            fail(&op, error);                                                                                \
+            reply(&op);                                                                                      \
+        }                                                                                                    \
+    }                                                                                                        \
+    static void deny(struct request *rq)                                                                     \
+    {                                                                                                        \
+        refuse_with(rq, KE_CLUSTER_AUTHORIZATION_FAILED);                                                    \
     }
 
 // `fail` of an API whose response has one error code at its top.

@@ -70,6 +70,10 @@ static void refuse(struct fetch_slot *s, int16_t error, const struct image_parti
 // The local replica, or NULL with the error in the slot.
 static struct partition *find_partition(const struct fetch_op *op, struct fetch_slot *s)
 {
+    if (op->denied) {
+        refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
+        return NULL;
+    }
     const struct fetch_item *item = s->item;
     bool by_id = op->session->by_id;
     const struct image *image = request_image(op->rq);

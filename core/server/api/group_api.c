@@ -52,14 +52,3 @@ void group_api_submit(struct request *rq, const struct coordinator_op *op, struc
         item->error = error;
     coordinator_submit(request_broker(rq)->groups, rq, op, item, 1);
 }
-
-int32_t group_api_operations(const struct request_context *ctx, struct slice id)
-{
-    static const enum acl_operation all[] = {ACL_READ, ACL_DELETE, ACL_DESCRIBE, ACL_DESCRIBE_CONFIGS,
-                                             ACL_ALTER_CONFIGS};
-    int32_t bits = 0;
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        if (authorize(ctx, all[i], ACL_GROUP, id))
-            bits |= 1 << all[i];
-    return bits;
-}

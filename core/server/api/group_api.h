@@ -28,8 +28,6 @@ struct coordinator_item *group_api_items(struct request *rq, const struct slice 
 // Submits a request about one group. With an `error`, or without the right, `op` only replies.
 void group_api_submit(struct request *rq, const struct coordinator_op *op, struct slice id,
                       enum acl_operation operation, int16_t error);
-// The caller's rights on a group as a bit set (KIP-430).
-int32_t group_api_operations(const struct request_context *ctx, struct slice id);
 
 static inline int16_t group_api_check_id(struct slice id)
 {

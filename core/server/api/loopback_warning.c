@@ -4,7 +4,7 @@
 
 #include "core/config/server_config.h"
 #include "core/server/partition/broker.h"
-#include "core/server/request/address.h"
+#include "core/base/address.h"
 
 static bool is_loopback(struct slice host)
 {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
-  'api_acls.c',
+  'access.c',
   'api_add_raft_voter.c',
   'api_allocate_producer_ids.c',
   'api_alter_configs.c',
@@ -14,11 +14,14 @@ server_sources += files(
   'api_consumer_group_describe.c',
   'api_consumer_group_heartbeat.c',
   'api_controller_registration.c',
+  'api_create_acls.c',
   'api_create_partitions.c',
   'api_create_topics.c',
+  'api_delete_acls.c',
   'api_delete_groups.c',
   'api_delete_records.c',
   'api_delete_topics.c',
+  'api_describe_acls.c',
   'api_describe_cluster.c',
   'api_describe_configs.c',
   'api_describe_followers.c',

@@ -6,7 +6,7 @@
 _Static_assert(KP_API_SLOTS <= REQUEST_APIS_MAX, "the table has room for every key");
 
 const struct request_api *const request_table[REQUEST_APIS_MAX] = {
-#define API(key, name) [KP_API_SLOT(KP_API_##key)] = &api_##name,
+#define API(key, name, access) [KP_API_SLOT(KP_API_##key)] = &api_##name,
 #include "core/server/api/api_list.h"
 #undef API
 };

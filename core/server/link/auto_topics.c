@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Auto-created topics: one CreateTopics request for all names, sent in an Envelope with the client's
-// principal.
+// Auto-created topics: one CreateTopics request for all names. It carries the client's principal, except for
+// the internal topic of a coordinator, which the broker creates as itself.
 #include "core/server/link/auto_topics.h"
 
 #include "core/base/bytes.h"
@@ -21,6 +21,7 @@
 
 struct auto_creation {
     void (*done)(struct request *rq, const int16_t *errors, unsigned count);
+    bool as_broker;       // sent without an Envelope
     unsigned count;       // names
     int16_t *errors;      // one a name; behind `names`
     struct slice names[]; // copies
@@ -44,13 +45,13 @@ static void take_errors(struct auto_creation *c, const struct kp_create_topics_r
 static void creation_done(struct request *rq, int16_t error, struct slice answer, void *data)
 {
     struct auto_creation *c = data;
-    struct slice body;
+    struct slice body = answer;
     struct arena arena;
     arena_init(&arena);
     for (unsigned i = 0; i < c->count; i++)
         c->errors[i] = error != KE_NONE ? error : KE_UNKNOWN_SERVER_ERROR;
     if (!slice_is_null(answer) &&
-        outbound_response_body(answer, KP_API_CREATE_TOPICS, CREATE_VERSION, &body) == 0) {
+        (c->as_broker || outbound_response_body(answer, KP_API_CREATE_TOPICS, CREATE_VERSION, &body) == 0)) {
         struct kp_create_topics_response a;
         struct kp_reader reader;
         kp_create_topics_response_init(&a);
@@ -62,6 +63,21 @@ static void creation_done(struct request *rq, int16_t error, struct slice answer
     arena_fini(&arena);
     mem_free(c);
 }
+
+static bool not_controller(struct slice body)
+{
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_create_topics_response a;
+    arena_init(&arena);
+    kp_reader_init(&reader, body, &arena, NULL);
+    bool refused = kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0 && a.topics_count > 0 &&
+                   a.topics[0].error_code == KE_NOT_CONTROLLER;
+    arena_fini(&arena);
+    return refused;
+}
+
+static const struct own_request own_creation = {KP_API_CREATE_TOPICS, CREATE_VERSION, not_controller};
 
 // Broker defaults, but for the internal topics, which have keys of their own (KIP-590).
 static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const struct server_config *config,
@@ -83,6 +99,7 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
         text += names[i].len;
     struct auto_creation *c = mem_zalloc(sizeof *c + count * (sizeof *c->names + sizeof *c->errors) + text);
     c->done = done;
+    c->as_broker = rq->api_key != KP_API_METADATA;
     c->count = count;
     c->errors = (int16_t *)(void *)(c->names + count);
     uint8_t *at = (uint8_t *)(c->errors + count);
@@ -106,14 +123,17 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
     h.client_id = rq->client_id;
     struct rope bytes;
     rope_init(&bytes);
-    int err = kp_header_write_request(&bytes, &h);
+    int err = c->as_broker ? 0 : kp_header_write_request(&bytes, &h);
     if (err == 0)
         err = kp_create_topics_request_encode(&q, &bytes, CREATE_VERSION);
     uint8_t *flat = arena_alloc(&arena, bytes.len + 1);
     if (err == 0)
         err = rope_flatten(&bytes, flat);
     size_t len = err == 0 ? bytes.len : 0; // an empty one is refused by the controller
-    forward_bytes(fw, rq, slice_of(flat, len), creation_done, c);
+    if (c->as_broker)
+        forward_as_broker(fw, rq, &own_creation, slice_of(flat, len), creation_done, c);
+    else
+        forward_bytes(fw, rq, slice_of(flat, len), creation_done, c);
     rope_clear(&bytes);
     arena_fini(&arena);
 }

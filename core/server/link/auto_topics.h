@@ -8,7 +8,7 @@
 struct forwarder;
 struct server_config;
 
-// broker_ops.auto_create_topics: CreateTopics with this broker's defaults, forwarded in the client's name.
+// broker_ops.auto_create_topics: CreateTopics with this broker's defaults.
 void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,
                         const struct slice *names, unsigned count,
                         void (*done)(struct request *rq, const int16_t *errors, unsigned count));

@@ -9,11 +9,11 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "core/protocol/gen/default_principal.h"
 #include "core/protocol/gen/envelope_request.h"
 #include "core/protocol/gen/envelope_response.h"
 #include "core/protocol/gen/errors.h"
-#include "core/server/request/address.h"
+#include "core/base/address.h"
+#include "core/security/principal.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
 #include "core/server/link/controller_channel.h"
@@ -34,6 +34,7 @@ struct forwarded {
     struct forwarder *fw;           // whose
     struct request *rq;             // on its own loop
     struct slice envelope;          // encoded body of the Envelope
+    const struct own_request *own;  // if set, `envelope` is the body of this request instead
     int16_t error;                  // outcome
     uint8_t *answer;                // header and body; may be NULL
     size_t answer_len;              // bytes of it
@@ -98,7 +99,12 @@ static enum channel_verdict take_answer(struct channel_request *r, int err, int1
 {
     struct forwarded *f = (struct forwarded *)r;
     f->error = err == 0 ? KE_NONE : err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_REQUEST_TIMED_OUT;
-    if (err == 0) {
+    if (err == 0 && f->own) {
+        if (f->own->not_controller(body))
+            return CHANNEL_ELSEWHERE;
+        f->answer = mem_dup(body.data, body.len);
+        f->answer_len = body.len;
+    } else if (err == 0) {
         struct arena arena;
         arena_init(&arena);
         struct kp_reader reader;
@@ -131,9 +137,8 @@ static enum channel_verdict take_answer(struct channel_request *r, int err, int1
 static void go_out(struct node_task *t)
 {
     struct forwarded *f = (struct forwarded *)(void *)((char *)t - offsetof(struct forwarded, hop));
-    f->channel.api = KP_API_ENVELOPE;
-    f->channel.version_min = 0;
-    f->channel.version_max = 0;
+    f->channel.api = f->own ? f->own->api : KP_API_ENVELOPE;
+    f->channel.version_min = f->channel.version_max = f->own ? f->own->version : 0;
     f->channel.timeout_ms = f->fw->timeout_ms;
     f->channel.encode = encode;
     f->channel.answer = take_answer;
@@ -141,20 +146,6 @@ static void go_out(struct node_task *t)
 }
 
 // ---- on the client's loop -------------------------------------------------------------------------------
-static struct slice principal_bytes(struct request *rq)
-{
-    struct kp_default_principal p;
-    kp_default_principal_init(&p);
-    p.type = rq->ctx->principal_type;
-    p.name = rq->ctx->principal_name;
-    p.token_authenticated = rq->ctx->token_authenticated;
-    size_t size = kp_default_principal_size(&p, 0);
-    uint8_t *bytes = arena_alloc(&rq->arena, 2 + size);
-    bytes_store_be16(bytes, 0);
-    (void)kp_message_encode_into(&kp_default_principal_type, &p, bytes + 2, 0);
-    return slice_of(bytes, 2 + size);
-}
-
 static struct slice address_bytes(struct request *rq)
 {
     uint8_t *bytes = arena_zalloc(&rq->arena, 16);
@@ -169,7 +160,7 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
     struct kp_envelope_request e;
     kp_envelope_request_init(&e);
     e.request_data = bytes;
-    e.request_principal = principal_bytes(rq);
+    e.request_principal = principal_serialize(rq->ctx, &rq->arena);
     e.client_host_address = address_bytes(rq);
     size_t size = kp_envelope_request_size(&e, 0);
     struct forwarded *f = mem_alloc(sizeof *f + size);
@@ -186,6 +177,17 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
     f->error = fits ? KE_NONE : KE_MESSAGE_TOO_LARGE;
     f->hop.run = fits ? go_out : come_back;
     node_loop_post(fits ? fw->loop : rq->loop->loop, &f->hop);
+}
+
+void forward_as_broker(struct forwarder *fw, struct request *rq, const struct own_request *type,
+                       struct slice body,
+                       void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
+                       void *data)
+{
+    struct forwarded *f = mem_alloc(sizeof *f + body.len);
+    *f = (struct forwarded){.hop.run = go_out, .fw = fw, .rq = rq, .own = type, .done = done, .data = data};
+    f->envelope = slice_of(memcpy(f->bytes, body.data, body.len), body.len);
+    node_loop_post(fw->loop, &f->hop);
 }
 
 static void handler_done(struct request *rq, int16_t error, struct slice answer, void *data)

@@ -30,4 +30,15 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
                    void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
                    void *data);
 
+// A request that the broker sends under its own principal, because `rq`'s client need not have the right.
+struct own_request {
+    int16_t api, version;
+    bool (*not_controller)(struct slice body); // whether a response says NOT_CONTROLLER
+};
+// Like forward_bytes, but the request and the answer are bodies without a header.
+void forward_as_broker(struct forwarder *fw, struct request *rq, const struct own_request *type,
+                       struct slice body,
+                       void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
+                       void *data);
+
 #endif

@@ -12,6 +12,12 @@ struct partition *partition_lookup(struct request *rq, struct slice topic, parti
         *error = KE_TOPIC_AUTHORIZATION_FAILED; // whether it exists or not
         return NULL;
     }
+    return partition_lookup_authorized(rq, topic, index, error);
+}
+
+struct partition *partition_lookup_authorized(struct request *rq, struct slice topic, partition_id index,
+                                              int16_t *error)
+{
     const struct image_topic *t = image_topic_named(request_image(rq), topic);
     *error = KE_UNKNOWN_TOPIC_OR_PARTITION;
     if (t == NULL || index < 0 || topic_partition(t, index) == NULL) {

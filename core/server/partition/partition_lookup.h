@@ -11,5 +11,8 @@
 // operation to it), UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER (another broker has it).
 struct partition *partition_lookup(struct request *rq, struct slice topic, partition_id index,
                                    enum acl_operation operation, int16_t *error);
+// The same for a caller that has already been authorized.
+struct partition *partition_lookup_authorized(struct request *rq, struct slice topic, partition_id index,
+                                              int16_t *error);
 
 #endif

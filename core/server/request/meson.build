@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
-  'address.c',
   'error_map.c',
   'request.c',
 )

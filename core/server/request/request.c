@@ -9,6 +9,7 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/metadata/image.h"
 #include "core/server/request/request_conn.h"
 
 static struct request *take(struct request_loop *l)
@@ -34,6 +35,10 @@ static void release(struct request *rq)
     MUST(rq->magic == REQUEST_MAGIC);
     struct request_loop *l = rq->loop;
     rq->magic = 0;
+    if (rq->acls != NULL) {
+        image_unref(rq->acls);
+        rq->acls = NULL;
+    }
     if (rq->arena.used > REQUEST_ARENA_KEEP_BYTES && l->free_count >= REQUEST_POOL_LARGE_MAX) {
         arena_fini(&rq->arena); // the pool does not fill with memory of rare large requests
         arena_init(&rq->arena);
@@ -338,6 +343,9 @@ static int start(struct request *rq, struct slice frame)
     if (handle == NULL) {
         return ERR_UNSUPPORTED;
     }
+    if (rq->listener->guard != NULL) {
+        handle = rq->listener->guard(rq, handle);
+    }
     handle(rq);
     return 0;
 }
@@ -455,7 +463,9 @@ static void closed_cb(struct node_conn *conn, int reason)
         struct request *next = rq->next;
         rq->conn = NULL;
         rq->next = NULL;
-        rq->ctx = &gone_context;
+        if (rq->ctx == &c->ctx) { // with an authorizer it has its own
+            rq->ctx = &gone_context;
+        }
         if (rq->answered) {
             release(rq);
         } else if (rq->cancel != NULL) {
@@ -487,6 +497,12 @@ static void drained_cb(struct node_conn *conn)
 
 static const struct node_conn_ops request_conn_ops = {
     .frame = frame_cb, .closed = closed_cb, .drained = drained_cb};
+
+const struct request_context *request_conn_context(struct node_conn *conn)
+{
+    const struct request_conn *c = node_conn_data(conn);
+    return &c->ctx;
+}
 
 void request_hand_on(struct node_conn *conn)
 {
@@ -520,6 +536,7 @@ int request_accept(struct node_conn *conn, void *data)
                                       .principal_name = SLICE_LIT("ANONYMOUS"),
                                       .client_host = slice_str(c->host),
                                       .listener_name = slice_str(l->name),
+                                      .authorizer = l->authorizer,
                                       .security_protocol = l->security_protocol};
     rope_init(&c->out);
     node_conn_set_data(conn, c);

@@ -46,6 +46,7 @@ enum request_flags {
 };
 
 typedef void request_handler(struct request *rq);
+typedef request_handler *request_guard(struct request *rq, request_handler *handler); // see api/access.h
 
 // One API: what we serve of it, and where. Defined in the API's own file; core/server/api/request_table.c
 // lists them. Not served on a listener (handler NULL) means not advertised there.
@@ -57,6 +58,8 @@ struct request_api {
     uint8_t flags;                  // enum request_flags
     request_handler *on_broker;     // on a broker listener
     request_handler *on_controller; // on a controller listener
+    // Replies to a caller who lacks the CLUSTER right of api_list.h. NULL: with a top-level error code.
+    request_handler *deny;
 };
 
 #define REQUEST_APIS_MAX 128                                            // slots of the table
@@ -71,6 +74,8 @@ struct request_listener {
     struct controller_node *controller_node; // controller half; NULL on a broker listener
     struct request_loop *const *loops;       // the request loops that its connections may live on
     unsigned loops_count;                    // number of them
+    struct authorizer *authorizer;           // NULL without one
+    request_guard *guard;                    // set with an authorizer
     const char *cluster_id;                  // 22 characters
     node_id node_id;                         // this node
     int16_t kraft_version; // of the quorum: 0 static voters, 1 dynamic; shown among the finalized features
@@ -106,6 +111,8 @@ int request_accept(struct node_conn *c, void *data);
 // Gives back what request_accept made, before anything was asked: the connection goes to somebody else
 // (accept_magic of node_listen_opts).
 void request_hand_on(struct node_conn *c);
+// Who is behind an accepted connection; valid until request_hand_on.
+const struct request_context *request_conn_context(struct node_conn *c);
 
 struct request {
     uint32_t magic;                // REQUEST_MAGIC while in use
@@ -117,6 +124,7 @@ struct request {
     const struct request_listener
         *listener; // listener of the connection (of the outer one for an embedded request)
     const struct request_context *ctx; // who asks
+    const struct image *acls;          // the request's reference to ctx->acls
     struct request_loop *loop;         // where it lives: handler, reply and cancel run there
     struct slice frame;                // header and body as received; valid as long as the decoded slices are
     struct kp_reader reader;           // at the body until it is decoded

@@ -54,19 +54,6 @@ static void a_principal_cut_short_or_too_long_is_refused(void **state)
     arena_fini(&a);
 }
 
-static void an_api_names_what_it_needs(void **state)
-{
-    (void)state;
-    int count;
-    const struct api_permission *p = api_permissions(KP_API_CREATE_TOPICS, &count);
-    assert_int_equal(count, 2);
-    assert_int_equal(p[0].operation, ACL_CREATE);
-    assert_int_equal(p[0].resource, ACL_CLUSTER);
-    assert_null(api_permissions(KP_API_API_VERSIONS, &count));
-    assert_int_equal(count, 0);
-    assert_non_null(api_permissions(KP_API_UNREGISTER_CONTROLLER, &count));
-}
-
 static void everybody_may_do_everything_without_an_authorizer(void **state)
 {
     (void)state;
@@ -81,7 +68,6 @@ int main(void)
         cmocka_unit_test(a_principal_is_written_as_the_reference_writes_it),
         cmocka_unit_test(a_principal_comes_back),
         cmocka_unit_test(a_principal_cut_short_or_too_long_is_refused),
-        cmocka_unit_test(an_api_names_what_it_needs),
         cmocka_unit_test(everybody_may_do_everything_without_an_authorizer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@
 #include "core/base/bytes.h"
 #include "core/base/err.h"
 #include "core/protocol/gen/apis.h"
-#include "core/server/request/address.h"
+#include "core/base/address.h"
 #include "core/server/link/outbound.h"
 
 static size_t parse(const char *text, uint8_t out[16])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // IP addresses as text and as bytes in network order, without system headers.
-#ifndef KRAFT_SERVER_ADDRESS_H
-#define KRAFT_SERVER_ADDRESS_H
+#ifndef KRAFT_BASE_ADDRESS_H
+#define KRAFT_BASE_ADDRESS_H
 
 #include "core/base/slice.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // IP addresses as text and bytes: dotted IPv4, and IPv6 with one "::" and an optional IPv4 tail.
-#include "core/server/request/address.h"
+#include "core/base/address.h"
 
 #include <stdio.h>
 

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rules of Kafka's StandardAuthorizer. Decisions take no lock, allocate nothing and run on any thread.
+#ifndef KRAFT_SECURITY_AUTHORIZER_H
+#define KRAFT_SECURITY_AUTHORIZER_H
+
+#include "core/base/logline.h"
+#include "core/security/acl.h"
+#include "core/security/context.h"
+
+#define AUTHORIZER_LOG_LIMITS 16 // principals are spread over them, so that one cannot drown out all others
+
+struct node;
+
+struct authorizer {
+    struct slice super_users;            // super.users: principals separated by semicolons
+    bool allow_if_no_acl;                // allow.everyone.if.no.acl.found
+    struct log_sink *log;                // NULL: decisions are not logged
+    mono_us (*clock)(struct node *node); // for the limits
+    struct node *node;                   // for `clock`
+    struct log_limit denials[AUTHORIZER_LOG_LIMITS];
+};
+
+enum acl_rule { RULE_SUPER_USER, RULE_NOT_LOADED, RULE_MATCHING_ACL, RULE_DEFAULT_ALLOW, RULE_DEFAULT_DENY };
+const char *acl_rule_name(enum acl_rule rule); // as in Kafka's authorizer log
+
+struct acl_decision {
+    bool allowed;
+    enum acl_rule rule;
+    const struct image_acl *acl; // with RULE_MATCHING_ACL
+};
+
+// Prepares a context that has its principal for decisions on `acls` (borrowed; NULL: not loaded yet).
+void authorizer_attach(struct authorizer *authorizer, const struct image *acls, struct request_context *ctx);
+
+struct acl_decision authorizer_decide(const struct request_context *ctx, enum acl_operation operation,
+                                      enum acl_resource resource, struct slice name);
+// Whether the operation is allowed on at least one resource of the type (KIP-679).
+struct acl_decision authorizer_decide_any(const struct request_context *ctx, enum acl_operation operation,
+                                          enum acl_resource resource);
+
+#endif

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the kraft-admin acls commands share.
+#ifndef KRAFT_TOOLS_ADMIN_ACLS_H
+#define KRAFT_TOOLS_ADMIN_ACLS_H
+
+#include "core/metadata/acl_index.h"
+#include "core/security/acl.h"
+#include "tools/kraft-admin/admin.h"
+
+#define ACL_COLUMNS                                                                                          \
+    {"RESOURCE", "{resource_type}"}, {"NAME", "{name}"}, {"PATTERN", "{pattern_type}"},                      \
+        {"PRINCIPAL", "{principal}"}, {"HOST", "{host}"}, {"OPERATION", "{operation}"},                      \
+    {                                                                                                        \
+        "PERMISSION", "{permission}"                                                                         \
+    }
+
+struct acl_list {
+    struct image_acl *items; // in the admin's arena
+    int32_t count;
+};
+
+// The functions that return int give ADMIN_OK or an exit code.
+
+// One filter for each combination of the resources, principals, hosts and operations on the command line.
+int acls_from_options(struct admin *a, struct acl_list *out);
+// The cluster's ACLs that match any of the filters, sorted.
+int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out);
+json_t *acls_row(const struct image_acl *acl);
+
+int acls_explain(struct admin *a);
+
+#endif
