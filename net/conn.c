@@ -125,8 +125,7 @@ struct node_conn *conn_new(struct node_loop *l, int fd, const struct node_conn_l
     c->fd = fd;
     c->transport = &transport_plain;
     c->limits = *limits;
-    if (c->limits.frame_bytes_max > CHUNK_BYTES_MAX - 64)
-        c->limits.frame_bytes_max = CHUNK_BYTES_MAX - 64;
+    node_conn_set_frame_limit(c, limits->frame_bytes_max);
     c->timer.fire = on_conn_timer;
     rope_init(&c->out);
     if (uv_poll_init(&l->uv, &c->poll, fd) != 0) {
@@ -156,6 +155,7 @@ static void on_handle_closed(uv_handle_t *h)
 {
     struct node_conn *c = h->data;
     c->magic = 0;
+    mem_free(c->principal);
     mem_free(c);
 }
 
@@ -281,6 +281,24 @@ void node_conn_peer(struct node_conn *c, char *host, size_t host_size, uint16_t 
             (void)inet_ntop(AF_INET6, &in->sin6_addr, host, (socklen_t)host_size);
         *port = ntohs(in->sin6_port);
     }
+}
+
+const char *node_conn_principal(struct node_conn *c)
+{
+    check(c);
+    return c->principal;
+}
+
+void node_conn_allow_magic(struct node_conn *c, bool allow)
+{
+    check(c);
+    c->head_wanted = allow && c->listener_magic != 0;
+}
+
+void node_conn_set_frame_limit(struct node_conn *c, uint32_t bytes)
+{
+    check(c);
+    c->limits.frame_bytes_max = bytes < CHUNK_BYTES_MAX - 64 ? bytes : CHUNK_BYTES_MAX - 64;
 }
 
 void node_conn_send(struct node_conn *c, struct rope *bytes)

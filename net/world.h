@@ -182,6 +182,7 @@ struct node_conn {
     struct node_loop *loop;                               // for life
     const struct transport *transport;                    // how bytes travel
     void *transport_data;                                 // its own
+    char *principal;                                      // of the client certificate; NULL: none
     const struct node_conn_ops *ops;                      // user's callbacks; NULL before they are set
     void *data;                                           // user's pointer
     struct node_conn_limits limits;                       // frame size, idle time

@@ -101,6 +101,8 @@ struct quorum_opts {
                                 // batch always goes)
     struct log_sink *log;       // may be NULL
     struct quorum_hooks hooks;
+    // For connections to the other voters; NULL: plaintext.
+    const struct dial_security *security;
 };
 
 // Reads the directory, repairs a torn tail (kept aside and reported), starts the quorum. Blocks on the disk;

@@ -420,13 +420,14 @@ static void dial(struct peer *p)
         return;
     node_timer_stop(q->opts.loop, &p->retry);
     p->dialing = true;
-    node_dial(q->opts.loop, &(struct node_dial){.host = p->endpoint.host,
-                                                .port = p->endpoint.port,
-                                                .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
-                                                .magic = QUORUM_MAGIC,
-                                                .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
-                                                .done = dial_done,
-                                                .data = p});
+    node_dial_peer(q->opts.loop, &(struct node_dial){.host = p->endpoint.host,
+                                                     .port = p->endpoint.port,
+                                                     .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
+                                                     .magic = QUORUM_MAGIC,
+                                                     .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
+                                                     .security = q->opts.security,
+                                                     .done = dial_done,
+                                                     .data = p});
 }
 
 int quorum_accept(struct quorum *q, struct node_conn *c)

@@ -25,6 +25,7 @@ struct node_loop; // event loop with its own thread
 struct node_pool; // worker threads for jobs that may block
 struct node_conn; // a connection; belongs to one loop for life
 struct node_listener;
+struct node_tls; // the current certificates of a listener or of outgoing connections (net/tls.h)
 
 // ---- time and randomness
 // -------------------------------------------------------------------------------------
@@ -115,6 +116,12 @@ void node_conn_set_ops(struct node_conn *c, const struct node_conn_ops *ops);
 struct node_loop *node_conn_loop(struct node_conn *c);
 // Peer "a.b.c.d" or "::1" into a caller's buffer, and its port.
 void node_conn_peer(struct node_conn *c, char *host, size_t host_size, uint16_t *port);
+// The name that the mapping rules give to the client's certificate; NULL without one. Known from the first
+// frame on, and valid as long as the connection.
+const char *node_conn_principal(struct node_conn *c);
+// Whether the next four bytes of an accepted connection may be the listener's magic number. True at first.
+void node_conn_allow_magic(struct node_conn *c, bool allow);
+void node_conn_set_frame_limit(struct node_conn *c, uint32_t bytes); // from the next frame on
 // Queues bytes for the end of the turn and empties the rope. The caller frames them (length included). After
 // close: dropped.
 void node_conn_send(struct node_conn *c, struct rope *bytes);
@@ -141,6 +148,7 @@ struct node_listen_opts {
     int (*accept_magic)(struct node_conn *c,
                         void *data); // after the magic number was read; sets ops and data anew
     void *data;                      // for the two
+    struct node_tls *tls;            // NULL: plaintext. `accept` runs before the handshake
 };
 // Any thread, before or while the loops run. Errors: ERR_EXISTS (address in use), ERR_RESOLVE, ERR_IO;
 // message says what to do.
@@ -148,6 +156,17 @@ int node_listen(struct node *n, const struct node_listen_opts *opts, struct node
                 struct errmsg *msg);
 uint16_t node_listener_port(const struct node_listener *l);
 void node_listener_close(struct node_listener *l); // accepts no more; existing connections stay
+
+// How this node connects to one listener of the other nodes.
+struct node_dial;
+struct dial_security {
+    const char *listener; // its name; NULL: unknown
+    int16_t protocol;     // enum security_protocol
+    struct node_tls
+        *tls; // NULL: plaintext. Sends wait for the handshake, whose failure closes the connection
+    void (*dial)(struct node_loop *loop, const struct node_dial *d); // node_dial with a login; NULL: none
+    void *login;                                                     // for `dial`
+};
 
 struct node_dial {
     const char *host; // resolved anew at every dial, off the loop; copied
@@ -159,7 +178,13 @@ struct node_dial {
     // and err is ERR_REFUSED (nobody listens there), ERR_RESOLVE, ERR_TIMEOUT, ERR_RESET or ERR_IO.
     void (*done)(struct node_conn *c, int err, void *data);
     void *data;
+    const struct dial_security *security; // NULL: plaintext; outlives the dial
 };
 void node_dial(struct node_loop *loop, const struct node_dial *d); // `d` is copied
+// Dials another node and, if its listener requires it, logs in before `done` is called.
+static inline void node_dial_peer(struct node_loop *loop, const struct node_dial *d)
+{
+    (d->security && d->security->dial ? d->security->dial : node_dial)(loop, d);
+}
 
 #endif

@@ -16,6 +16,7 @@ config_lib = static_library('config', files(
     'keys_broker_transactions.c',
     'keys_group.c',
     'keys_topic.c',
+    'listener_config.c',
     'normalize.c',
     'resolve.c',
     'server_config.c',

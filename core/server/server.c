@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/group/group.h"
 #include "core/base/path.h"
+#include "core/security/tls_provider.h"
 #include "core/server/api/config_view.h"
 #include "core/server/request/limits.h"
 #include "storage/log_dir.h"
@@ -44,6 +45,7 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                         .log = s->log,
                                         .name = name,
                                         .client_id = client,
+                                        .security = &s->to_controllers,
                                         .bootstrap = s->places,
                                         .bootstrap_count = s->places_count,
                                         .connect_timeout_ms = s->config->quorum_request_timeout_ms,
@@ -121,6 +123,28 @@ static uint32_t frame_limit(const struct server *s, bool controller)
     return controller && limit < QUORUM_FRAME_BYTES_MAX ? QUORUM_FRAME_BYTES_MAX : limit;
 }
 
+static struct node_tls *tls_of(const struct server *s, const char *listener, bool outgoing)
+{
+    return s->opts.tls ? s->opts.tls->find(s->opts.tls, listener, outgoing) : NULL;
+}
+
+static void secure_outgoing(struct server *s)
+{
+    const struct server_config *c = s->config;
+    s->to_controllers.listener = c->controller_listener_names[0];
+    s->to_controllers.protocol = (int16_t)c->controller_security;
+    s->to_controllers.tls = tls_of(s, s->to_controllers.listener, true);
+    if (!c->is_broker) { // a controller probes brokers with the only credentials that it has
+        s->to_brokers = s->to_controllers;
+        s->to_brokers.listener =
+            (const char *)config_values_get(&c->values, "inter.broker.listener.name").data;
+        return;
+    }
+    s->to_brokers.listener = c->inter_broker_listener;
+    s->to_brokers.protocol = (int16_t)server_config_listener(c, c->inter_broker_listener)->security;
+    s->to_brokers.tls = tls_of(s, c->inter_broker_listener, true);
+}
+
 static int open_listener(struct server *s, struct server_listener *l, struct errmsg *msg)
 {
     bool controller = l->request.controller;
@@ -128,6 +152,7 @@ static int open_listener(struct server *s, struct server_listener *l, struct err
         .host = (const char *)l->config->host.data,
         .port = l->config->port,
         .backlog = s->config->listen_backlog,
+        .tls = tls_of(s, l->request.name, false),
         .loops = controller ? &s->controller_loop : s->data_loops,
         .loops_count = controller ? 1 : s->data_loops_count,
         .limits = {.frame_bytes_max = frame_limit(s, controller),
@@ -197,6 +222,7 @@ static void fill_broker(struct server *s)
     b->log = s->log;
     b->config = c;
     b->suspects = &s->suspects;
+    b->peer_security = &s->to_brokers;
     b->ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;
@@ -348,6 +374,7 @@ static void stop_controller_task(struct node_task *t)
 
 int server_start(struct server *s, struct errmsg *msg)
 {
+    secure_outgoing(s);
     s->listeners_count = s->config->listeners_count;
     s->listeners = mem_calloc(s->listeners_count + 1, sizeof *s->listeners);
     for (uint32_t i = 0; i < s->listeners_count; i++) {

@@ -14,12 +14,14 @@ struct image;
 struct log_sink;
 struct server;
 struct server_config;
+struct tls_provider;
 struct vfs;
 
 struct server_opts {
     struct node *node;                  // the world
     struct vfs *fs;                     // disk
     struct log_sink *log;               // may be NULL
+    struct tls_provider *tls;           // NULL if no listener uses TLS
     const struct server_config *config; // outlives the server
     unsigned data_loops;                // loops for broker listeners, at least 1
     unsigned open_files_max;            // descriptors of partitions kept open; 0 = 8192

@@ -390,6 +390,7 @@ broker_epoch server_previous_epoch(struct server *s)
 static void watch_other_brokers(struct server *s)
 {
     struct broker_presence_opts o = {.loop = s->broker_loop,
+                                     .security = &s->to_brokers,
                                      .self = s->config->id,
                                      .cluster_id = slice_str(s->cluster_id),
                                      .changed = suspects_note,

@@ -64,6 +64,7 @@ struct server {
     struct vfs_file *metadata_lock;                          // of a metadata directory that no log_dir locks
     struct controller_endpoint places[SERVER_ENDPOINTS_MAX]; // where controllers may be
     unsigned places_count;                                   // of them
+    struct dial_security to_brokers, to_controllers;         // of outgoing connections
 
     // broker half
     struct broker broker;                                        // the data path

@@ -9,15 +9,27 @@
 #include "core/base/arena.h"
 #include "core/base/err.h"
 #include "core/base/types.h"
+#include "core/config/endpoint.h"
+#include "core/config/values.h"
 #include "core/protocol/codec.h"
 #include "core/protocol/gen/apis.h"
 
 #define KCLIENT_HOST_BYTES 256              // longest host name, with its NUL
 #define KCLIENT_FRAME_BYTES_MAX (256 << 20) // largest response that is taken
 
+// How connections are secured.
+struct kclient_security {
+    enum security_protocol protocol;    // security.protocol
+    const struct config_values *values; // client properties, or a node's configuration
+    const char *listener;               // whose keys apply in a node's configuration; else NULL
+    struct tls_context *tls;            // NULL without TLS
+};
+
 struct kclient_options {
     const char *client_id; // name that the server sees
     int timeout_ms;        // for connecting, and for each call
+    // NULL: plaintext. Outlives the connections.
+    const struct kclient_security *security;
 };
 
 int64_t kclient_now_ms(void); // monotonic

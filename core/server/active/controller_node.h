@@ -82,6 +82,7 @@ struct controller_node_opts {
     // quorum_shutdown is done.
     void (*stopped)(void *data);
     void *data;
+    const struct dial_security *to_brokers; // for liveness probes; NULL: plaintext
 };
 
 struct controller_node;

@@ -90,6 +90,7 @@ void controller_node_start_watching(struct controller_node *cn)
     cn->gone_timer.fire = gone_timer_cb;
     cn->presence =
         broker_presence_create(&(struct broker_presence_opts){.loop = cn->opts.loop,
+                                                              .security = cn->opts.to_brokers,
                                                               .self = cn->opts.controller->id,
                                                               .cluster_id = cn->opts.controller->cluster_id,
                                                               .changed = presence_cb,

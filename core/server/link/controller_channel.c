@@ -368,6 +368,7 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->active = -1;
     ch->answer_timeout_ms = opts->answer_timeout_ms;
     peer_line_init(&ch->line, &(struct peer_line_opts){.loop = opts->loop,
+                                                       .security = opts->security,
                                                        .ops = &line_ops,
                                                        .client_id = ch->client_id,
                                                        .connect_timeout_ms = opts->connect_timeout_ms,

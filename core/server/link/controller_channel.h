@@ -67,7 +67,8 @@ struct controller_channel_opts {
     // The active controller was found (also when it is the same as before), or the connection to it was
     // lost (-1); may be NULL.
     void (*found)(void *data, node_id active);
-    void *data; // its first argument
+    void *data;                           // its first argument
+    const struct dial_security *security; // NULL: plaintext
 };
 
 struct controller_channel *controller_channel_open(const struct controller_channel_opts *opts);

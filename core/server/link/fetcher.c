@@ -166,6 +166,7 @@ struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsig
         (uint64_t)c->replica_fetch_response_max_bytes + c->request_bytes_max + HEADERS_BYTES_MAX;
     struct peer_line_opts opts = {.loop = f->loop,
                                   .ops = &line_ops,
+                                  .security = f->broker->peer_security,
                                   .client_id = f->client_id,
                                   .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                   .versions_timeout_ms = CONNECT_TIMEOUT_MS,

@@ -191,7 +191,8 @@ void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
                              .port = port,
                              .timeout_ms = l->opts.connect_timeout_ms,
                              .limits = {.frame_bytes_max = l->opts.frame_bytes_max},
+                             .security = l->opts.security,
                              .done = dial_cb,
                              .data = l->dial};
-    node_dial(l->opts.loop, &dial);
+    node_dial_peer(l->opts.loop, &dial);
 }

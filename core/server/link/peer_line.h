@@ -27,12 +27,13 @@ struct peer_line_ops {
 };
 
 struct peer_line_opts {
-    struct node_loop *loop;          // where everything happens
-    const struct peer_line_ops *ops; // the owner's callbacks
-    const char *client_id;           // for request headers; must outlive the line
-    uint32_t connect_timeout_ms;     // to resolve and connect
-    uint32_t versions_timeout_ms;    // for the ApiVersions response; 0 = no limit
-    uint32_t frame_bytes_max;        // longest response
+    struct node_loop *loop;               // where everything happens
+    const struct peer_line_ops *ops;      // the owner's callbacks
+    const char *client_id;                // for request headers; must outlive the line
+    uint32_t connect_timeout_ms;          // to resolve and connect
+    uint32_t versions_timeout_ms;         // for the ApiVersions response; 0 = no limit
+    uint32_t frame_bytes_max;             // longest response
+    const struct dial_security *security; // NULL: plaintext
 };
 
 enum peer_line_state { PEER_LINE_CLOSED, PEER_LINE_DIALING, PEER_LINE_VERSIONS, PEER_LINE_READY };

@@ -106,16 +106,18 @@ struct broker {
     const struct server_config *config; // the whole static configuration
     struct forwarder *forwarder;        // sends admin requests to the active controller
     struct suspects *suspects;          // brokers that may just have died; may be NULL
-    const struct broker_ops *ops;       // actions of the assembly
-    void *ops_data;                     // the assembly's own
-    struct node_pool *pool_short;       // flush, cold reads
-    struct node_pool *pool_long;        // recovery, deletion
-    struct broker_loop *loops;          // one per data loop
-    unsigned loops_count;               // number of them
-    struct replica_manager *replicas;   // this broker's partitions
-    struct fetch_sessions *sessions;    // incremental fetch sessions
-    atomic_bool loopback_checked;       // a remote client has asked for metadata; see loopback_warning.h
-    struct coordinator *groups;         // the group coordinator
+    // For connections to the inter-broker listener; NULL: plaintext.
+    const struct dial_security *peer_security;
+    const struct broker_ops *ops;     // actions of the assembly
+    void *ops_data;                   // the assembly's own
+    struct node_pool *pool_short;     // flush, cold reads
+    struct node_pool *pool_long;      // recovery, deletion
+    struct broker_loop *loops;        // one per data loop
+    unsigned loops_count;             // number of them
+    struct replica_manager *replicas; // this broker's partitions
+    struct fetch_sessions *sessions;  // incremental fetch sessions
+    atomic_bool loopback_checked;     // a remote client has asked for metadata; see loopback_warning.h
+    struct coordinator *groups;       // the group coordinator
     struct log_limit internal_topic_warnings; // of failures to create one
     struct mutex image_lock;                  // guards `image`
     const struct image *image;                // newest published image; one reference

@@ -41,6 +41,19 @@ void node_conn_set_ops(struct node_conn *c, const struct node_conn_ops *ops)
     c->has_ops = true;
 }
 
+// The simulated network has no TLS, and it passes the magic number with the dial.
+const char *node_conn_principal(struct node_conn *c)
+{
+    return NULL;
+}
+
+void node_conn_allow_magic(struct node_conn *c, bool allow) {}
+
+void node_conn_set_frame_limit(struct node_conn *c, uint32_t bytes)
+{
+    c->limits.frame_bytes_max = bytes;
+}
+
 void node_conn_peer(struct node_conn *c, char *host, size_t host_size, uint16_t *port)
 {
     (void)snprintf(host, host_size, "%s", c->peer_host->name);
