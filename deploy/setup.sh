@@ -24,7 +24,7 @@ packages="build-essential meson ninja-build pkg-config python3 ca-certificates p
   libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
 if [ "$1" != build ]; then
     packages="$packages clang clang-tidy libclang-rt-dev kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
-      nftables util-linux faketime"
+      nftables openssl util-linux faketime"
     command -v go >/dev/null 2>&1 || packages="$packages golang-go"
     [ "$suite" = bookworm ] && packages=$(printf '%s' "$packages" | sed 's/libclang-rt-dev/libclang-rt-14-dev/')
 fi
