@@ -61,9 +61,7 @@ static void on_event(uv_poll_t *h, int status, int events)
         return;
     }
     if (events & UV_WRITABLE) {
-        loop_touch(c->loop);
-        if (!list_is_linked(&c->dirty_link))
-            list_add_tail(&c->loop->dirty, &c->dirty_link);
+        conn_queue_flush(c);
         c->watching_write = false;
         conn_watch(c);
     }
@@ -94,6 +92,10 @@ void conn_watch(struct node_conn *c)
     if (c->state <= CONN_FLUSHING && c->watching_write)
         want |= UV_WRITABLE;
     set_events(c, want);
+    if (c->buffered_in && wants_read(c) && !list_is_linked(&c->late_link)) {
+        loop_touch(c->loop);
+        list_add_tail(&c->loop->late, &c->late_link);
+    }
 }
 
 static void arm_idle(struct node_conn *c)
@@ -363,7 +365,7 @@ void node_conn_close(struct node_conn *c, bool flush)
             conn_fail(c, 0);
         return;
     }
-    if (!flush || !c->out.len) {
+    if (!flush || (!c->out.len && !c->buffered_out)) {
         conn_fail(c, 0);
         return;
     }

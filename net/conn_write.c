@@ -73,7 +73,8 @@ static int gather(struct node_conn *c, struct step *s)
             return err;
         size_t got = s->iov[s->count++].iov_len;
         s->bytes += got;
-        if (got < len)
+        s->more = got < len;
+        if (s->more)
             return 0;
     }
     return 0;
@@ -135,12 +136,35 @@ static void marks(struct node_conn *c)
     }
 }
 
+void conn_queue_flush(struct node_conn *c)
+{
+    loop_touch(c->loop);
+    if (!list_is_linked(&c->dirty_link))
+        list_add_tail(&c->loop->dirty, &c->dirty_link);
+}
+
+// False: the transport waits for the socket or for its handshake, or it has failed.
+static bool transport_is_ready(struct node_conn *c)
+{
+    int err = c->transport->flush ? c->transport->flush(c) : 0;
+    if (err == -EAGAIN) {
+        if (c->buffered_out) // a handshake needs input, however much output waits
+            marks(c);
+        conn_watch(c);
+    } else if (err) {
+        conn_fail(c, err == -ETIMEDOUT ? ERR_TIMEOUT : ERR_RESET);
+    }
+    return err == 0;
+}
+
 void conn_flush(struct node_conn *c)
 {
     struct node_loop *l = c->loop;
     struct step s;
     size_t written = 0;
     bool full = false;
+    if (!transport_is_ready(c))
+        return;
     while (c->out.len && written < NET_FLUSH_BYTES_MAX && !full) {
         int err = gather(c, &s);
         ssize_t n = err ? -EIO : write_step(c, &s);
@@ -157,7 +181,7 @@ void conn_flush(struct node_conn *c)
             return;
         }
         if (!s.file)
-            full = (size_t)n < s.bytes;
+            full = (size_t)n < s.bytes || c->buffered_out;
         consume(c, (size_t)n);
         written += (size_t)n;
     }
@@ -167,9 +191,9 @@ void conn_flush(struct node_conn *c)
     }
     if (c->out.len && !full && !list_is_linked(&c->dirty_link))
         list_add_tail(&l->dirty, &c->dirty_link); // the rest in the next turn
-    c->watching_write = c->out.len && full;
+    c->watching_write = (c->out.len && full) || c->buffered_out;
     marks(c);
-    if (c->state == CONN_FLUSHING && !c->out.len) {
+    if (c->state == CONN_FLUSHING && !c->out.len && !c->buffered_out) {
         conn_fail(c, c->reason);
         return;
     }

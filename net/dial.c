@@ -80,6 +80,8 @@ static void answer(struct net_dial *d, int err)
         (void)close(d->fd);
     d->fd = -1;
     net_count(n, err ? NET_DIAL_FAILED : NET_DIALLED, 1);
+    if (c && d->d.security && d->d.security->tls)
+        conn_use_tls(c, d->d.security->tls, d->host);
     if (c && d->d.magic) {
         uint8_t magic[4];
         struct rope r;

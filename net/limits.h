@@ -25,6 +25,7 @@
 #define NET_CONNS_MIN 16                     // connections that are taken however low that limit is
 #define NET_CONNS_MORE                                                                                       \
     16 // connections of listeners with a magic number above the limit: the quorum comes first
+#define NET_HANDSHAKE_MS 10000             // a peer that has not finished the TLS handshake by then is closed
 #define NET_CLOSE_FLUSH_MS 1000            // a closing connection's last bytes have this long
 #define NET_FRAME_MEMORY_MIN (64ull << 20) // least budget for frames, on the smallest machine
 #define NET_CHARGE_STEP_BYTES                                                                                \

@@ -46,6 +46,8 @@ static void adopt(struct node_listener *l, struct node_loop *loop, int fd)
         conn_fail(c, 0);
         return;
     }
+    if (l->opts.tls)
+        conn_use_tls(c, l->opts.tls, NULL);
     conn_start(c);
 }
 

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
+subdir('tls')
+
 net_lib = static_library('net', files(
+    'certificates.c',
     'cgroup.c',
     'conn.c',
     'conn_read.c',
@@ -11,6 +14,7 @@ net_lib = static_library('net', files(
     'pool.c',
     'resolver.c',
     'transport_plain.c',
+    'transport_tls.c',
     'wheel.c',
-  ), include_directories: root_inc, implicit_include_directories: false, dependencies: [base_dep, uv_dep, threads_dep])
-net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc, dependencies: [base_dep, uv_dep, threads_dep])
+  ), include_directories: root_inc, implicit_include_directories: false, dependencies: [tls_dep, base_dep, uv_dep, threads_dep])
+net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc, dependencies: [tls_dep, base_dep, uv_dep, threads_dep])

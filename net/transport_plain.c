@@ -36,4 +36,4 @@ static ssize_t plain_send_file(struct node_conn *c, int fd, uint64_t pos, size_t
     return n < 0 ? -errno : n;
 }
 
-const struct transport transport_plain = {"plain", plain_recv, plain_send, plain_send_file, NULL};
+const struct transport transport_plain = {"plain", plain_recv, plain_send, plain_send_file, NULL, NULL};

@@ -78,6 +78,7 @@ struct node {
     atomic_uint conns;                            // open now
     int spare_fd;                                 // given up to refuse a connection when descriptors run out
     struct log_limit limit_full, limit_malformed, limit_memory, limit_accept; // one for each kind of line
+    struct log_limit limit_tls_in, limit_tls_out;                             // the same
 };
 
 struct node_loop {
@@ -141,7 +142,7 @@ struct node_pool {
     pthread_t *ids;               // started threads
 };
 
-// How a connection's bytes travel: plain sockets now, TLS behind the same functions.
+// How a connection's bytes travel: straight over the socket, or through TLS.
 // Results as recv and send: bytes, 0 at the peer's end, or -errno (-EAGAIN: wait for the socket).
 struct transport {
     const char *name;                                                         // "plain"
@@ -151,8 +152,12 @@ struct transport {
     ssize_t (*send_file)(struct node_conn *c, int fd, uint64_t pos,
                          size_t len);   // NULL: read to memory instead
     void (*close)(struct node_conn *c); // before the socket is closed; may be NULL
+    // Sends what the transport has buffered. 0: it takes more now. May be NULL.
+    int (*flush)(struct node_conn *c);
 };
 extern const struct transport transport_plain;
+// Before conn_start. `host` is the name that was dialled, or NULL for an accepted connection.
+void conn_use_tls(struct node_conn *c, struct node_tls *tls, const char *host);
 
 enum conn_state {
     CONN_OPEN,     // frames flow
@@ -171,6 +176,8 @@ struct node_conn {
     bool starved;          // in loop.starved: waits for memory
     bool delivering;       // inside conn_parse
     bool accepted;         // not dialled
+    bool buffered_in;      // the transport must be read even if the socket is not readable
+    bool buffered_out;     // the transport has output that waits for the socket
     int watched;           // events that uv_poll waits for now
     int fd;                // socket
     int reason;            // for `closed`
@@ -257,7 +264,8 @@ void conn_starved_check(struct node_loop *l); // memory may be there again
 void conn_release_input(struct node_conn *c);
 
 // ---- conn_write.c
-void conn_flush(struct node_conn *c); // writes what the socket takes
+void conn_flush(struct node_conn *c);       // writes what the socket takes
+void conn_queue_flush(struct node_conn *c); // ... at the end of the turn
 
 // ---- listen.c, dial.c
 void listener_free(struct node_listener *l); // main thread, after the loops

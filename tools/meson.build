@@ -18,12 +18,12 @@ executable('kraft-dump',
   install: true)
 
 kclient_lib = static_library('kclient',
-  files('client/cluster.c', 'client/conn.c'),
+  files('client/cluster.c', 'client/conn.c', 'client/security.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [protocol_dep, base_dep])
+  dependencies: [tls_dep, protocol_dep, base_dep])
 kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: root_inc,
-  dependencies: [protocol_dep, base_dep])
+  dependencies: [tls_dep, protocol_dep, base_dep])
 
 executable('kraft-admin',
   files(

@@ -25,7 +25,7 @@ struct node_loop; // event loop with its own thread
 struct node_pool; // worker threads for jobs that may block
 struct node_conn; // a connection; belongs to one loop for life
 struct node_listener;
-struct node_tls; // the current certificates of a listener or of outgoing connections (net/tls.h)
+struct node_tls; // the current certificates of a listener (net/certificates.h)
 
 // ---- time and randomness
 // -------------------------------------------------------------------------------------

@@ -454,7 +454,7 @@ static int check_times(const struct server_config *c, struct errmsg *msg)
 static int check_security(const struct server_config *c, struct errmsg *msg)
 {
     for (uint32_t i = 0; i < c->listeners_count; i++) {
-        if (c->listeners[i].security != SECURITY_PLAINTEXT) {
+        if (c->listeners[i].security > SECURITY_SSL) {
             return err_set(msg, ERR_INVALID,
                            "listener %s has the security protocol %s, but this release serves PLAINTEXT "
                            "only: use a PLAINTEXT "
@@ -463,7 +463,7 @@ static int check_security(const struct server_config *c, struct errmsg *msg)
                            security_protocol_name(c->listeners[i].security));
         }
     }
-    if (c->controller_security != SECURITY_PLAINTEXT) {
+    if (c->controller_security > SECURITY_SSL) {
         return err_set(msg, ERR_INVALID,
                        "listener %s of the controllers has the security protocol %s, but this release speaks "
                        "PLAINTEXT only",

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "core/config/check.h"
+#include "core/config/listener_config.h"
 #include "core/config/server_internal.h"
 
 #define TEXT(s) (const char *)(s).data // of slices that are NUL-terminated
@@ -270,6 +271,24 @@ static int make_inter_broker(struct server_config *c, struct errmsg *msg)
         wanted, TEXT(c->advertised[0].name));
 }
 
+// With another builder, ACLs would apply to other names than their author expects.
+static int check_principal_builders(struct server_config *c, struct errmsg *msg)
+{
+    const struct config_key *key = config_find(CONFIG_KIND_BROKER, SLICE_LIT("principal.builder.class"));
+    for (uint32_t i = 0; i < c->listeners_count; i++) {
+        const struct config_endpoint *e = &c->listeners[i];
+        struct slice builder = config_trim(config_listener_get(&c->values, TEXT(e->name), key->name));
+        bool matters = e->security != SECURITY_PLAINTEXT || config__text(c, "authorizer.class.name").len > 0;
+        if (matters && builder.len > 0 && !slice_equal_str(builder, key->value)) {
+            return err_set(msg, ERR_INVALID,
+                           "principal.builder.class names a Java class for listener %s, which Kraft cannot "
+                           "load: remove it and use ssl.principal.mapping.rules",
+                           TEXT(e->name));
+        }
+    }
+    return 0;
+}
+
 int config__make_listeners(struct server_config *c, struct errmsg *msg)
 {
     int rc = make_controller_names(c, msg);
@@ -280,6 +299,7 @@ int config__make_listeners(struct server_config *c, struct errmsg *msg)
     rc = rc ? rc : parse_endpoints(c, "listeners", &c->listeners, &c->listeners_count, msg);
     rc = rc ? rc : check_ports(c, msg);
     rc = rc ? rc : check_roles(c, msg);
+    rc = rc ? rc : check_principal_builders(c, msg);
     rc = rc ? rc : make_advertised(c, msg);
     return rc ? rc : make_inter_broker(c, msg);
 }

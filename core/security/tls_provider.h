@@ -14,13 +14,13 @@ struct tls_status {
 };
 
 struct tls_provider {
-    // For connections that a listener accepts, or `outgoing` ones to the same listener of other nodes. NULL:
-    // the listener has no TLS.
-    struct node_tls *(*find)(struct tls_provider *p, const char *listener, bool outgoing);
-    // Whether the stores would be accepted if `dynamic` were the node's dynamic config. Reads files.
-    int (*validate)(struct tls_provider *p, const struct config_values *dynamic, struct errmsg *msg);
-    // Copies the node's dynamic config and loads the stores again in the background.
-    void (*configure)(struct tls_provider *p, const struct config_values *dynamic);
+    // For connections to a listener, on this node or on others. NULL: it has no TLS.
+    struct node_tls *(*find)(struct tls_provider *p, const char *listener);
+    // Checks a change of the node's dynamic config. Reads the stores whose keys differ. ERR_INVALID.
+    int (*validate)(struct tls_provider *p, const struct config_values *before,
+                    const struct config_values *after, struct errmsg *msg);
+    // Takes ownership of the node's dynamic config and loads changed stores in the background.
+    void (*configure)(struct tls_provider *p, struct config_values *dynamic);
     bool (*status)(struct tls_provider *p, unsigned index,
                    struct tls_status *out); // false after the last one
 };

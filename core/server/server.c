@@ -101,6 +101,7 @@ static void prepare_listener(struct server *s, struct server_listener *l, const 
                                            .cluster_id = s->cluster_id,
                                            .node_id = s->config->id,
                                            .kraft_version = s->config->voters_count > 0 ? 0 : 1,
+                                           .tls = s->opts.tls,
                                            .image = controller ? controller_image : NULL,
                                            .controller_id = controller ? active_controller : NULL};
     server_guard_listener(s, &l->request);
@@ -123,9 +124,9 @@ static uint32_t frame_limit(const struct server *s, bool controller)
     return controller && limit < QUORUM_FRAME_BYTES_MAX ? QUORUM_FRAME_BYTES_MAX : limit;
 }
 
-static struct node_tls *tls_of(const struct server *s, const char *listener, bool outgoing)
+static struct node_tls *tls_of(const struct server *s, const char *listener)
 {
-    return s->opts.tls ? s->opts.tls->find(s->opts.tls, listener, outgoing) : NULL;
+    return s->opts.tls ? s->opts.tls->find(s->opts.tls, listener) : NULL;
 }
 
 static void secure_outgoing(struct server *s)
@@ -133,7 +134,7 @@ static void secure_outgoing(struct server *s)
     const struct server_config *c = s->config;
     s->to_controllers.listener = c->controller_listener_names[0];
     s->to_controllers.protocol = (int16_t)c->controller_security;
-    s->to_controllers.tls = tls_of(s, s->to_controllers.listener, true);
+    s->to_controllers.tls = tls_of(s, s->to_controllers.listener);
     if (!c->is_broker) { // a controller probes brokers with the only credentials that it has
         s->to_brokers = s->to_controllers;
         s->to_brokers.listener =
@@ -142,7 +143,7 @@ static void secure_outgoing(struct server *s)
     }
     s->to_brokers.listener = c->inter_broker_listener;
     s->to_brokers.protocol = (int16_t)server_config_listener(c, c->inter_broker_listener)->security;
-    s->to_brokers.tls = tls_of(s, c->inter_broker_listener, true);
+    s->to_brokers.tls = tls_of(s, c->inter_broker_listener);
 }
 
 static int open_listener(struct server *s, struct server_listener *l, struct errmsg *msg)
@@ -152,7 +153,7 @@ static int open_listener(struct server *s, struct server_listener *l, struct err
         .host = (const char *)l->config->host.data,
         .port = l->config->port,
         .backlog = s->config->listen_backlog,
-        .tls = tls_of(s, l->request.name, false),
+        .tls = tls_of(s, l->request.name),
         .loops = controller ? &s->controller_loop : s->data_loops,
         .loops_count = controller ? 1 : s->data_loops_count,
         .limits = {.frame_bytes_max = frame_limit(s, controller),
@@ -440,6 +441,7 @@ void server_free(struct server *s)
     mem_free(s->lifecycle_dirs);
     image_applier_free(s->applier);
     image_unref(s->published);
+    image_unref(s->tls_image);
     image_unref(s->mail);
     image_unref(s->peer_acls);
     mutex_fini(&s->mail_lock);

@@ -214,6 +214,7 @@ static void report_cordoned(struct server *s)
 static void on_applied(void *data, struct image *image, const struct image_delta *delta)
 {
     struct server *s = data;
+    tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
     if (delta->controllers_count > 0)
         learn_controllers(s, image);
     if (!s->published || delta->configs_count > 0 || delta->features_changed)

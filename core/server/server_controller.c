@@ -41,6 +41,8 @@ static void on_image(void *data, struct image *image)
     server_recheck_peers(s, image);
     if (s->broker_loop)
         mail_image(s, image);
+    else
+        tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
     if (s->registration)
         controller_registration_image(s->registration, image);
     if (!s->broker_loop && !s->controller_announced && image_metadata_version(image) > 0) {

@@ -12,6 +12,7 @@
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
 #include "core/security/authorizer.h"
+#include "core/server/api/tls_config.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
@@ -61,6 +62,7 @@ struct server {
     uint32_t listeners_count;                                // of them
     atomic_bool broker_accepts;                              // unfenced for the first time
     atomic_bool controller_accepts;                          // the quorum runs
+    struct image *tls_image;                                 // whose config the certificates have seen
     struct vfs_file *metadata_lock;                          // of a metadata directory that no log_dir locks
     struct controller_endpoint places[SERVER_ENDPOINTS_MAX]; // where controllers may be
     unsigned places_count;                                   // of them

@@ -23,6 +23,17 @@ int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg)
     return error ? err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(error)) : 0;
 }
 
+int load_properties(const char *path, struct config_values *values, struct errmsg *msg)
+{
+    struct strbuf text;
+    strbuf_init(&text);
+    int rc = load_text_file(path, &text, msg);
+    if (rc == 0 && (rc = config_values_add_file(values, strbuf_slice(&text), msg)))
+        err_prefix(msg, "%s", path);
+    strbuf_fini(&text);
+    return rc;
+}
+
 static bool needs_host_name(const struct server_config *c)
 {
     bool needed = c->is_controller && c->controller_advertised.host.len == 0;
@@ -59,13 +70,8 @@ int load_config(const char *path, const char *const *overrides, unsigned overrid
                 const struct config_warn *warn, struct server_config **out, struct errmsg *msg)
 {
     struct config_values values;
-    struct strbuf text;
     config_values_init(&values);
-    strbuf_init(&text);
-    int rc = load_text_file(path, &text, msg);
-    if (rc == 0 && (rc = config_values_add_file(&values, strbuf_slice(&text), msg)))
-        err_prefix(msg, "%s", path);
-    strbuf_fini(&text);
+    int rc = load_properties(path, &values, msg);
     config_values_add_environment(&values, environ);
     for (unsigned i = 0; rc == 0 && i < overrides_count; i++)
         rc = config_values_add_override(&values, overrides[i], msg);

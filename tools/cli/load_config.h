@@ -11,7 +11,8 @@
 int load_config(const char *path, const char *const *overrides, unsigned overrides_count,
                 const struct config_warn *warn, struct server_config **out, struct errmsg *msg);
 
-int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg); // appends; ERR_IO
+int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg);            // appends; ERR_IO
+int load_properties(const char *path, struct config_values *values, struct errmsg *msg); // adds to them
 
 // Replaces ${PROVIDER:[PATH:]KEY} for the providers in config.providers (config_providers.c). ERR_INVALID.
 int config_providers_resolve(struct config_values *values, struct errmsg *msg);

@@ -17,9 +17,12 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/header.h"
+#include "net/tls/context.h"
+#include "net/tls/stream.h"
 #include "tools/client/kclient.h"
 
-#define CONNECT_MS_MAX 2000 // for one address while others are untried
+#define CONNECT_MS_MAX 2000    // for one address while others are untried
+#define TLS_ALERT_START 0x1503 // record type and major version
 
 int64_t kclient_now_ms(void)
 {
@@ -30,6 +33,10 @@ int64_t kclient_now_ms(void)
 
 static void drop(struct kclient_conn *c)
 {
+    if (c->tls)
+        tls_stream_fini(c->tls);
+    mem_free(c->tls);
+    c->tls = NULL;
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;
@@ -106,45 +113,73 @@ static int connect_any(struct kclient_conn *c, struct errmsg *err)
 
 static int lost(struct kclient_conn *c, int code, struct errmsg *err)
 {
+    uint8_t byte;
+    if (c->tls) // an alert that says why may wait behind a failed write
+        (void)tls_stream_read(c->tls, &(struct iovec){&byte, 1}, 1);
+    if (c->tls && c->tls->failure)
+        (void)err_set(err, code, "TLS failed: %s; check the ssl.* settings", c->tls->failure);
+    else if (code == ERR_TIMEOUT)
+        (void)err_set(err, code, "no answer in time");
+    else
+        (void)err_set(err, code, "the server closed the connection%s",
+                      c->tls && !c->tls->greeted ? "; it is still starting, or this listener has no TLS"
+                                                 : "");
+    err_prefix(err, "%s:%u", c->host, c->port);
     drop(c);
-    return err_set(err, code, "%s:%u: %s", c->host, c->port,
-                   code == ERR_TIMEOUT ? "no answer in time" : "the server closed the connection");
+    return code;
+}
+
+// Handles a transfer that moved nothing: waits if that can help, or else gives the connection up.
+static int await(struct kclient_conn *c, ssize_t result, short events, int64_t deadline, struct errmsg *err)
+{
+    if (result != -EAGAIN && result != -EINTR)
+        return lost(c, ERR_RESET, err);
+    return wait_ready(c->fd, events, deadline) ? 0 : lost(c, ERR_TIMEOUT, err);
+}
+
+static int start_tls(struct kclient_conn *c, struct errmsg *err)
+{
+    int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
+    c->tls = mem_alloc(sizeof *c->tls);
+    tls_stream_init(c->tls, tls_context_connect(c->opts.security->tls, c->host), c->fd);
+    int rc = 0;
+    for (int result; rc == 0 && (result = tls_stream_handshake(c->tls)) != 0;)
+        rc = await(c, result, tls_stream_has_output(c->tls) ? POLLOUT : POLLIN, deadline, err);
+    return rc;
+}
+
+// Sends (POLLOUT) or receives (POLLIN) some bytes. Returns their number or -errno.
+static ssize_t transfer(struct kclient_conn *c, short direction, struct iovec bytes)
+{
+    if (c->tls)
+        return direction == POLLIN ? tls_stream_read(c->tls, &bytes, 1)
+                                   : tls_stream_write(c->tls, &bytes, 1, false);
+    ssize_t n = direction == POLLIN ? recv(c->fd, bytes.iov_base, bytes.iov_len, 0)
+                                    : send(c->fd, bytes.iov_base, bytes.iov_len, MSG_NOSIGNAL);
+    return n < 0 ? -errno : n;
+}
+
+static int transfer_all(struct kclient_conn *c, short direction, uint8_t *data, size_t len, int64_t deadline,
+                        struct errmsg *err)
+{
+    int rc = 0;
+    for (size_t done = 0; rc == 0 && done < len;) {
+        ssize_t n = transfer(c, direction, (struct iovec){data + done, len - done});
+        if (n > 0)
+            done += (size_t)n;
+        else
+            rc = await(c, n, direction, deadline, err);
+    }
+    return rc;
 }
 
 static int send_all(struct kclient_conn *c, const uint8_t *data, size_t len, struct errmsg *err)
 {
     int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
-    while (len > 0) {
-        ssize_t n = send(c->fd, data, len, MSG_NOSIGNAL);
-        if (n > 0) {
-            data += n;
-            len -= (size_t)n;
-        } else if (errno == EAGAIN) {
-            if (!wait_ready(c->fd, POLLOUT, deadline))
-                return lost(c, ERR_TIMEOUT, err);
-        } else if (errno != EINTR) {
-            return lost(c, ERR_RESET, err);
-        }
-    }
-    return 0;
-}
-
-static int receive_all(struct kclient_conn *c, uint8_t *data, size_t len, int64_t deadline,
-                       struct errmsg *err)
-{
-    while (len > 0) {
-        ssize_t n = recv(c->fd, data, len, 0);
-        if (n > 0) {
-            data += n;
-            len -= (size_t)n;
-        } else if (n < 0 && errno == EAGAIN) {
-            if (!wait_ready(c->fd, POLLIN, deadline))
-                return lost(c, ERR_TIMEOUT, err);
-        } else if (n == 0 || errno != EINTR) {
-            return lost(c, ERR_RESET, err);
-        }
-    }
-    return 0;
+    int rc = transfer_all(c, POLLOUT, (uint8_t *)(uintptr_t)data, len, deadline, err);
+    for (int result; rc == 0 && c->tls && (result = tls_stream_flush(c->tls)) != 0;)
+        rc = await(c, result, POLLOUT, deadline, err);
+    return rc;
 }
 
 int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *err)
@@ -189,17 +224,22 @@ static int receive_frame(struct kclient_conn *c, struct arena *arena, struct sli
     int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
     if (c->fd < 0)
         return err_set(err, ERR_RESET, "%s:%u: the connection is closed", c->host, c->port);
-    int rc = receive_all(c, prefix, sizeof(prefix), deadline, err);
+    int rc = transfer_all(c, POLLIN, prefix, sizeof(prefix), deadline, err);
     if (rc)
         return rc;
     uint32_t len = bytes_load_be32(prefix);
     if (len > KCLIENT_FRAME_BYTES_MAX) {
         drop(c);
+        if (len >> 16 == TLS_ALERT_START)
+            return err_set(err, ERR_RESET,
+                           "%s:%u uses TLS: pass --command-config with a file that sets security.protocol to "
+                           "SSL or SASL_SSL",
+                           c->host, c->port);
         return err_set(err, ERR_MALFORMED, "%s:%u: a response of %u bytes", c->host, c->port, len);
     }
     uint8_t *data = arena_alloc(arena, len ? len : 1);
     *out = slice_of(data, len);
-    return receive_all(c, data, len, deadline, err);
+    return transfer_all(c, POLLIN, data, len, deadline, err);
 }
 
 int kclient_receive(struct kclient_conn *c, int api_key, int version, void *response, struct arena *arena,
@@ -318,6 +358,8 @@ int kclient_dial(struct kclient_conn **out, const char *host, uint16_t port,
     c->port = port;
     snprintf(c->host, sizeof(c->host), "%s", host);
     int rc = connect_any(c, err);
+    if (rc == 0 && opts->security && opts->security->tls)
+        rc = start_tls(c, err);
     if (rc == 0)
         rc = ask_versions(c, err);
     if (rc) {

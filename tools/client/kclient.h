@@ -9,8 +9,7 @@
 #include "core/base/arena.h"
 #include "core/base/err.h"
 #include "core/base/types.h"
-#include "core/config/endpoint.h"
-#include "core/config/values.h"
+#include "core/config/server_config.h"
 #include "core/protocol/codec.h"
 #include "core/protocol/gen/apis.h"
 
@@ -24,6 +23,14 @@ struct kclient_security {
     const char *listener;               // whose keys apply in a node's configuration; else NULL
     struct tls_context *tls;            // NULL without TLS
 };
+
+// Both load the stores and borrow the properties. ERR_INVALID.
+int kclient_security_of_client(struct kclient_security *s, const struct config_values *values,
+                               struct errmsg *err);
+// For a node that connects to its `own` listener, or to the controllers if that is NULL.
+int kclient_security_of_node(struct kclient_security *s, const struct server_config *config,
+                             const struct config_endpoint *own, struct errmsg *err);
+void kclient_security_fini(struct kclient_security *s);
 
 struct kclient_options {
     const char *client_id; // name that the server sees
@@ -39,6 +46,7 @@ int64_t kclient_now_ms(void); // monotonic
 struct kclient_conn {
     struct kclient_options opts;       // as given
     int fd;                            // socket; -1 after an error: the connection is of no more use
+    struct tls_stream *tls;            // on top of it; NULL: plaintext
     char host[KCLIENT_HOST_BYTES];     // where it leads
     uint16_t port;                     // where it leads
     int32_t next_correlation;          // of the next request

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tools/cli/load_config.h"
 #include "tools/kraft-admin/admin.h"
 
 static const struct admin_verb *const groups[] = {
@@ -18,11 +19,24 @@ static const struct admin_verb *const groups[] = {
 static const struct args_option common_options[] = {
     {"bootstrap-server", "HOST:PORT",
      "brokers to contact, separated by commas (default: $KRAFT_BOOTSTRAP_SERVER)"},
+    {"command-config", "FILE", "client properties for TLS and SASL (default: $KRAFT_COMMAND_CONFIG)"},
     {"output", "table|json", "output format (default: table)"},
     {"timeout", "SECONDS", "how long to wait for a response (default: 30)"},
     {"client-id", "NAME", "client id sent to the brokers (default: kraft-admin)"},
     {0},
 };
+
+static int read_command_config(struct admin *a, struct config_values *values,
+                               struct kclient_security *security)
+{
+    const char *path = args_value(&a->args, "command-config");
+    if (!path)
+        path = getenv("KRAFT_COMMAND_CONFIG");
+    if (path && path[0] &&
+        (load_properties(path, values, &a->err) || config_providers_resolve(values, &a->err)))
+        return ERR_INVALID;
+    return kclient_security_of_client(security, values, &a->err);
+}
 
 static int run_verb(const struct args *args)
 {
@@ -39,14 +53,23 @@ static int run_verb(const struct args *args)
     if (!args_number(&a.args, "timeout", 1, 86400, 30, &seconds))
         return admin_usage(&a, "%s", a.args.error);
     opts.timeout_ms = (int)seconds * 1000;
+    struct config_values properties;
+    struct kclient_security security = {0};
+    config_values_init(&properties);
+    int rc = read_command_config(&a, &properties, &security);
+    opts.security = &security;
     if (args_value(&a.args, "client-id"))
         opts.client_id = args_value(&a.args, "client-id");
+    else if (config_values_get(&properties, "client.id").len > 0)
+        opts.client_id = (const char *)config_values_get(&properties, "client.id").data;
     arena_init(&a.arena);
-    int rc = kclient_open(&a.client, server, &opts, &a.err);
+    rc = rc ? rc : kclient_open(&a.client, server, &opts, &a.err);
     int status = rc == ERR_INVALID ? admin_usage(&a, "%s", a.err.text)
                  : rc              ? admin_failed(&a, rc)
                                    : v->run(&a);
     kclient_close(a.client);
+    kclient_security_fini(&security);
+    config_values_fini(&properties);
     arena_fini(&a.arena);
     return status == ADMIN_OK ? admin_flush(&a) : status;
 }

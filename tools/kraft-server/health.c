@@ -35,9 +35,13 @@ static int judge(const struct kp_describe_cluster_response *answer, enum role ro
                    "it is fenced or not registered; check that it can reach the controllers");
 }
 
-static int check_role(const struct config_endpoint *listener, enum role role, node_id id, struct errmsg *msg)
+static int check_role(const struct server_config *config, const struct config_endpoint *listener,
+                      enum role role, struct errmsg *msg)
 {
-    const struct kclient_options options = {.client_id = "kraft-health", .timeout_ms = HEALTH_TIMEOUT_MS};
+    node_id id = config->id;
+    struct kclient_security security;
+    const struct kclient_options options = {
+        .client_id = "kraft-health", .timeout_ms = HEALTH_TIMEOUT_MS, .security = &security};
     struct kp_describe_cluster_request request;
     struct kp_describe_cluster_response answer;
     struct kclient_conn *conn = NULL;
@@ -45,7 +49,9 @@ static int check_role(const struct config_endpoint *listener, enum role role, no
     arena_init(&arena);
     kp_describe_cluster_request_init(&request);
     request.endpoint_type = (int8_t)role;
-    int err = kclient_dial(&conn, local_host(listener), listener->port, &options, msg);
+    int err = kclient_security_of_node(&security, config, listener, msg);
+    if (err == 0)
+        err = kclient_dial(&conn, local_host(listener), listener->port, &options, msg);
     if (err == 0)
         err = kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &request, &answer, &arena, msg);
     if (err == 0)
@@ -53,6 +59,7 @@ static int check_role(const struct config_endpoint *listener, enum role role, no
     if (err != 0)
         err_prefix(msg, "%s %d is not ready", role == ROLE_BROKER ? "broker" : "controller", id);
     kclient_hangup(conn);
+    kclient_security_fini(&security);
     arena_fini(&arena);
     return err;
 }
@@ -60,9 +67,9 @@ static int check_role(const struct config_endpoint *listener, enum role role, no
 int health_check(const struct server_config *config, struct errmsg *msg)
 {
     int err =
-        config->is_controller ? check_role(config->controller_listener, ROLE_CONTROLLER, config->id, msg) : 0;
+        config->is_controller ? check_role(config, config->controller_listener, ROLE_CONTROLLER, msg) : 0;
     if (err == 0 && config->is_broker)
-        err = check_role(server_config_listener(config, config->inter_broker_listener), ROLE_BROKER,
-                         config->id, msg);
+        err = check_role(config, server_config_listener(config, config->inter_broker_listener), ROLE_BROKER,
+                         msg);
     return err;
 }

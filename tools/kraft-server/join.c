@@ -77,7 +77,11 @@ static void make_parents(const char *directory)
 
 int join_cluster(const struct server_config *config, struct meta_dirs *dirs, struct errmsg *msg)
 {
-    const struct kclient_options options = {.client_id = "kraft-join", .timeout_ms = JOIN_TIMEOUT_MS};
+    struct kclient_security security;
+    if (kclient_security_of_node(&security, config, NULL, msg) != 0)
+        return ERR_INVALID;
+    const struct kclient_options options = {
+        .client_id = "kraft-join", .timeout_ms = JOIN_TIMEOUT_MS, .security = &security};
     const struct config_voter *controllers = config->voters_count > 0 ? config->voters : config->bootstrap;
     uint32_t count = config->voters_count > 0 ? config->voters_count : config->bootstrap_count;
     struct arena arena;
@@ -91,6 +95,7 @@ int join_cluster(const struct server_config *config, struct meta_dirs *dirs, str
         kclient_hangup(conn);
     }
     arena_fini(&arena);
+    kclient_security_fini(&security);
     if (err == ERR_EXISTS)
         return err_set(msg, err,
                        "%s is not formatted, but the cluster knows node %d: mount its disk, choose another "

@@ -26,6 +26,9 @@ static void write_line(struct log_sink *sink, const struct log_line *line)
     size_t len = n + (more < 0 ? 0 : (size_t)more);
     if (len > sizeof buf - 1)
         len = sizeof buf - 1;
+    for (size_t i = 0; i < len; i++) // a name that a client chose must not forge a line
+        if ((unsigned char)buf[i] < ' ')
+            buf[i] = '?';
     buf[len++] = '\n';
     ssize_t written = write(l->fd, buf, len);
     (void)written; // there is nobody to tell

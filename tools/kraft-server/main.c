@@ -16,6 +16,7 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/server/server.h"
+#include "net/certificates.h"
 #include "net/net.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
@@ -42,6 +43,7 @@ struct program {
     struct loggers loggers;       // filters them
     struct server_config *config; // configuration
     struct meta_dirs *dirs;       // what the directories say
+    struct tls_provider *tls;     // certificates; NULL without TLS
     struct node *node;            // the world
     struct server *server;        // the assembly
     struct node_task reopen;      // of SIGHUP
@@ -153,7 +155,9 @@ static int create(struct program *p, struct errmsg *msg)
         .user_timeout_ms = LINK_DEAD_MS,
         .receive_buffer_bytes = c->receive_buffer_bytes > 0 ? (uint32_t)c->receive_buffer_bytes : 0,
         .send_buffer_bytes = c->send_buffer_bytes > 0 ? (uint32_t)c->send_buffer_bytes : 0};
-    int err = node_create(&net, &p->node, msg);
+    int err = certificates_load(c, &p->loggers.sink, &p->tls, msg);
+    if (err == 0)
+        err = node_create(&net, &p->node, msg);
     if (err == 0)
         err = meta_dirs_complete(vfs_posix(), p->dirs, c->id, make_id, p->node, msg);
     if (err != 0)
@@ -163,6 +167,7 @@ static int create(struct program *p, struct errmsg *msg)
         ids[i] = directory_id(p->dirs, c->log_dirs[i]);
     struct server_opts o = {.node = p->node,
                             .fs = vfs_posix(),
+                            .tls = p->tls,
                             .log = &p->loggers.sink,
                             .config = c,
                             .data_loops = data_loops(c),
@@ -198,16 +203,19 @@ static int run(struct program *p)
     }
     mem_free(p->dirs);
     p->dirs = NULL;
+    certificates_watch(p->tls, server_signal_loop(p->server));
     p->reopen.run = reopen_task;
     node_on_signal(p->node, SIGHUP, server_signal_loop(p->server), &p->reopen);
     int sig = node_run_until_signal(p->node);
     log_info(&p->loggers.sink, "server", "stopping", "signal=%d", sig);
+    certificates_stop(p->tls);
     server_stop(p->server);
     p->restart = sig == 0;
     while (node_run_until_signal(p->node) == 0 && !atomic_exchange(&p->stopped, false))
         continue; // a restart was asked for meanwhile
     node_shutdown(p->node, FLUSH_MS);
     server_free(p->server);
+    certificates_free(p->tls);
     log_info(&p->loggers.sink, "server", "stopped", "node=%d", p->config->id);
     return EXIT_OK;
 }
@@ -231,6 +239,9 @@ int main(int argc, char **argv)
     if (read_config(p, &msg) != 0)
         return fail(EXIT_USAGE, &msg);
     if (p->options.check_config) {
+        if (certificates_load(p->config, NULL, &p->tls, &msg) != 0)
+            return fail(EXIT_USAGE, &msg);
+        certificates_free(p->tls);
         printf("%s: the configuration is good\n", p->options.properties);
         return EXIT_OK;
     }

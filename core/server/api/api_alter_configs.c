@@ -10,6 +10,7 @@
 #include "core/server/api/config_resource.h"
 #include "core/server/api/controller_api.h"
 #include "core/server/api/cordon_check.h"
+#include "core/server/api/tls_config.h"
 #include "core/server/partition/broker.h"
 
 #define WARNINGS_MAX 10 // about unknown keys, per request
@@ -83,6 +84,8 @@ static bool decide_locally(struct request *rq, const altered_resource *r, bool v
     }
     if (out->error_code == KE_NONE)
         out->error_code = cordon_check(rq, r, &out->error_message);
+    if (out->error_code == KE_NONE)
+        out->error_code = tls_config_check(rq, r, &out->error_message);
     return out->error_code != KE_NONE;
 }
 

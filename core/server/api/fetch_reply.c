@@ -21,7 +21,7 @@ static void take_bytes(struct request *rq, const struct partition_read *r, parti
     rope_init(rope);
     if (r->memory != NULL) {
         rope_add_chunk(rope, r->memory, range->pos, range->len);
-    } else if (range->len >= SENDFILE_FROM_BYTES && rq->listener->security_protocol == 0) {
+    } else if (range->len >= SENDFILE_FROM_BYTES) {
         rope_add_file(rope, &range->file->rope, range->pos, range->len);
     } else {
         struct chunk *c = chunk_alloc(range->len);

@@ -72,4 +72,5 @@ server_sources += files(
   'loopback_warning.c',
   'nearest_replica.c',
   'request_table.c',
+  'tls_config.c',
 )

@@ -77,6 +77,7 @@ struct request_listener {
     struct authorizer *authorizer;           // NULL without one
     request_guard *guard;                    // set with an authorizer
     const char *cluster_id;                  // 22 characters
+    struct tls_provider *tls;                // the node's certificates; NULL if no listener has TLS
     node_id node_id;                         // this node
     int16_t kraft_version; // of the quorum: 0 static voters, 1 dynamic; shown among the finalized features
     // Controller listener: the committed image to answer from, borrowed for this turn; NULL = none yet. NULL

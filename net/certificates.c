@@ -1,0 +1,373 @@
+// SPDX-License-Identifier: Apache-2.0
+// Renewal: every second, and when the dynamic config changes, a pool thread reads the stores. If they differ
+// from those in use and pass the checks, new connections get a new context. Established ones keep theirs.
+//
+// Contents are compared instead of times or inotify events, which miss swapped links and network mounts.
+#include "net/certificates.h"
+
+#include <time.h>
+
+#include "core/base/list.h"
+#include "core/base/mem.h"
+#include "core/base/mutex.h"
+#include "core/config/check.h"
+#include "net/tls/checks.h"
+#include "net/tls/mapping_rules.h"
+#include "net/tls/subject.h"
+
+#define WATCH_MS 1000
+#define RETRY_ROUNDS 60 // refused stores are tried and logged again; a certificate may have become valid
+
+struct node_tls {
+    struct certificates *owner;  // its mutex guards `context` and `status`
+    struct tls_use use;          // which listener
+    struct mapping_rules *rules; // NULL unless certificates name the users
+    bool has_trust_store;        // else the system's authorities are trusted
+    struct tls_context *context; // for new connections
+    struct tls_status status;    // for metrics
+    uint64_t loaded, refused;    // fingerprints of the stores in use and of the last refused ones
+    unsigned retry_rounds;       // until those are tried again
+};
+
+struct certificates {
+    struct tls_provider provider; // first member
+    struct log_sink *log;         // may be NULL
+    struct node_tls *listeners;   // those with TLS
+    unsigned count;               // of them
+    struct node_loop *loop;       // runs `start` and `timer`
+    struct node_task start;       // starts the timer
+    struct node_timer timer;      // queues the job
+    struct node_job job;          // renews all listeners
+    struct mutex mutex;           // guards what follows; never held while files are read
+    struct node_pool *pool;       // one thread; NULL unless watching
+    bool queued;                  // the job waits for the thread
+    struct config_values dynamic; // this node's dynamic config
+    bool configured;              // it has been set
+    bool restoring;               // it dates from before this start, so the next round is no renewal
+};
+
+static struct certificates *certificates_of(struct tls_provider *p)
+{
+    return (struct certificates *)p;
+}
+
+static struct tls_context *acquire_context(struct node_tls *t)
+{
+    mutex_lock(&t->owner->mutex);
+    struct tls_context *context = tls_context_ref(t->context);
+    mutex_unlock(&t->owner->mutex);
+    return context;
+}
+
+static void current_settings(struct node_tls *t, struct tls_settings *out)
+{
+    mutex_lock(&t->owner->mutex);
+    tls_settings_init(out, &t->use, &t->owner->dynamic);
+    mutex_unlock(&t->owner->mutex);
+}
+
+// ---- loading
+
+// The caller releases *out, after an error too.
+static int make_checked(struct node_tls *t, const struct tls_settings *s, bool renewal,
+                        struct tls_context **out, struct errmsg *msg)
+{
+    if (t->has_trust_store == slice_is_null(s->trust.bytes))
+        return err_set(msg, ERR_INVALID, "adding or removing a trust store needs a restart");
+    struct tls_context *previous = renewal ? acquire_context(t) : NULL;
+    int err = tls_context_create(s, out, msg);
+    err = err ? err : tls_check(s, previous, *out, msg);
+    tls_context_unref(previous);
+    return err;
+}
+
+static time_ms expiry_of(const X509 *certificate)
+{
+    struct tm end;
+    return certificate && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end)
+               ? (time_ms)timegm(&end) * 1000
+               : 0;
+}
+
+static void log_loaded(const struct node_tls *t, const X509 *certificate)
+{
+    if (!certificate) {
+        log_info(t->owner->log, "tls", "stores loaded", "listener=%s", t->use.listener);
+        return;
+    }
+    char date[32];
+    struct strbuf subject = {0};
+    time_t end = t->status.expires / 1000;
+    bool expired = end < time(NULL);
+    (void)strftime(date, sizeof date, "%FT%TZ", gmtime_r(&end, &(struct tm){0}));
+    subject_format(X509_get_subject_name(certificate), &subject);
+    log_write(t->owner->log, expired ? LOG_LEVEL_ERROR : LOG_LEVEL_INFO, "tls",
+              expired ? "the certificate has expired" : "stores loaded",
+              "listener=%s subject=\"%s\" expires=%s", t->use.listener, strbuf_text(&subject), date);
+    strbuf_fini(&subject);
+}
+
+static int install(struct node_tls *t, const struct tls_settings *s, bool renewal, struct errmsg *msg)
+{
+    struct tls_context *next = NULL, *previous = t->context;
+    int err = make_checked(t, s, renewal, &next, msg);
+    if (err) {
+        tls_context_unref(next);
+        return err;
+    }
+    mutex_lock(&t->owner->mutex);
+    t->context = next;
+    t->status.expires = expiry_of(tls_context_certificate(next));
+    mutex_unlock(&t->owner->mutex);
+    tls_context_unref(previous);
+    t->loaded = tls_settings_fingerprint(s);
+    log_loaded(t, tls_context_certificate(next));
+    return 0;
+}
+
+static void warn_of_weak_client_auth(const struct node_tls *t, const struct tls_settings *s)
+{
+    bool wanted =
+        slice_equal_str(config_trim(config_values_get(t->use.values, "ssl.client.auth")), "required");
+    if (wanted && s->client_auth == TLS_AUTH_NONE && t->use.protocol == SECURITY_SASL_SSL)
+        log_warn(t->owner->log, "tls",
+                 "ssl.client.auth applies to a SASL listener only with the listener's prefix", "listener=%s",
+                 t->use.listener);
+    if (s->client_auth != TLS_AUTH_NONE && !t->has_trust_store)
+        log_warn(t->owner->log, "tls",
+                 "client certificates of all public authorities are accepted; set ssl.truststore.location",
+                 "listener=%s", t->use.listener);
+}
+
+static int add_listener(struct certificates *c, struct tls_use use, struct errmsg *msg)
+{
+    if (!tls_is_used(use.protocol))
+        return 0;
+    struct tls_settings s;
+    tls_settings_init(&s, &use, NULL);
+    struct node_tls *t = &c->listeners[c->count++];
+    *t = (struct node_tls){.owner = c,
+                           .use = use,
+                           .has_trust_store = s.trust.location || s.trust.text,
+                           .status.listener = use.listener};
+    int err = tls_settings_read_stores(&s, msg);
+    if (!err && use.accepts && use.protocol == SECURITY_SSL)
+        err = mapping_rules_parse(s.mapping_rules ? s.mapping_rules : "", &t->rules, msg);
+    err = err ? err : install(t, &s, false, msg);
+    if (err)
+        err_prefix(msg, "listener %s", use.listener);
+    else if (use.accepts)
+        warn_of_weak_client_auth(t, &s);
+    tls_settings_fini(&s);
+    return err;
+}
+
+// ---- watching
+
+static void renew(struct node_tls *t, struct tls_settings *s, bool restoring)
+{
+    struct errmsg msg;
+    int err = tls_settings_read_stores(s, &msg);
+    uint64_t found = tls_settings_fingerprint(s);
+    if (t->status.refused && found == t->refused && !restoring && --t->retry_rounds > 0)
+        return;
+    if (!err && found != t->loaded)
+        err = install(t, s, !restoring, &msg);
+    mutex_lock(&t->owner->mutex);
+    t->status.refused = err != 0;
+    mutex_unlock(&t->owner->mutex);
+    if (!err)
+        return;
+    t->refused = found;
+    t->retry_rounds = RETRY_ROUNDS;
+    log_error(t->owner->log, "tls", "new stores refused; the old ones stay in use",
+              "listener=%s reason=\"%s\"", t->use.listener, msg.text);
+}
+
+static void renew_all(struct node_job *job)
+{
+    struct certificates *c = LIST_ENTRY(job, struct certificates, job);
+    mutex_lock(&c->mutex);
+    bool restoring = c->restoring;
+    c->queued = c->restoring = false;
+    mutex_unlock(&c->mutex);
+    for (unsigned i = 0; i < c->count; i++) {
+        struct tls_settings s;
+        current_settings(&c->listeners[i], &s);
+        renew(&c->listeners[i], &s, restoring);
+        tls_settings_fini(&s);
+    }
+}
+
+static void queue_renewal(struct certificates *c)
+{
+    mutex_lock(&c->mutex);
+    if (c->pool && !c->queued) {
+        c->queued = true;
+        node_pool_run(c->pool, &c->job);
+    }
+    mutex_unlock(&c->mutex);
+}
+
+static void timer_cb(struct node_timer *timer)
+{
+    struct certificates *c = LIST_ENTRY(timer, struct certificates, timer);
+    queue_renewal(c);
+    node_timer_start(c->loop, timer, WATCH_MS);
+}
+
+static void start_cb(struct node_task *task)
+{
+    timer_cb(&LIST_ENTRY(task, struct certificates, start)->timer);
+}
+
+static void set_pool(struct certificates *c, struct node_pool *pool)
+{
+    mutex_lock(&c->mutex);
+    c->pool = pool;
+    mutex_unlock(&c->mutex);
+}
+
+void certificates_watch(struct tls_provider *p, struct node_loop *loop)
+{
+    struct certificates *c = certificates_of(p);
+    if (!c)
+        return;
+    c->loop = loop;
+    set_pool(c, node_pool_create(node_loop_node(loop), "tls", 1));
+    node_loop_post(loop, &c->start);
+}
+
+void certificates_stop(struct tls_provider *p)
+{
+    if (p)
+        set_pool(certificates_of(p), NULL);
+}
+
+// ---- the provider
+
+static struct node_tls *find(struct tls_provider *p, const char *listener)
+{
+    struct certificates *c = certificates_of(p);
+    for (unsigned i = 0; i < c->count; i++)
+        if (strcmp(c->listeners[i].use.listener, listener) == 0)
+            return &c->listeners[i];
+    return NULL;
+}
+
+// As in Kafka, a bad file fails a request only if that changes the listener's keys.
+static int validate_listener(struct node_tls *t, const struct config_values *before,
+                             const struct config_values *after, struct errmsg *msg)
+{
+    struct tls_settings now, next;
+    struct tls_context *trial = NULL;
+    tls_settings_init(&now, &t->use, before);
+    tls_settings_init(&next, &t->use, after);
+    int err = 0;
+    if (tls_settings_fingerprint(&now) != tls_settings_fingerprint(&next)) {
+        err = tls_settings_read_stores(&next, msg);
+        err = err ? err : make_checked(t, &next, true, &trial, msg);
+    }
+    if (err)
+        err_prefix(msg, "listener %s", t->use.listener);
+    tls_context_unref(trial);
+    tls_settings_fini(&next);
+    tls_settings_fini(&now);
+    return err;
+}
+
+static int validate(struct tls_provider *p, const struct config_values *before,
+                    const struct config_values *after, struct errmsg *msg)
+{
+    struct certificates *c = certificates_of(p);
+    int err = 0;
+    for (unsigned i = 0; !err && i < c->count; i++)
+        err = validate_listener(&c->listeners[i], before, after, msg);
+    return err;
+}
+
+static void configure(struct tls_provider *p, struct config_values *dynamic)
+{
+    struct certificates *c = certificates_of(p);
+    mutex_lock(&c->mutex);
+    config_values_fini(&c->dynamic);
+    c->dynamic = *dynamic;
+    c->restoring |= !c->configured && dynamic->count > 0;
+    c->configured = true;
+    mutex_unlock(&c->mutex);
+    queue_renewal(c);
+}
+
+static bool status(struct tls_provider *p, unsigned index, struct tls_status *out)
+{
+    struct certificates *c = certificates_of(p);
+    if (index >= c->count)
+        return false;
+    mutex_lock(&c->mutex);
+    *out = c->listeners[index].status;
+    mutex_unlock(&c->mutex);
+    return true;
+}
+
+int certificates_load(const struct server_config *config, struct log_sink *log, struct tls_provider **out,
+                      struct errmsg *msg)
+{
+    struct certificates *c = mem_alloc(sizeof *c);
+    *c = (struct certificates){.provider = {find, validate, configure, status},
+                               .log = log,
+                               .listeners = mem_calloc(config->listeners_count + 1, sizeof *c->listeners),
+                               .start.run = start_cb,
+                               .timer.fire = timer_cb,
+                               .job.work = renew_all};
+    mutex_init(&c->mutex);
+    config_values_init(&c->dynamic);
+    const char *to_controllers = config->controller_listener_names[0];
+    int err = 0;
+    for (uint32_t i = 0; !err && i < config->listeners_count; i++) {
+        const struct config_endpoint *e = &config->listeners[i];
+        bool dials = slice_equal_str(e->name, to_controllers) ||
+                     slice_equal_str(e->name, config->inter_broker_listener);
+        err = add_listener(c,
+                           (struct tls_use){&config->values, (const char *)e->name.data, e->security,
+                                            .accepts = true, .dials = dials},
+                           msg);
+    }
+    if (!err && !server_config_listener(config, to_controllers))
+        err = add_listener(
+            c, (struct tls_use){&config->values, to_controllers, config->controller_security, .dials = true},
+            msg);
+    *out = !err && c->count > 0 ? &c->provider : NULL;
+    if (!*out)
+        certificates_free(&c->provider);
+    return err;
+}
+
+void certificates_free(struct tls_provider *p)
+{
+    struct certificates *c = certificates_of(p);
+    if (!c)
+        return;
+    for (unsigned i = 0; i < c->count; i++) {
+        tls_context_unref(c->listeners[i].context);
+        mapping_rules_free(c->listeners[i].rules);
+    }
+    config_values_fini(&c->dynamic);
+    mutex_fini(&c->mutex);
+    mem_free(c->listeners);
+    mem_free(c);
+}
+
+// ---- connections
+
+SSL *certificates_session(struct node_tls *tls, const char *host)
+{
+    struct tls_context *context = acquire_context(tls);
+    SSL *session = host ? tls_context_connect(context, host) : tls_context_accept(context);
+    tls_context_unref(context);
+    return session;
+}
+
+const struct mapping_rules *certificates_rules(const struct node_tls *tls)
+{
+    return tls->rules;
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// An OpenSSL context made from the ssl.* keys: certificate, trusted authorities, protocols and ciphers.
+#ifndef KRAFT_NET_TLS_CONTEXT_H
+#define KRAFT_NET_TLS_CONTEXT_H
+
+#include "net/tls/settings.h"
+#include "net/tls/openssl.h"
+
+struct tls_context; // immutable and counted; any thread may use it
+
+// The stores of `s` must have been read. ERR_INVALID with the reason.
+int tls_context_create(const struct tls_settings *s, struct tls_context **out, struct errmsg *msg);
+struct tls_context *tls_context_ref(struct tls_context *c);
+void tls_context_unref(struct tls_context *c); // NULL allowed
+
+X509 *tls_context_certificate(const struct tls_context *c); // borrowed; NULL without a key store
+// Sessions may outlive their context. NULL: out of memory, or `host` is not a valid name.
+SSL *tls_context_accept(const struct tls_context *c);
+SSL *tls_context_connect(const struct tls_context *c, const char *host); // `host` NULL: any name is accepted
+
+// Why the last OpenSSL call of this thread failed, as constant text. `session` may be NULL.
+const char *tls_failure(const SSL *session);
+
+#endif
