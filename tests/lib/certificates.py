@@ -20,7 +20,6 @@ rand_serial = yes
 unique_subject = no
 default_md = sha256
 copy_extensions = copy
-preserve = yes
 policy = anything
 x509_extensions = identifiers
 [anything]
@@ -90,7 +89,7 @@ class Authority:
         added = [word for e in [*extensions, *([f'subjectAltName={names}'] if names else [])] for word in ('-addext', e)]
         openssl('req', '-new', '-newkey', *key, '-noenc', '-utf8', '-subj', subject if subject.startswith('/') else f'/CN={subject}', *added,
                 '-keyout', made.key, '-out', f'{made.stem}.csr')
-        openssl('ca', '-batch', '-notext', '-config', 'signing.cnf', '-cert', self.cert, '-keyfile', self.key, '-in', f'{made.stem}.csr', '-out', made.cert,
+        openssl('ca', '-batch', '-notext', '-preserveDN', '-config', 'signing.cnf', '-cert', self.cert, '-keyfile', self.key, '-in', f'{made.stem}.csr', '-out', made.cert,
                 '-startdate', '20200101000000Z', *(('-enddate', '20210101000000Z') if expired else ('-days', 30)), cwd=self.directory)
         if self.parent:
             install(made.cert, made.cert, self.cert)
@@ -108,11 +107,12 @@ class Authority:
         return context
 
 
+def der(tag, body):
+    return struct.pack('>BBH', tag, 0x82, len(body)) + body
+
+
 def jks(password, trusted=(), key=None, chain=(), key_password=None):
     """The bytes of a Java key store. Certificates and the PKCS#8 key are given in DER."""
-    def der(tag, body):
-        return struct.pack('>BBH', tag, 0x82, len(body)) + body
-
     def sized(data):
         return struct.pack('>I', len(data)) + data
 
