@@ -165,7 +165,12 @@ static struct refusal apply(struct controller *c, int8_t type, const wish *w, st
         struct slice now = value_of(e, w->name);
         if (slice_is_null(now))
             now = slice_is_null(info.value) ? SLICE_LIT("") : info.value;
-        set(e, w->name, change_list(c, now, w->value, w->config_operation == OP_APPEND));
+        struct slice changed = change_list(c, now, w->value, w->config_operation == OP_APPEND);
+        if (changed.len > INT16_MAX) // the longest string that a record holds
+            return controller__refuse(c, KE_INVALID_CONFIG,
+                                      "'" SLICE_FMT "' would exceed %d bytes: remove some elements first.",
+                                      SLICE_ARG(w->name), INT16_MAX);
+        set(e, w->name, changed);
         return NO_REFUSAL;
     }
     default:

@@ -128,3 +128,10 @@ def test_client_metrics_configs_have_no_default_synonym(shared_node):
     resource = {"resourceType": CLIENT_METRICS, "resourceName": "cm", "configurationKeys": None}
     answer = call(shared_node.port, "DescribeConfigs", 2, {"resources": [resource], "includeSynonyms": True})
     assert [s["value"] for c in answer["results"][0]["configs"] for s in c["synonyms"]] == ["org"]
+
+
+def test_a_list_cannot_grow_beyond_what_a_record_holds(cluster):
+    node = cluster.single()
+    for element, error in ("a" * 32765, 0), ("bb", wire.INVALID_CONFIG), ("b", 0):
+        assert alter(node.port, (CLIENT_METRICS, "cm", "metrics", APPEND, element)) == {CLIENT_METRICS: error}
+    node.stop()
