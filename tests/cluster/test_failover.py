@@ -134,3 +134,13 @@ def test_sigterm_at_any_point_of_the_start_is_an_orderly_stop(cluster):
             process.terminate()
             log = process.stderr.read()
         assert process.returncode == 0, log
+
+
+def test_reconnecting_to_the_same_controller_is_logged_only_after_a_warning(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    brokers.create_topic('before', [[11]])
+    brokers.controllers[0].kill()
+    brokers.controllers[0].start()
+    brokers.create_topic('after', [[11]])
+    log = brokers[11].log_tail(1000)
+    assert 1 <= log.count('found the active controller channel=forward') <= 1 + log.count('looking for another channel=forward')

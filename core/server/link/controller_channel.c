@@ -47,6 +47,7 @@ struct controller_channel {
     unsigned next;                                           // which to ask next
     struct controller_endpoint at;                           // the one dialed or connected
     node_id active;                                          // last seen active controller; -1 none
+    node_id logged;                                          // the controller last logged as found; -1 none
     enum channel_state state;                                // see above
     struct peer_line line;                                   // to `at`
     struct node_timer timer;                                 // ends PAUSED
@@ -235,11 +236,11 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
         dial(ch, active);
         return;
     }
-    if (ch->active != active->id)
+    if (ch->logged != active->id)
         log_info(ch->log, "channel", "found the active controller",
                  "channel=%s controller=%d host=%s port=%u", ch->name, active->id, active->host,
                  active->port);
-    ch->active = active->id;
+    ch->active = ch->logged = active->id;
     ch->at.id = active->id;
     try_next(ch, active->id); // should this connection merely break
     ch->state = CH_READY;
@@ -319,9 +320,11 @@ static void line_ready(struct peer_line *l)
 static void line_lost(struct peer_line *l, int err, bool was_ready)
 {
     struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
-    if (err == ERR_TIMEOUT)
+    if (err == ERR_TIMEOUT) {
         log_warn(ch->log, "channel", "controller does not answer, looking for another",
                  "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
+        ch->logged = -1;
+    }
     channel_lost(ch);
 }
 
@@ -365,7 +368,7 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->data = opts->data;
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
-    ch->active = -1;
+    ch->active = ch->logged = -1;
     ch->answer_timeout_ms = opts->answer_timeout_ms;
     peer_line_init(&ch->line, &(struct peer_line_opts){.loop = opts->loop,
                                                        .security = opts->security,
