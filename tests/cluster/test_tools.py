@@ -339,3 +339,12 @@ def test_trim_moves_the_start_of_a_partition(shared_node):
 def test_electing_where_all_is_well_changes_nothing(shared_node):
     admin(shared_node, 'topics', 'create', '--topic', 'led')
     assert admin_json(shared_node, 'topics', 'elect', '--topic', 'led') == []
+
+
+def test_deleting_an_internal_topic_warns_of_what_is_lost(cluster):
+    node = cluster.single()
+    for topic, warns in ('__consumer_offsets', True), ('__other', False):
+        admin(node, 'topics', 'create', '--topic', topic)
+        done = admin(node, 'topics', 'delete', '--topic', topic)
+        assert done.stdout == f'deleted topic {topic}\n'
+        assert ('committed offsets' in done.stderr) == warns

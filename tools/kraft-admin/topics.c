@@ -158,6 +158,23 @@ static int topics_create(struct admin *a)
 
 // ---- delete
 
+static void warn_if_internal(struct admin *a, struct slice topic)
+{
+    static const struct {
+        const char *topic, *loss;
+    } internal[] = {
+        {TOPIC_CONSUMER_OFFSETS,
+         "all groups lost their committed offsets and will restart at auto.offset.reset"},
+        {TOPIC_TRANSACTION_STATE, "all transactional ids are lost, and open transactions block "
+                                  "read_committed consumers until you abort them"},
+        {TOPIC_SHARE_GROUP_STATE, "all share groups lost their delivery state"},
+    };
+    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
+        if (slice_equal_str(topic, internal[i].topic))
+            (void)admin_refused(a, "warning: %s was an internal topic: %s", internal[i].topic,
+                                internal[i].loss);
+}
+
 static int topics_delete(struct admin *a)
 {
     struct kp_delete_topics_request q;
@@ -190,6 +207,7 @@ static int topics_delete(struct admin *a)
             status = admin_refusal(a, t->name, t->error_code, t->error_message);
             continue;
         }
+        warn_if_internal(a, t->name);
         json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
     }
     static const struct view view = {.line = "deleted topic {topic}"};
