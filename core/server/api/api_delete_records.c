@@ -6,6 +6,7 @@
 // Unlike in Kafka, an acknowledged deletion is durable: the leader writes its log start checkpoint before it
 // answers, followers write theirs before they report the new start, and the ISR must have its minimum size,
 // because below that a replica outside the ISR may become the next leader.
+#include "core/base/hmap.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
@@ -86,14 +87,16 @@ static void look_again(struct node_timer *t)
 static void persist(struct node_job *j)
 {
     struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
+    struct hmap by_dir; // the latest part in each directory
+    hmap_init(&by_dir, HMAP_U64);
     for (int32_t i = 0; i < op->parts_count; i++) {
         struct delete_part *part = &op->parts[i];
-        const struct delete_part *first = op->parts;
-        while (first < part && first->partition->dir != part->partition->dir) {
-            first++;
-        }
-        part->disk_error = first < part ? first->disk_error : partition_persist_log_start(part->partition);
+        const struct delete_part *earlier =
+            hmap_put_u64(&by_dir, (uintptr_t)atomic_load(&part->partition->dir), part);
+        part->disk_error =
+            earlier != NULL ? earlier->disk_error : partition_persist_log_start(part->partition);
     }
+    hmap_fini(&by_dir);
 }
 
 static void persist_cb(struct node_job *j)
