@@ -86,6 +86,7 @@ struct partition_assignment {
     leader_epoch epoch;        // leader epoch
     int32_t partition_epoch;   // partition epoch
     bool recovering;           // LeaderRecoveryState is RECOVERING
+    bool others_in_elr;        // another broker is an eligible leader replica
     const broker_id *replicas; // preferred first
     int32_t replicas_count;    // number of them
     const broker_id *isr;      // committed ISR

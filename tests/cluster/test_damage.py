@@ -256,3 +256,15 @@ def test_junk_beside_the_partitions_is_left_alone(prepared):
     start_and_check(prepared, 'junk')
     assert os.path.isdir(os.path.join(n.data, 'lost+found'))
     assert os.path.exists(os.path.join(n.data, 'data-0', 'notes.txt'))
+
+
+@pytest.mark.parametrize('how', ['clean', 'killed'])
+def test_the_log_starts_after_segments_that_were_deleted_by_hand(prepared, how):
+    prepared.restore(how)
+    folder = os.path.join(prepared.node.data, 'data-0')
+    first, second, *_ = sorted(name for name in os.listdir(folder) if name.endswith('.log'))
+    remove(os.path.join(folder, first))
+    with wire.Client(prepared.node.start().port) as c:
+        start = c.list_offset('data', -2)[2]
+        assert start == int(second.removesuffix('.log'))
+        assert value(start) in c.fetch('data', start)[2][0][3]

@@ -180,16 +180,10 @@ bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack)
 }
 
 // Whether another replica is known to hold every committed record.
-static bool has_successor(struct broker *b, const struct partition *p)
+static bool has_successor(const struct partition *p)
 {
-    bool found = p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
-    const struct image *image = broker_image(b);
-    const struct image_partition *assigned = image_partition(image, p->topic_id, p->index);
-    for (int32_t i = 0; assigned != NULL && i < assigned->elr_count; i++) {
-        found |= partition_elr(assigned)[i] != p->state.self;
-    }
-    image_unref(image);
-    return found;
+    return p->others_in_elr ||
+           p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
 }
 
 // A replica that lost records must not stay in the ISR: as leader it would make the others truncate theirs.
@@ -197,7 +191,7 @@ static bool has_successor(struct broker *b, const struct partition *p)
 static void leave_isr(struct partition *p)
 {
     struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL || !has_successor(b, p)) {
+    if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL || !has_successor(p)) {
         if (p->state.role == REPLICA_LEADER) {
             p->lost_end = 0; // nobody is known to have more
         }
@@ -233,6 +227,20 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     return 0;
 }
 
+// The oldest segments may have been deleted while the broker was stopped.
+static void adopt_log_start(struct partition *p)
+{
+    log_offset start = plog_start_offset(p->log);
+    if (start > p->state.log_start && p->manager != NULL) {
+        log_warn(p->manager->broker->log, "log", "the oldest segments are missing, the log starts after them",
+                 "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index,
+                 (long long)p->state.log_start, (long long)start);
+    }
+    if (partition_state_log_start(&p->state, start)) {
+        plog_set_high_watermark(p->log, p->state.high_watermark);
+    }
+}
+
 static int16_t load(struct partition *p)
 {
     struct errmsg why = {.text = ""};
@@ -242,6 +250,9 @@ static int16_t load(struct partition *p)
     }
     if (err == ERR_CORRUPT) {
         err = load_damaged(p, &why);
+    }
+    if (err == 0 && partition_needs_load(p)) {
+        adopt_log_start(p);
     }
     if (err != 0 && p->load_error == KE_NONE && p->manager != NULL) {
         log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
@@ -322,6 +333,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     log_offset before = p->state.high_watermark;
     bool leads_on = p->state.role == REPLICA_LEADER && a->epoch - 1 == p->state.epoch;
     enum partition_change change = partition_state_apply(&p->state, a, now);
+    p->others_in_elr = a->others_in_elr;
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
     }

@@ -37,6 +37,7 @@ struct partition {
     bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
     bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
+    bool others_in_elr;          // as of the assignment in `state`; the published image may be older
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened

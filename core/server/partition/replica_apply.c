@@ -383,6 +383,25 @@ static void report_if_unassigned(struct broker *b, struct partition *p, const st
     }
 }
 
+// When one image changes both min.insync.replicas and the assignment, the higher minimum must hold in
+// between. Otherwise the leader could commit records that an eligible leader replica lacks.
+static void raise_min_isr(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p != NULL && rules_for(a, d->topic)->min_isr > p->rules->min_isr) { // only this thread sets the rules
+        step_begin(a, p->dir);
+        partition_set_rules(p, a->rules, node_wall(a->m->broker->node), &a->wl);
+        (void)step_end(a);
+    }
+    partition_unref(p);
+}
+
+static bool has_others_in_elr(const struct image_partition *p, broker_id self)
+{
+    return p->elr_count > 1 || (p->elr_count == 1 && partition_elr(p)[0] != self);
+}
+
 static void follow(struct applying *a, const struct delta_partition *d)
 {
     struct replica_manager *m = a->m;
@@ -399,6 +418,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .epoch = d->after->epoch,
                                       .partition_epoch = d->after->partition_epoch,
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
+                                      .others_in_elr = has_others_in_elr(d->after, m->broker->settings.id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,
                                       .isr = partition_isr(d->after),
@@ -484,6 +504,9 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_read_settings(m, image);
     }
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
+    if (delta->configs_count > 0) {
+        apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
+    }
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

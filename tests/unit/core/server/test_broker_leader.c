@@ -470,6 +470,68 @@ static void a_damaged_leader_does_not_serve_when_elected_again(void **state)
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
 }
 
+static void lead_alone(struct record_list *l, int32_t eligible_count)
+{
+    static int32_t isr[] = {1}, elr[] = {FOLLOWER};
+    struct kp_partition_change_record *p = elect(l, 1);
+    p->isr = isr;
+    p->isr_count = 1;
+    p->eligible_leader_replicas = elr;
+    p->eligible_leader_replicas_count = eligible_count;
+}
+
+static void lead_with_an_eligible_replica(struct record_list *l)
+{
+    lead_alone(l, 1);
+}
+
+static void elect_uncleanly(struct record_list *l)
+{
+    (void)elect(l, LEADER_NONE);
+    lead_alone(l, 0);
+}
+
+static void a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election(void **state)
+{
+    restart_with_damage();
+    fixture_change(&f, hand_over);
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
+    fixture_change(&f, lead_with_an_eligible_replica);
+    assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
+    fixture_change(&f, elect_uncleanly);
+    assert_int_equal(try_produce(), KE_NONE);
+}
+
+static void set_min_isr(struct record_list *l, const char *value)
+{
+    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    c->resource_type = CONFIG_RESOURCE_TOPIC;
+    c->resource_name = SLICE_LIT(TOPIC);
+    c->name = SLICE_LIT("min.insync.replicas");
+    c->value = slice_str(value);
+}
+
+static void raise_min_isr_and_shrink(struct record_list *l)
+{
+    set_min_isr(l, "2");
+    lead_with_an_eligible_replica(l);
+}
+
+static void hand_over_and_lower_min_isr(struct record_list *l)
+{
+    hand_over(l);
+    set_min_isr(l, "1");
+}
+
+static void a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks(void **state)
+{
+    produce(0, 1);
+    fixture_change(&f, raise_min_isr_and_shrink);
+    assert_int_equal(partition(0)->state.high_watermark, 0);
+    fixture_change(&f, hand_over_and_lower_min_isr);
+    assert_int_equal(partition(0)->state.high_watermark, 0);
+}
+
 #define LEADER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -494,6 +556,8 @@ int main(void)
         LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
+        LEADER_TEST(a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election),
+        LEADER_TEST(a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
         LEADER_TEST(a_repeated_batch_is_answered_with_its_stored_time),
     };
