@@ -98,6 +98,7 @@ void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t
     int32_t coordinator_epoch;
     if (!plog__marker(batch, size, &commit, &coordinator_epoch))
         return;
+    producer_states_prune(p, plog__load(&log->watermark));
     log_offset first, stable = producer_states_stable_after(p, b.producer_id, b.last_offset);
     if (producer_states_marker(p, &b, commit, coordinator_epoch, &first) && !commit && aborted)
         txn_index_add(aborted, &(struct txn_index_entry){b.producer_id, first, b.last_offset, stable});

@@ -25,12 +25,25 @@ struct aborted_search {
     unsigned count, cap;
 };
 
+static unsigned first_ending_from(const struct txn_index *t, log_offset offset)
+{
+    unsigned low = 0;
+    for (unsigned high = t->count; low < high;) {
+        unsigned middle = low + (high - low) / 2;
+        if (t->list[middle].last_offset < offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 // Adds what overlaps; false when nothing later can.
 static bool search_index(struct aborted_search *a, const struct txn_index *t)
 {
-    for (unsigned i = 0; i < t->count; i++) {
+    for (unsigned i = first_ending_from(t, a->from); i < t->count; i++) {
         const struct txn_index_entry *e = &t->list[i];
-        if (e->last_offset >= a->from && e->first_offset < a->to) {
+        if (e->first_offset < a->to) {
             if (a->count == a->cap) {
                 a->cap = a->cap ? a->cap * 2 : 4;
                 a->out = mem_realloc(a->out, a->cap * sizeof(*a->out));

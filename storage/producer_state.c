@@ -3,12 +3,25 @@
 #include "storage/producer_state.h"
 #include "core/base/assert.h"
 #include "core/base/hmap.h"
+#include "core/base/list.h"
 #include "core/base/mem.h"
 
 struct producer_slot {
     struct producer_entry e; // first: the public part
     unsigned index;          // in `list`
+    struct list_node open;   // in the list of open transactions
 };
+
+// A producer whose first batch of a transaction awaits the coordinator's confirmation.
+struct verification {
+    producer_guard guard;
+    time_ms started;
+    int32_t lowest_sequence; // seen in `epoch`; a later batch must not overtake one that has to be retried
+    int16_t epoch;
+    bool bumps_epoch; // transaction version 2
+};
+
+#define DECIDED_PRUNE_MIN 256
 
 // A transaction that was decided by a marker which may not have reached the high watermark yet.
 struct decided_txn {
@@ -20,7 +33,9 @@ struct producer_states {
     struct hmap by_id;           // producer id -> struct producer_slot
     struct producer_slot **list; // the same in an array; order changes when one is removed
     unsigned count, cap;         // used, room
-    unsigned open;               // entries with an open transaction
+    struct list open;            // slots with an open transaction, by first offset
+    struct hmap verifications;   // producer id -> struct verification
+    producer_guard last_guard;
     struct decided_txn *decided; // in order of their markers
     unsigned decided_count, decided_cap;
     log_offset end; // everything below is in the state
@@ -30,7 +45,17 @@ struct producer_states *producer_states_new(void)
 {
     struct producer_states *p = mem_zalloc(sizeof(*p));
     hmap_init_for_peers(&p->by_id, HMAP_U64);
+    hmap_init_for_peers(&p->verifications, HMAP_U64);
+    list_init(&p->open);
     return p;
+}
+
+static void drop_verifications(struct producer_states *p, time_ms started_until)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&p->verifications, &at));)
+        if (((struct verification *)slot->value)->started <= started_until)
+            mem_free(hmap_remove_u64(&p->verifications, slot->key.u64));
 }
 
 void producer_states_clear(struct producer_states *p)
@@ -39,7 +64,9 @@ void producer_states_clear(struct producer_states *p)
         mem_free(p->list[i]);
     hmap_fini(&p->by_id);
     hmap_init_for_peers(&p->by_id, HMAP_U64);
-    p->count = p->open = p->decided_count = 0;
+    drop_verifications(p, INT64_MAX);
+    list_init(&p->open);
+    p->count = p->decided_count = 0;
     p->end = 0;
 }
 
@@ -49,6 +76,7 @@ void producer_states_free(struct producer_states *p)
         return;
     producer_states_clear(p);
     hmap_fini(&p->by_id);
+    hmap_fini(&p->verifications);
     mem_free(p->list);
     mem_free(p->decided);
     mem_free(p);
@@ -87,8 +115,7 @@ static void forget(struct producer_states *p, struct producer_slot *s)
     struct producer_slot *last = p->list[--p->count];
     p->list[s->index] = last;
     last->index = s->index;
-    if (s->e.txn_first_offset >= 0)
-        p->open--;
+    list_remove(&s->open);
     (void)hmap_remove_u64(&p->by_id, (uint64_t)s->e.producer_id);
     mem_free(s);
 }
@@ -107,6 +134,7 @@ const struct producer_entry *producer_states_at(const struct producer_states *p,
 unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
 {
     unsigned gone = 0;
+    drop_verifications(p, now - expiration_ms);
     for (unsigned i = 0; i < p->count;) {
         const struct producer_entry *e = &p->list[i]->e;
         if (e->txn_first_offset < 0 && now - e->last_timestamp >= expiration_ms) {
@@ -188,6 +216,18 @@ static void set_epoch(struct producer_entry *e, int16_t epoch)
     }
 }
 
+static void open_transaction(struct producer_states *p, struct producer_entry *e, log_offset first)
+{
+    struct list_node *link = &LIST_ENTRY(e, struct producer_slot, e)->open;
+    list_remove(link); // a snapshot may name a producer twice
+    struct list_node *before = p->open.head.prev;
+    while (before != &p->open.head &&
+           LIST_ENTRY(before, struct producer_slot, open)->e.txn_first_offset > first)
+        before = before->prev;
+    list_insert_between(link, before, before->next);
+    e->txn_first_offset = first;
+}
+
 void producer_states_append(struct producer_states *p, const struct producer_batch *b)
 {
     if (b->producer_id < 0)
@@ -205,10 +245,10 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
         .timestamp = b->max_timestamp,
     };
     e->last_timestamp = b->max_timestamp;
-    if (b->transactional && e->txn_first_offset < 0) {
-        e->txn_first_offset = b->base_offset;
-        p->open++;
-    }
+    if (b->transactional && e->txn_first_offset < 0)
+        open_transaction(p, e, b->base_offset);
+    if (b->transactional)
+        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
 }
 
 void producer_states_restore(struct producer_states *p, int64_t producer_id, int16_t epoch,
@@ -222,10 +262,8 @@ void producer_states_restore(struct producer_states *p, int64_t producer_id, int
     }
     e->last_timestamp = last->timestamp;
     e->coordinator_epoch = coordinator_epoch;
-    if (txn_first_offset >= 0) {
-        e->txn_first_offset = txn_first_offset;
-        p->open++;
-    }
+    if (txn_first_offset >= 0)
+        open_transaction(p, e, txn_first_offset);
 }
 
 // ---- transactions -----------------------------------------------------------------------------------------
@@ -239,11 +277,15 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     set_epoch(e, b->producer_epoch);
     e->coordinator_epoch = coordinator_epoch;
     e->last_timestamp = b->max_timestamp;
+    // In version 2 the next transaction has the marker's epoch, and its verification may have begun.
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))
+        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
     if (e->txn_first_offset < 0)
         return false;
     *txn_first = e->txn_first_offset;
     e->txn_first_offset = -1;
-    p->open--;
+    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->open);
     if (p->decided_count == p->decided_cap) {
         p->decided_cap = p->decided_cap ? p->decided_cap * 2 : 4;
         p->decided = mem_realloc(p->decided, p->decided_cap * sizeof(*p->decided));
@@ -254,16 +296,13 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
 
 static log_offset first_open_but(const struct producer_states *p, int64_t except)
 {
-    log_offset first = -1;
-    if (p->open == 0)
-        return -1;
-    for (unsigned i = 0; i < p->count; i++) {
-        const struct producer_entry *e = &p->list[i]->e;
-        if (e->txn_first_offset >= 0 && e->producer_id != except &&
-            (first < 0 || e->txn_first_offset < first))
-            first = e->txn_first_offset;
+    LIST_FOR_EACH(it, &p->open)
+    {
+        const struct producer_entry *e = &LIST_ENTRY(it, struct producer_slot, open)->e;
+        if (e->producer_id != except)
+            return e->txn_first_offset;
     }
-    return first;
+    return -1;
 }
 
 log_offset producer_states_first_open(const struct producer_states *p)
@@ -299,4 +338,77 @@ log_offset producer_states_first_unstable(struct producer_states *p, log_offset 
     }
     p->decided_count = kept;
     return first;
+}
+
+void producer_states_prune(struct producer_states *p, log_offset high_watermark)
+{
+    if (p->decided_count >= DECIDED_PRUNE_MIN && p->decided[p->decided_count / 2].last < high_watermark)
+        (void)producer_states_first_unstable(p, high_watermark);
+}
+
+// ---- what a leader checks of transactions
+
+enum producer_verdict producer_states_check_guard(const struct producer_states *p, int64_t producer_id,
+                                                  int16_t epoch, producer_guard guard)
+{
+    const struct producer_entry *e = producer_states_find(p, producer_id);
+    if (e && epoch < e->producer_epoch)
+        return PRODUCER_FENCED;
+    if (guard == PRODUCER_GUARD_WAIVED || (e && e->txn_first_offset >= 0 && epoch == e->producer_epoch))
+        return PRODUCER_OK;
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)producer_id);
+    return v && v->guard == guard ? PRODUCER_OK : PRODUCER_UNVERIFIED;
+}
+
+enum producer_verdict producer_states_guard(struct producer_states *p, const struct producer_batch *b,
+                                            bool bumps_epoch, time_ms now, producer_guard *guard)
+{
+    *guard = PRODUCER_GUARD_NONE;
+    enum producer_verdict verdict = producer_states_check_guard(p, b->producer_id, b->producer_epoch, *guard);
+    if (verdict != PRODUCER_UNVERIFIED)
+        return verdict;
+    struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (!v) {
+        v = mem_alloc(sizeof *v);
+        *v = (struct verification){++p->last_guard, now, b->base_sequence, b->producer_epoch, bumps_epoch};
+        (void)hmap_put_u64(&p->verifications, (uint64_t)b->producer_id, v);
+    } else if (b->producer_epoch > v->epoch ||
+               (b->producer_epoch == v->epoch && b->base_sequence < v->lowest_sequence)) {
+        v->epoch = b->producer_epoch;
+        v->lowest_sequence = b->base_sequence;
+    }
+    *guard = v->guard;
+    return PRODUCER_OK;
+}
+
+enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
+                                            producer_guard guard, struct producer_duplicate *dup)
+{
+    enum producer_verdict verdict = producer_states_check(p, b, dup);
+    if (verdict == PRODUCER_DUPLICATE || verdict == PRODUCER_FENCED)
+        return verdict;
+    if (b->transactional &&
+        producer_states_check_guard(p, b->producer_id, b->producer_epoch, guard) != PRODUCER_OK)
+        return PRODUCER_UNVERIFIED;
+    if (verdict != PRODUCER_OK || (list_is_empty(&p->open) && hmap_count(&p->verifications) == 0))
+        return verdict;
+    const struct producer_entry *e = producer_states_find(p, b->producer_id);
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (v && (b->base_sequence > v->lowest_sequence || (v->bumps_epoch && !e && b->base_sequence != 0)))
+        return PRODUCER_OUT_OF_ORDER;
+    return !b->transactional && e && e->txn_first_offset >= 0 ? PRODUCER_IN_TXN : PRODUCER_OK;
+}
+
+enum producer_verdict producer_states_check_marker(const struct producer_states *p,
+                                                   const struct txn_marker *marker)
+{
+    const struct producer_entry *e = producer_states_find(p, marker->producer_id);
+    if (!e)
+        return PRODUCER_OK;
+    // A late copy of the previous transaction's marker must not end the open one (KIP-1228).
+    bool late = marker->bumps_epoch && marker->producer_epoch == e->producer_epoch &&
+                e->txn_first_offset >= 0 && marker->producer_epoch != INT16_MAX;
+    if (late || marker->producer_epoch < e->producer_epoch)
+        return PRODUCER_FENCED;
+    return marker->coordinator_epoch < e->coordinator_epoch ? PRODUCER_OLD_MARKER : PRODUCER_OK;
 }

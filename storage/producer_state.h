@@ -9,6 +9,7 @@
 #include "core/base/err.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
+#include "core/record/marker.h"
 
 #define PRODUCER_BATCHES 5 // batches remembered per producer: the most that a client may have in flight
 
@@ -31,6 +32,9 @@ enum producer_verdict {
     PRODUCER_OUT_OF_ORDER, // OUT_OF_ORDER_SEQUENCE_NUMBER: a gap, or a retry that is older than what is
                            // remembered
     PRODUCER_FENCED,       // INVALID_PRODUCER_EPOCH: a newer epoch was seen
+    PRODUCER_UNVERIFIED,   // it would open a transaction that the coordinator has not confirmed
+    PRODUCER_IN_TXN,       // INVALID_TXN_STATE: a plain batch inside an open transaction
+    PRODUCER_OLD_MARKER,   // TRANSACTION_COORDINATOR_FENCED: a newer coordinator was seen
 };
 struct producer_duplicate {
     log_offset base_offset; // of the stored batch
@@ -62,6 +66,25 @@ void producer_states_clear(struct producer_states *p); // forgets all; map end o
 // May a client's batch be appended? `dup` is filled in for PRODUCER_DUPLICATE.
 enum producer_verdict producer_states_check(const struct producer_states *p, const struct producer_batch *b,
                                             struct producer_duplicate *dup);
+
+// Verification (KIP-890). The leader asks the coordinator before it opens a transaction. A guard, taken
+// before asking, proves at the append that no marker has ended the transaction in between.
+typedef uint64_t producer_guard;
+#define PRODUCER_GUARD_NONE 0            // valid only while the transaction is open in this partition
+#define PRODUCER_GUARD_WAIVED UINT64_MAX // verification is turned off
+// PRODUCER_OK or PRODUCER_FENCED. Gives PRODUCER_GUARD_NONE if there is no need to ask.
+enum producer_verdict producer_states_guard(struct producer_states *p, const struct producer_batch *b,
+                                            bool bumps_epoch, time_ms now, producer_guard *guard);
+enum producer_verdict producer_states_check_guard(const struct producer_states *p, int64_t producer_id,
+                                                  int16_t epoch, producer_guard guard);
+// producer_states_check plus the rules of transactions.
+enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
+                                            producer_guard guard, struct producer_duplicate *dup);
+enum producer_verdict producer_states_check_marker(const struct producer_states *p,
+                                                   const struct txn_marker *marker);
+// Bounds the memory of ended transactions in a log whose last stable offset nobody asks for.
+void producer_states_prune(struct producer_states *p, log_offset high_watermark);
+
 // A data batch was appended or replayed.
 void producer_states_append(struct producer_states *p, const struct producer_batch *b);
 // A transaction marker was appended or replayed. Returns true, with the transaction's first offset, when one

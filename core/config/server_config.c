@@ -394,7 +394,6 @@ static void make_rest(struct server_config *c)
     c->fetch_sessions_max = (int32_t)config__long(c, "max.incremental.fetch.session.cache.slots");
     c->request_partitions_max = (int32_t)config__long(c, "max.request.partition.size.limit");
 
-    c->producer_id_expiration_ms = (int32_t)config__long(c, "producer.id.expiration.ms");
     c->log_retention_check_ms = config__long(c, "log.retention.check.interval.ms");
     c->high_watermark_checkpoint_ms = config__long(c, "replica.high.watermark.checkpoint.interval.ms");
     c->recovery_point_checkpoint_ms = config__long(c, "log.flush.offset.checkpoint.interval.ms");

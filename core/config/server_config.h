@@ -90,7 +90,6 @@ struct server_config {
     int32_t request_partitions_max; // max.request.partition.size.limit
 
     // logs
-    int32_t producer_id_expiration_ms;    // producer.id.expiration.ms
     int64_t log_retention_check_ms;       // log.retention.check.interval.ms
     int64_t high_watermark_checkpoint_ms; // replica.high.watermark.checkpoint.interval.ms
     int64_t recovery_point_checkpoint_ms; // log.flush.offset.checkpoint.interval.ms

@@ -60,6 +60,16 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
 // Raises call->position to the group's last change of offsets.
 int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offset_query *in,
                             offset_result *out);
+// After group_fetch_offsets: replaces the offsets that an open transaction may change with an error
+// (KIP-447).
+void group_withhold_unstable(struct shard *s, struct slice group_id, offset_result *out);
+
+// Transactions. The caller checks the producer and the marker. Topics are given by name, and call->version is
+// that of TxnOffsetCommit.
+int16_t group_commit_pending(struct shard *s, struct shard_call *call, int64_t producer_id,
+                             int16_t producer_epoch, const struct kp_offset_commit_request *in,
+                             struct kp_offset_commit_response *out);
+void group_end_transaction(struct shard *s, const struct txn_marker *marker);
 
 // Administration. The describe functions take the group from `out->group_id`.
 void group_list(struct shard *s, struct shard_call *call, const struct kp_list_groups_request *in,

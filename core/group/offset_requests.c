@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// OffsetCommit, OffsetFetch and OffsetDelete: who may change or read which offsets.
+// OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete: who may change or read which offsets.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
@@ -7,6 +7,7 @@
 #include "core/security/authorize.h"
 
 #define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol
+#define TXN_MEMBER_EPOCH_FROM 6  // version of TxnOffsetCommit that knows its errors
 #define TOPIC_IDS_FROM 10        // version of OffsetCommit and OffsetFetch
 #define RECORD_OVERHEAD_BYTES 80 // upper bound for an offset record without its strings
 #define COMMIT_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 4) // of the records of one commit
@@ -46,6 +47,9 @@ static int16_t stale_epoch_error(const struct consumer_member *m)
 
 struct commit {
     const struct kp_offset_commit_request *in;
+    bool transactional; // and if so:
+    int64_t producer_id;
+    int16_t producer_epoch;
     struct accepted_offset {
         const struct image_topic *topic;
         const commit_partition *partition;
@@ -63,6 +67,8 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
     c->accepted = ARENA_ARRAY(call->arena, c->accepted, total);
     for (int32_t i = 0; i < c->in->topics_count; i++) {
         const commit_topic *asked = &c->in->topics[i];
+        if (asked->partitions_count == 0)
+            continue;
         const struct image_topic *t;
         int16_t topic_error = find_topic(s, call, ACL_READ, asked->name, asked->topic_id, &t);
         for (int32_t j = 0; j < asked->partitions_count; j++) {
@@ -81,14 +87,17 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
     }
 }
 
-static int16_t check_classic_committer(struct classic_group *c, const struct kp_offset_commit_request *in)
+static int16_t check_classic_committer(struct classic_group *c, const struct commit *commit)
 {
+    const struct kp_offset_commit_request *in = commit->in;
     struct member *m;
     int16_t error = roster_identify(&c->roster, in->member_id, in->group_instance_id, &m);
     if (error != KE_NONE)
         return error;
     if (in->generation_id_or_member_epoch != c->generation)
         return KE_ILLEGAL_GENERATION;
+    if (commit->transactional)
+        return KE_NONE;
     if (c->state == CLASSIC_COMPLETING)
         return KE_REBALANCE_IN_PROGRESS;
     classic_renew_session(classic_member_of(m));
@@ -103,7 +112,7 @@ static int16_t check_consumer_committer(struct consumer_group *g, const struct s
     int32_t epoch = c->in->generation_id_or_member_epoch;
     if (!m)
         return KE_UNKNOWN_MEMBER_ID;
-    if (!consumer_is_classic(m) && call->version < MEMBER_EPOCH_FROM)
+    if (!c->transactional && !consumer_is_classic(m) && call->version < MEMBER_EPOCH_FROM)
         return KE_UNSUPPORTED_VERSION;
     if (epoch > m->current.epoch)
         return stale_epoch_error(m);
@@ -123,19 +132,23 @@ static int16_t check_committer(struct group *g, const struct shard_call *call, c
 {
     if (c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g)))
         return KE_NONE; // an administrator, or a consumer that assigns partitions itself
+    if (c->transactional && c->in->generation_id_or_member_epoch < 0 && c->in->member_id.len == 0 &&
+        slice_is_null(c->in->group_instance_id))
+        return KE_NONE; // a producer that does not name its consumer
     if (!g)
-        return call->version >= MEMBER_EPOCH_FROM ? KE_GROUP_ID_NOT_FOUND : KE_ILLEGAL_GENERATION;
+        return c->transactional || call->version >= MEMBER_EPOCH_FROM ? KE_GROUP_ID_NOT_FOUND
+                                                                      : KE_ILLEGAL_GENERATION;
     if (g->consumer)
         return check_consumer_committer(g->consumer, call, c);
     if (g->classic)
-        return check_classic_committer(g->classic, c->in);
+        return check_classic_committer(g->classic, c);
     return KE_UNKNOWN_MEMBER_ID;
 }
 
-int16_t group_commit_offsets(struct shard *s, struct shard_call *call,
-                             const struct kp_offset_commit_request *in, struct kp_offset_commit_response *out)
+static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct commit c,
+                              struct kp_offset_commit_response *out)
 {
-    struct commit c = {.in = in};
+    const struct kp_offset_commit_request *in = c.in;
     screen_partitions(s, call, &c, out);
     if (c.bytes > COMMIT_BYTES_MAX)
         return KE_INVALID_COMMIT_OFFSET_SIZE;
@@ -148,6 +161,8 @@ int16_t group_commit_offsets(struct shard *s, struct shard_call *call,
     time_ms expires_at = -1;
     if (in->retention_time_ms != -1 && __builtin_add_overflow(s->wall, in->retention_time_ms, &expires_at))
         expires_at = INT64_MAX;
+    if (c.transactional)
+        journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {
@@ -158,9 +173,38 @@ int16_t group_commit_offsets(struct shard *s, struct shard_call *call,
             .expire_timestamp = expires_at,
             .topic_id = topic_id(c.accepted[i].topic),
         };
-        offsets_write(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
+        if (c.transactional)
+            offsets_write_pending(g, c.producer_id, topic_name(c.accepted[i].topic), p->partition_index,
+                                  &value);
+        else
+            offsets_write(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
     }
     return KE_NONE;
+}
+
+int16_t group_commit_offsets(struct shard *s, struct shard_call *call,
+                             const struct kp_offset_commit_request *in, struct kp_offset_commit_response *out)
+{
+    return commit_offsets(s, call, (struct commit){.in = in}, out);
+}
+
+int16_t group_commit_pending(struct shard *s, struct shard_call *call, int64_t producer_id,
+                             int16_t producer_epoch, const struct kp_offset_commit_request *in,
+                             struct kp_offset_commit_response *out)
+{
+    struct commit c = {
+        .in = in, .transactional = true, .producer_id = producer_id, .producer_epoch = producer_epoch};
+    int16_t error = commit_offsets(s, call, c, out);
+    if (call->version < TXN_MEMBER_EPOCH_FROM &&
+        (error == KE_STALE_MEMBER_EPOCH || error == KE_GROUP_ID_NOT_FOUND))
+        return KE_ILLEGAL_GENERATION;
+    return error;
+}
+
+void group_end_transaction(struct shard *s, const struct txn_marker *marker)
+{
+    journal_add_marker(&s->journal, s->wall, marker);
+    offsets_end_transaction(s, marker->producer_id, marker->commit);
 }
 
 // ---- fetch
@@ -245,6 +289,23 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
     return shard_call_is_full(call) ? KE_INVALID_REQUEST : KE_NONE;
 }
 
+void group_withhold_unstable(struct shard *s, struct slice group_id, offset_result *out)
+{
+    const struct group *g = group_find(s, group_id);
+    for (int32_t i = 0; g && !list_is_empty(&g->pending) && i < out->topics_count; i++) {
+        const fetched_topic *t = &out->topics[i];
+        const struct image_topic *by_id = image_topic(s->image, t->topic_id);
+        for (int32_t j = 0; j < t->partitions_count; j++) {
+            fetched_partition *p = &t->partitions[j];
+            if (p->error_code != KE_NONE ||
+                !offsets_are_pending(g, by_id ? topic_name(by_id) : t->name, p->partition_index))
+                continue;
+            *p = show_offset(NULL, p->partition_index, NULL);
+            p->error_code = KE_UNSTABLE_OFFSET_COMMIT;
+        }
+    }
+}
+
 // ---- delete
 
 int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
@@ -268,7 +329,8 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
             int16_t error = partition_error(topic_error, t, index);
             if (error == KE_NONE && in_use)
                 error = KE_GROUP_SUBSCRIBED_TO_TOPIC;
-            if (error == KE_NONE && offsets_find(hmap_get(&g->offsets, name), index))
+            if (error == KE_NONE &&
+                (offsets_find(hmap_get(&g->offsets, name), index) || offsets_are_pending(g, name, index)))
                 offsets_write(g, name, index, NULL);
             out->topics[i].partitions[j].error_code = error;
         }

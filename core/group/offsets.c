@@ -8,6 +8,19 @@
 #define RECORD_VERSION 4
 #define RECORD_VERSION_WITH_EXPIRY 1 // the only one that has the field
 
+// The offsets that one open transaction has sent for one group.
+struct pending_offsets {
+    struct list_node of_group, of_producer;
+    struct group *group;
+    int64_t producer_id;
+    struct hmap topics; // topic name -> struct topic_offsets
+};
+
+static struct pending_offsets *pending_at(struct list_node *of_group)
+{
+    return LIST_ENTRY(of_group, struct pending_offsets, of_group);
+}
+
 static int32_t lower_bound(const struct topic_offsets *t, partition_id partition)
 {
     int32_t low = 0;
@@ -29,13 +42,13 @@ const struct committed_offset *offsets_find(const struct topic_offsets *t, parti
     return at < t->count && t->items[at].partition == partition ? &t->items[at] : NULL;
 }
 
-static struct committed_offset *find_or_add(struct group *g, struct slice topic, partition_id partition)
+static struct committed_offset *find_or_add(struct hmap *topics, struct slice topic, partition_id partition)
 {
-    struct topic_offsets *t = hmap_get(&g->offsets, topic);
+    struct topic_offsets *t = hmap_get(topics, topic);
     if (!t) {
         t = mem_zalloc(sizeof *t);
         text_set(&t->name, topic);
-        hmap_put(&g->offsets, t->name, t);
+        hmap_put(topics, t->name, t);
     }
     int32_t at = lower_bound(t, partition);
     if (at < t->count && t->items[at].partition == partition)
@@ -49,9 +62,9 @@ static struct committed_offset *find_or_add(struct group *g, struct slice topic,
     return &t->items[at];
 }
 
-static void free_topic(struct group *g, struct topic_offsets *t)
+static void free_topic(struct hmap *topics, struct topic_offsets *t)
 {
-    hmap_remove(&g->offsets, t->name);
+    hmap_remove(topics, t->name);
     for (int32_t i = 0; i < t->count; i++)
         text_free(&t->items[i].metadata);
     text_free(&t->name);
@@ -59,32 +72,49 @@ static void free_topic(struct group *g, struct topic_offsets *t)
     mem_free(t);
 }
 
-static void remove_offset(struct group *g, struct slice topic, partition_id partition)
+static void remove_offset(struct hmap *topics, struct slice topic, partition_id partition)
 {
-    struct topic_offsets *t = hmap_get(&g->offsets, topic);
+    struct topic_offsets *t = hmap_get(topics, topic);
     if (!offsets_find(t, partition))
         return;
     int32_t at = lower_bound(t, partition);
     text_free(&t->items[at].metadata);
     memmove(t->items + at, t->items + at + 1, (size_t)(--t->count - at) * sizeof *t->items);
     if (t->count == 0)
-        free_topic(g, t);
+        free_topic(topics, t);
 }
 
-void offsets_replay(struct group *g, struct slice topic, partition_id partition,
-                    const struct kp_offset_commit_value *value)
+static void free_topics(struct hmap *topics)
 {
-    if (!value) {
-        remove_offset(g, topic, partition);
-        return;
-    }
-    struct committed_offset *o = find_or_add(g, topic, partition);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(topics, &at));)
+        free_topic(topics, slot->value);
+    hmap_fini(topics);
+}
+
+static void store(struct group *g, struct committed_offset *o, const struct kp_offset_commit_value *value)
+{
+    o->order = ++group_shard_of(g->shard)->offsets_stored;
     o->epoch = value->leader_epoch;
     o->offset = value->offset;
     o->committed_at = value->commit_timestamp;
     o->expires_at = value->expire_timestamp;
     o->topic_id = value->topic_id;
     text_set(&o->metadata, value->metadata);
+}
+
+void offsets_replay(struct group *g, struct slice topic, partition_id partition,
+                    const struct kp_offset_commit_value *value)
+{
+    if (value) {
+        store(g, find_or_add(&g->offsets, topic, partition), value);
+        return;
+    }
+    remove_offset(&g->offsets, topic, partition);
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        remove_offset(&pending_at(it)->topics, topic, partition);
+    }
 }
 
 void offsets_write(struct group *g, struct slice topic, partition_id partition,
@@ -98,12 +128,109 @@ void offsets_write(struct group *g, struct slice topic, partition_id partition,
     offsets_replay(g, topic, partition, value);
 }
 
+static void free_pending(struct pending_offsets *p)
+{
+    struct hmap *producers = &group_shard_of(p->group->shard)->pending;
+    list_remove(&p->of_group);
+    list_remove(&p->of_producer);
+    if (list_is_empty(hmap_get_u64(producers, (uint64_t)p->producer_id)))
+        mem_free(hmap_remove_u64(producers, (uint64_t)p->producer_id));
+    free_topics(&p->topics);
+    mem_free(p);
+}
+
 void offsets_free(struct group *g)
 {
+    LIST_FOR_EACH_SAFE(it, &g->pending)
+    {
+        free_pending(pending_at(it));
+    }
+    free_topics(&g->offsets);
+}
+
+bool offsets_exist(const struct group *g)
+{
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        if (hmap_count(&pending_at(it)->topics) > 0)
+            return true;
+    }
+    return hmap_count(&g->offsets) > 0;
+}
+
+// ---- transactions
+
+static struct pending_offsets *find_or_add_pending(struct group *g, int64_t producer_id)
+{
+    struct hmap *producers = &group_shard_of(g->shard)->pending;
+    struct list *groups = hmap_get_u64(producers, (uint64_t)producer_id);
+    if (!groups) {
+        groups = mem_alloc(sizeof *groups);
+        list_init(groups);
+        hmap_put_u64(producers, (uint64_t)producer_id, groups);
+    }
+    LIST_FOR_EACH(it, groups)
+    {
+        struct pending_offsets *p = LIST_ENTRY(it, struct pending_offsets, of_producer);
+        if (p->group == g)
+            return p;
+    }
+    struct pending_offsets *p = mem_alloc(sizeof *p);
+    *p = (struct pending_offsets){.group = g, .producer_id = producer_id};
+    hmap_init_for_peers(&p->topics, HMAP_SLICE);
+    list_add_tail(&g->pending, &p->of_group);
+    list_add_head(groups, &p->of_producer);
+    return p;
+}
+
+void offsets_replay_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
+                            const struct kp_offset_commit_value *value)
+{
+    store(g, find_or_add(&find_or_add_pending(g, producer_id)->topics, topic, partition), value);
+}
+
+void offsets_write_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
+                           const struct kp_offset_commit_value *value)
+{
+    group_write(g, (struct record_key){RECORD_OFFSET, topic, partition}, value, RECORD_VERSION);
+    offsets_replay_pending(g, producer_id, topic, partition, value);
+}
+
+bool offsets_are_pending(const struct group *g, struct slice topic, partition_id partition)
+{
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        if (offsets_find(hmap_get(&pending_at(it)->topics, topic), partition))
+            return true;
+    }
+    return false;
+}
+
+static void commit_pending(struct pending_offsets *p)
+{
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));)
-        free_topic(g, slot->value);
-    hmap_fini(&g->offsets);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&p->topics, &at));) {
+        struct topic_offsets *t = slot->value;
+        for (int32_t i = 0; i < t->count; i++) {
+            struct committed_offset *o = find_or_add(&p->group->offsets, t->name, t->items[i].partition);
+            if (o->order > t->items[i].order)
+                continue;
+            struct committed_offset replaced = *o;
+            *o = t->items[i];
+            t->items[i] = replaced; // freed with the rest
+        }
+    }
+}
+
+void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit)
+{
+    for (struct list *groups; (groups = hmap_get_u64(&group_shard_of(s)->pending, (uint64_t)producer_id));) {
+        struct pending_offsets *p = LIST_ENTRY(groups->head.next, struct pending_offsets, of_producer);
+        if (commit)
+            commit_pending(p);
+        p->group->offsets_position = s->journal.position;
+        free_pending(p);
+    }
 }
 
 // ---- deletion
@@ -111,17 +238,19 @@ void offsets_free(struct group *g)
 typedef bool offset_filter(const struct group *g, struct slice topic, const struct committed_offset *o);
 
 // Deletes what `doomed` selects (NULL: everything), except in the topics of `spared`. Returns how many.
-static int32_t delete_where(struct group *g, offset_filter *doomed, const struct hmap *spared)
+static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter *doomed,
+                            const struct hmap *spared)
 {
     int32_t deleted = 0;
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+    for (const struct hmap_slot *slot; (slot = hmap_next(topics, &at));) {
         struct topic_offsets *t = slot->value;
         if (spared && hmap_get(spared, t->name))
             continue;
+        struct slice name = arena_dup_slice(&g->shard->scratch, t->name);
         for (int32_t i = t->count - 1; i >= 0; i--) { // backwards: `t` is freed with its last offset
-            if (!doomed || doomed(g, t->name, &t->items[i])) {
-                offsets_write(g, t->name, t->items[i].partition, NULL);
+            if (!doomed || doomed(g, name, &t->items[i])) {
+                offsets_write(g, name, t->items[i].partition, NULL);
                 deleted++;
             }
         }
@@ -129,9 +258,18 @@ static int32_t delete_where(struct group *g, offset_filter *doomed, const struct
     return deleted;
 }
 
+static void delete_with_pending(struct group *g, offset_filter *doomed)
+{
+    delete_where(g, &g->offsets, doomed, NULL);
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        delete_where(g, &pending_at(it)->topics, doomed, NULL);
+    }
+}
+
 void offsets_delete_all(struct group *g)
 {
-    delete_where(g, NULL, NULL);
+    delete_with_pending(g, NULL);
 }
 
 static bool is_orphan(const struct group *g, struct slice topic, const struct committed_offset *o)
@@ -142,12 +280,14 @@ static bool is_orphan(const struct group *g, struct slice topic, const struct co
 
 void offsets_delete_orphans(struct group *g)
 {
-    delete_where(g, is_orphan, NULL);
+    delete_with_pending(g, is_orphan);
 }
 
 // Retention counts from the commit, or from when the group became empty if that is later.
 static bool is_expired(const struct group *g, struct slice topic, const struct committed_offset *o)
 {
+    if (offsets_are_pending(g, topic, o->partition))
+        return false;
     if (o->expires_at != -1)
         return g->shard->wall >= o->expires_at;
     time_ms since = group_is_empty(g) && g->changed_at > o->committed_at ? g->changed_at : o->committed_at;
@@ -160,7 +300,8 @@ void offsets_expire(struct group *g)
         return; // subscriptions are changing
     struct hmap subscribed;
     hmap_init_for_peers(&subscribed, HMAP_SLICE);
-    int32_t expired = group_subscribed_topics(g, &subscribed) ? delete_where(g, is_expired, &subscribed) : 0;
+    int32_t expired =
+        group_subscribed_topics(g, &subscribed) ? delete_where(g, &g->offsets, is_expired, &subscribed) : 0;
     hmap_fini(&subscribed);
     if (expired > 0)
         log_info(g->shard->log, "group", "offsets expired", "group=" SLICE_FMT " partitions=%d",

@@ -14,6 +14,7 @@ struct committed_offset {
     time_ms expires_at;    // set by old clients that choose their own retention; else -1
     struct uuid topic_id;  // zero in old records
     struct slice metadata; // owned; the client's note
+    uint64_t order;        // of its record in the log
 };
 
 struct topic_offsets {
@@ -30,6 +31,16 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
 void offsets_write(struct group *g, struct slice topic, partition_id partition,
                    const struct kp_offset_commit_value *value);
 void offsets_free(struct group *g);
+bool offsets_exist(const struct group *g); // committed or pending
+
+// Offsets of a transaction are pending until its marker. As in compaction, the later record wins then,
+// whichever transaction ends first, and a tombstone also removes pending offsets.
+void offsets_replay_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
+                            const struct kp_offset_commit_value *value);
+void offsets_write_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
+                           const struct kp_offset_commit_value *value);
+bool offsets_are_pending(const struct group *g, struct slice topic, partition_id partition);
+void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit);
 
 void offsets_delete_all(struct group *g);
 void offsets_delete_orphans(struct group *g); // those of topics that no longer exist

@@ -17,8 +17,6 @@
 #include "core/protocol/gen/legacy_offset_commit_key.h"
 #include "core/protocol/gen/offset_commit_key.h"
 
-#define PREFIX_BYTES 2 // record type or value version
-
 // Keys have three shapes: (group), (group, name) and (group, topic, partition). Types of one shape share a
 // layout.
 union key_message {
@@ -66,16 +64,6 @@ void group_write(struct group *g, struct record_key key, const void *value, int1
                 &(struct journal_record){format->key, format->value, &k, value, version});
 }
 
-// Decodes what follows the prefix into scratch memory; NULL if it is malformed.
-static void *decode(struct shard *s, const struct kp_message_type *type, struct slice bytes, int version,
-                    struct errmsg *msg)
-{
-    struct kp_reader reader;
-    kp_reader_init(&reader, slice_of(bytes.data + PREFIX_BYTES, bytes.len - PREFIX_BYTES), &s->scratch, msg);
-    void *message = arena_alloc(&s->scratch, type->size);
-    return kp_message_decode(type, message, &reader, version) == 0 ? message : NULL;
-}
-
 // Recovers what the values do not store: when a consumer group last changed, and that a classic record came
 // from a downgrade.
 static void note_context(struct group *g, enum group_record type, const struct record *record)
@@ -89,29 +77,37 @@ static void note_context(struct group *g, enum group_record type, const struct r
         g->classic->downgraded = record->offset > 0 && record->offset == gs->downgrade_offset;
 }
 
-int group_replay(struct shard *s, const struct record *record, struct errmsg *msg)
+int group_replay_pending(struct shard *s, int64_t producer_id, const struct record *record,
+                         struct errmsg *msg)
 {
-    bool tombstone = slice_is_null(record->value);
-    if (record->key.len < PREFIX_BYTES || (!tombstone && record->value.len < PREFIX_BYTES))
-        return err_set(msg, ERR_CORRUPT, "the key or the value is too short");
-    uint16_t type = bytes_load_be16(record->key.data);
-    if (type >= sizeof formats / sizeof *formats || !formats[type].value)
+    int type = journal_record_type(record, msg);
+    if (type < 0)
+        return ERR_CORRUPT;
+    if ((size_t)type >= sizeof formats / sizeof *formats || !formats[type].value)
         return 0; // share groups, streams groups and future types
     const struct record_format *format = &formats[type];
-    const union key_message *k = decode(s, format->key, record->key, 0, msg);
-    const void *value =
-        tombstone ? NULL : decode(s, format->value, record->value, bytes_load_be16(record->value.data), msg);
-    if (!k || (!tombstone && !value))
+    struct journal_record decoded = {.key_type = format->key, .value_type = format->value};
+    if (!journal_decode(record, &s->scratch, &decoded, msg))
         return ERR_CORRUPT;
+    const union key_message *k = decoded.key;
+    const void *value = decoded.value;
     struct group *g = group_find_or_add(s, k->group.group);
-    if (format->shape == KEY_OFFSET)
+    if (format->shape == KEY_OFFSET && value && producer_id >= 0)
+        offsets_replay_pending(g, producer_id, k->offset.topic, k->offset.partition, value);
+    else if (format->shape == KEY_OFFSET)
         offsets_replay(g, k->offset.topic, k->offset.partition, value);
     else if (type == RECORD_CLASSIC_GROUP)
         classic_replay(g, value);
     else
-        consumer_replay(g, type, format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL, value);
-    note_context(g, type, record);
-    if (!g->classic && !g->consumer && hmap_count(&g->offsets) == 0)
+        consumer_replay(g, (enum group_record)type,
+                        format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL, value);
+    note_context(g, (enum group_record)type, record);
+    if (!g->classic && !g->consumer && !offsets_exist(g))
         group_free(g);
     return 0;
+}
+
+int group_replay(struct shard *s, const struct record *record, struct errmsg *msg)
+{
+    return group_replay_pending(s, -1, record, msg);
 }

@@ -24,6 +24,7 @@ struct group *group_find_or_add(struct shard *s, struct slice id)
         .shard = s, .offsets_position = group_shard_of(s)->deletion_position, .changed_at = -1};
     text_set(&g->id, id);
     hmap_init_for_peers(&g->offsets, HMAP_SLICE);
+    list_init(&g->pending);
     hmap_put(&group_shard_of(s)->groups, g->id, g);
     return g;
 }
@@ -87,7 +88,7 @@ static void expire_group(struct group *g)
 {
     offsets_expire(g);
     bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
-    if (hmap_count(&g->offsets) == 0 && group_is_empty(g) && !expects_member)
+    if (!offsets_exist(g) && group_is_empty(g) && !expects_member)
         group_erase(g);
 }
 
@@ -102,6 +103,7 @@ static struct shard *create(void)
     struct group_shard *gs = mem_zalloc(sizeof *gs);
     shard_init(&gs->shard);
     hmap_init_for_peers(&gs->groups, HMAP_SLICE);
+    hmap_init_for_peers(&gs->pending, HMAP_U64);
     gs->deletion_position = SHARD_POSITION_LOADED;
     return &gs->shard;
 }
@@ -111,6 +113,7 @@ static void destroy(struct shard *s)
     struct group_shard *gs = group_shard_of(s);
     each_group(s, group_free);
     hmap_fini(&gs->groups);
+    hmap_fini(&gs->pending);
     shard_fini(s);
     mem_free(gs);
 }
@@ -154,6 +157,8 @@ const struct shard_type group_shard_type = {
     .create = create,
     .destroy = destroy,
     .replay = group_replay,
+    .replay_pending = group_replay_pending,
+    .replay_marker = offsets_end_transaction,
     .activate = activate,
     .image_changed = image_changed,
 };

@@ -16,6 +16,8 @@ struct group_shard {
     struct shard shard;             // inputs and outputs
     struct group_settings settings; // as of the current image
     struct hmap groups;             // group id -> struct group
+    struct hmap pending;            // producer id -> struct list of its struct pending_offsets
+    uint64_t offsets_stored;        // counts offset records, to order them
     struct shard_timer expiry;      // the next check of offset retention
     log_offset topics_version;      // image offset at which topics or partition counts last changed
     uint64_t deletion_position;     // journal position of the last deletion of a group
@@ -31,6 +33,7 @@ struct group {
     struct classic_group *classic;   // membership under the classic protocol
     struct consumer_group *consumer; // membership under the consumer protocol
     struct hmap offsets;             // topic name -> struct topic_offsets
+    struct list pending;             // struct pending_offsets, one per open transaction
     uint64_t offsets_position;       // journal position of the last change of offsets
     time_ms changed_at;              // last change of state or epoch; -1 unknown
 };
@@ -86,5 +89,7 @@ struct record_key {
 // Adds a record to the journal. `value` is the type's kp_*_value struct, or NULL for a tombstone.
 void group_write(struct group *g, struct record_key key, const void *value, int16_t version);
 int group_replay(struct shard *s, const struct record *record, struct errmsg *msg);
+int group_replay_pending(struct shard *s, int64_t producer_id, const struct record *record,
+                         struct errmsg *msg);
 
 #endif

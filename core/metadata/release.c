@@ -16,6 +16,8 @@ static const struct {
     [CAPABILITY_SECURITY] = {RELEASE_REPLICATED, true, "enforce ACLs, logins or quotas", NULL, NULL},
     [CAPABILITY_GROUPS] = {RELEASE_REPLICATED, true, "coordinate consumer groups", "group.version",
                            "__consumer_offsets"},
+    [CAPABILITY_TRANSACTIONS] = {RELEASE_TRANSACTIONS, true, "take part in transactions",
+                                 "transaction.version", "__transaction_state"},
     [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},
     [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
                                 NULL},

@@ -23,7 +23,8 @@
 enum release_level {
     RELEASE_FIRST = 0,      // one replica per partition, no coordinators
     RELEASE_REPLICATED = 1, // replication, reassignment, consumer groups
-    RELEASE_CURRENT = RELEASE_REPLICATED,
+    RELEASE_TRANSACTIONS = 2,
+    RELEASE_CURRENT = RELEASE_TRANSACTIONS,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 
@@ -32,6 +33,7 @@ enum capability {
     CAPABILITY_REASSIGNMENT, // moving replicas, and the metadata of move plans
     CAPABILITY_SECURITY,     // new ACLs, SCRAM credentials and quotas, which the first release would ignore
     CAPABILITY_GROUPS,       // __consumer_offsets, group.version
+    CAPABILITY_TRANSACTIONS, // __transaction_state, transaction.version
     CAPABILITY_ELR,          // eligible.leader.replicas.version
     CAPABILITY_OWN_RECORDS,  // metadata records that only Kraft can replay; stock nodes lack it too
     CAPABILITY_COUNT

@@ -242,7 +242,6 @@ static void fill_broker(struct server *s)
                                            .fetch_max_bytes = c->fetch_max_bytes,
                                            .fetch_sessions_max = c->fetch_sessions_max,
                                            .request_partitions_max = c->request_partitions_max,
-                                           .producer_id_expiration_ms = c->producer_id_expiration_ms,
                                            .replica_lag_time_ms_max = c->replica_lag_time_ms_max,
                                            .log_retention_check_ms = c->log_retention_check_ms,
                                            .high_watermark_checkpoint_ms = c->high_watermark_checkpoint_ms,
@@ -335,8 +334,11 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         fill_broker(s);
         err = broker_init(&s->broker, s->data_loops, s->data_loops_count, msg);
         s->broker_ready = err == 0;
-        if (s->broker_ready)
-            s->broker.groups = coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms");
+        if (s->broker_ready) {
+            s->broker.groups =
+                coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms", NULL);
+            txn_service_create(&s->broker);
+        }
     }
     if (err == 0 && c->is_controller) {
         s->pool_raft = node_pool_create(s->node, "raft-log", 1);
@@ -408,6 +410,7 @@ void server_stop(struct server *s)
 
 void server_free(struct server *s)
 {
+    txn_service_free(&s->broker);
     coordinator_free(s->broker.groups);
     if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
         atomic_store(&s->broker.epoch, server_previous_epoch(s)); // never registered: as it was

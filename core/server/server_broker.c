@@ -27,11 +27,11 @@ static void op_auto_create(struct broker *b, struct request *rq, const struct sl
     auto_topics_create(s->forwarder, s->config, rq, names, count, done);
 }
 
-static void op_producer_id(struct broker *b, struct request *rq,
-                           void (*done)(struct request *rq, int16_t error, int64_t producer_id))
+static void op_producer_id(struct broker *b, struct node_loop *loop, void *data,
+                           void (*done)(void *data, int16_t error, int64_t producer_id))
 {
     struct server *s = b->ops_data;
-    producer_ids_next(s->producer_ids, rq, done);
+    producer_ids_next(s->producer_ids, loop, data, done);
 }
 
 struct offline_notice {
@@ -357,6 +357,7 @@ static void on_left(void *data)
             node_listener_close(s->listeners[i].socket);
     image_applier_stop(s->applier);
     coordinator_stop(s->broker.groups);
+    txn_service_stop(&s->broker);
     broker_stop(&s->broker);
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }

@@ -14,6 +14,7 @@
 #include "core/security/authorizer.h"
 #include "core/server/api/tls_config.h"
 #include "core/server/coordinator/coordinator.h"
+#include "core/server/coordinator/txn_service.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
 #include "core/server/link/broker_lifecycle.h"

@@ -2,6 +2,7 @@
 // Encodes coordinator records and packs them into batches.
 #include "core/shard/journal.h"
 
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 
 #define PREFIX_BYTES 2         // record type or value version
@@ -63,8 +64,32 @@ static void close_batch(struct journal *j)
 
 void journal_boundary(struct journal *j)
 {
-    if (builder_size(&j->open) >= JOURNAL_BATCH_BYTES)
+    if (builder_size(&j->open) >= JOURNAL_BATCH_BYTES || j->open.opts.transactional)
         close_batch(j);
+}
+
+void journal_begin_transactional(struct journal *j, int64_t producer_id, int16_t producer_epoch)
+{
+    if (j->open.count > 0)
+        close_batch(j);
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    options.transactional = true;
+    options.producer_id = producer_id;
+    options.producer_epoch = producer_epoch;
+    options.base_sequence = 0;
+    builder_reset(&j->open, &options);
+}
+
+void journal_add_marker(struct journal *j, time_ms timestamp, const struct txn_marker *marker)
+{
+    journal_begin_transactional(j, marker->producer_id, marker->producer_epoch);
+    struct slice batch;
+    int err =
+        builder_marker(&j->open, &j->open.opts, marker->commit, marker->coordinator_epoch, timestamp, &batch);
+    MUST(err == 0);
+    strbuf_add_slice(&j->batches, batch);
+    builder_reset(&j->open, &BUILDER_OPTIONS_DEFAULT);
+    j->position++;
 }
 
 struct slice journal_batches(struct journal *j)
@@ -82,4 +107,34 @@ void journal_consume(struct journal *j, size_t bytes)
     memmove(j->batches.data, j->batches.data + bytes, j->batches.len);
     if (j->batches.len == 0 && j->batches.cap > KEEP_BYTES)
         strbuf_fini(&j->batches);
+}
+
+int journal_record_type(const struct record *record, struct errmsg *msg)
+{
+    if (record->key.len >= PREFIX_BYTES &&
+        (slice_is_null(record->value) || record->value.len >= PREFIX_BYTES))
+        return bytes_load_be16(record->key.data);
+    (void)err_set(msg, ERR_CORRUPT, "the key or the value is too short");
+    return -1;
+}
+
+// Decodes what follows the prefix; NULL if it is malformed.
+static void *decode(const struct kp_message_type *type, struct slice bytes, int version, struct arena *arena,
+                    struct errmsg *msg)
+{
+    struct kp_reader reader;
+    kp_reader_init(&reader, slice_of(bytes.data + PREFIX_BYTES, bytes.len - PREFIX_BYTES), arena, msg);
+    void *message = arena_alloc(arena, type->size);
+    return kp_message_decode(type, message, &reader, version) == 0 ? message : NULL;
+}
+
+bool journal_decode(const struct record *record, struct arena *arena, struct journal_record *out,
+                    struct errmsg *msg)
+{
+    bool tombstone = slice_is_null(record->value);
+    out->key = decode(out->key_type, record->key, 0, arena, msg);
+    out->value =
+        tombstone ? NULL
+                  : decode(out->value_type, record->value, bytes_load_be16(record->value.data), arena, msg);
+    return out->key && (tombstone || out->value);
 }

@@ -8,6 +8,7 @@
 #include "core/base/strbuf.h"
 #include "core/protocol/codec.h"
 #include "core/record/builder.h"
+#include "core/record/marker.h"
 
 #define JOURNAL_BATCH_BYTES (256U << 10)    // a larger batch is closed at the next boundary
 #define JOURNAL_BATCH_BYTES_MAX (32U << 20) // most that one atomic change may write
@@ -31,9 +32,18 @@ void journal_init(struct journal *j);
 void journal_fini(struct journal *j);
 void journal_add(struct journal *j, time_ms timestamp, const struct journal_record *record);
 void journal_boundary(struct journal *j);
+// The records up to the next boundary, at least one, belong to this producer's open transaction.
+void journal_begin_transactional(struct journal *j, int64_t producer_id, int16_t producer_epoch);
+void journal_add_marker(struct journal *j, time_ms timestamp, const struct txn_marker *marker);
 // Closes the open batch and returns all batches. They stay in the journal until they are consumed.
 struct slice journal_batches(struct journal *j);
 void journal_consume(struct journal *j, size_t bytes);
+
+// Reading a stored record: its type, or -1 if it is malformed; then its key and value, by the message types
+// that the caller has put in `out`.
+int journal_record_type(const struct record *record, struct errmsg *msg);
+bool journal_decode(const struct record *record, struct arena *arena, struct journal_record *out,
+                    struct errmsg *msg);
 
 static inline bool journal_is_empty(const struct journal *j)
 {

@@ -14,6 +14,8 @@ void shard_init(struct shard *s)
     s->journal.position = SHARD_POSITION_LOADED;
     list_init(&s->held);
     list_init(&s->answered);
+    list_init(&s->resumed);
+    list_init(&s->actions);
     list_init(&s->jobs);
     arena_init(&s->scratch);
 }
@@ -23,6 +25,10 @@ void shard_fini(struct shard *s)
     for (struct list_node *n; (n = list_pop(&s->jobs));) {
         struct shard_job *job = LIST_ENTRY(n, struct shard_job, link);
         job->finish(NULL, job);
+    }
+    for (struct list_node *n; (n = list_pop(&s->actions));) {
+        struct shard_action *action = LIST_ENTRY(n, struct shard_action, link);
+        action->finish(NULL, action);
     }
     journal_fini(&s->journal);
     arena_fini(&s->scratch);
@@ -62,6 +68,34 @@ void shard_answer(struct shard *s, struct shard_call *call, int16_t error)
     call->position = s->journal.position;
     list_remove(&call->link);
     list_add_tail(&s->answered, &call->link);
+}
+
+void shard_defer(struct shard *s, struct shard_call *call, const void *awaits)
+{
+    call->awaits = awaits;
+    shard_hold(s, call);
+}
+
+void shard_resume(struct shard *s, const void *awaits, int16_t error)
+{
+    LIST_FOR_EACH_SAFE(it, &s->held)
+    {
+        struct shard_call *call = LIST_ENTRY(it, struct shard_call, link);
+        if (call->awaits != awaits)
+            continue;
+        call->awaits = NULL;
+        list_remove(it);
+        if (error != 0)
+            shard_answer(s, call, error);
+        else
+            list_add_tail(&s->resumed, it);
+    }
+}
+
+void shard_act(struct shard *s, struct shard_action *action)
+{
+    action->position = s->journal.position;
+    list_add_tail(&s->actions, &action->link);
 }
 
 struct request_context shard_copy_context(const struct request_context *ctx, struct arena *arena)

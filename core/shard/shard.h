@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The inputs and outputs of a coordinator's state machine for one partition of an internal topic.
 //
-// A state machine (core/group) has no clock, thread or file. Its driver (core/server/coordinator, or a test)
-// sets the inputs, runs a step, and then takes the outputs: records, answered calls, timers and jobs.
-// A step changes the state at once; the driver holds back its answers until its records are committed.
+// A state machine (core/group, core/txn) has no clock, thread or file. Its driver (core/server/coordinator,
+// or a test) sets the inputs, runs a step, and then takes the outputs: records, answers, timers, jobs,
+// actions. A step changes the state at once; the driver holds back its answers until its records are
+// committed.
 #ifndef KRAFT_SHARD_SHARD_H
 #define KRAFT_SHARD_SHARD_H
 
@@ -27,6 +28,7 @@ struct shard_call {
     int16_t error;                     // out: enum kafka_error for the call as a whole
     const char *message;               // out: explains `error`; may be NULL
     uint64_t position;                 // out: the answer waits until this journal position is committed
+    const void *awaits;                // out: set while the call is deferred
 };
 
 // Zero it before first use.
@@ -44,6 +46,16 @@ struct shard_job {
                    struct shard_job *job); // a step that frees the job; `s` is NULL if canceled
 };
 
+// Work that the driver does outside the shard once `position` is committed.
+struct shard_action {
+    struct list_node link; // in the shard's `actions`, later in the driver's
+    uint64_t position;
+    // A step that frees the action; `s` is NULL if the shard is gone.
+    void (*finish)(struct shard *s, struct shard_action *action);
+    struct host *host; // the driver's: where it came from
+    unsigned term;     // the driver's: and when
+};
+
 struct shard {
     // Inputs.
     const struct image *image;          // borrowed for the step
@@ -58,6 +70,8 @@ struct shard {
     struct journal journal;      // records to append
     struct list held;            // calls that a later step will answer
     struct list answered;        // calls whose answer is ready
+    struct list resumed;         // deferred calls to run again
+    struct list actions;         // actions to start, by position
     struct list jobs;            // jobs to start
     struct shard_timer **timers; // binary heap by `due`
     uint32_t timers_count, timers_cap;
@@ -73,8 +87,12 @@ struct shard_type {
     void (*destroy)(struct shard *s); // held calls are the driver's to fail
     // Applies a stored record while loading; no input is set yet. ERR_CORRUPT if it cannot be decoded.
     int (*replay)(struct shard *s, const struct record *record, struct errmsg *msg);
-    void (*activate)(struct shard *s); // the first step after loading
-    void (*image_changed)(struct shard *s, const struct image_delta *delta);
+    // Optional: the same for a record of a transaction, and for the marker that ends it.
+    int (*replay_pending)(struct shard *s, int64_t producer_id, const struct record *record,
+                          struct errmsg *msg);
+    void (*replay_marker)(struct shard *s, int64_t producer_id, bool commit);
+    void (*activate)(struct shard *s);                                       // the first step after loading
+    void (*image_changed)(struct shard *s, const struct image_delta *delta); // optional
 };
 
 // The journal position that stands for everything the shard loaded from its log.
@@ -88,6 +106,11 @@ struct uuid shard_random_id(struct shard *s);
 void shard_hold(struct shard *s, struct shard_call *call);
 // Answers a call, held or not, once everything written so far is committed.
 void shard_answer(struct shard *s, struct shard_call *call, int16_t error);
+// Holds a call whose step has changed nothing. The step runs again after shard_resume with the same `awaits`.
+void shard_defer(struct shard *s, struct shard_call *call, const void *awaits);
+void shard_resume(struct shard *s, const void *awaits, int16_t error); // an error answers the calls instead
+// Starts the action once everything written so far is committed.
+void shard_act(struct shard *s, struct shard_action *action);
 struct request_context shard_copy_context(const struct request_context *ctx, struct arena *arena);
 
 // Sets the call's message and returns `error`.

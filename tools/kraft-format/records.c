@@ -247,7 +247,8 @@ static int pick_metadata_version(const struct format_options *o, int16_t *out, s
 static void add_default_levels(const struct format_options *o, int16_t metadata_version,
                                struct record_list *out)
 {
-    static const char *const default_features[] = {"eligible.leader.replicas.version", "group.version"};
+    static const char *const default_features[] = {"eligible.leader.replicas.version", "group.version",
+                                                   "transaction.version"};
     for (size_t i = 0; i < sizeof default_features / sizeof *default_features; i++) {
         struct slice name = slice_str(default_features[i]);
         int16_t level = feature_default(name, metadata_version);

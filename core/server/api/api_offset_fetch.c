@@ -15,7 +15,10 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
     struct exchange *x = state;
     struct kp_offset_fetch_request *in = x->in;
     struct kp_offset_fetch_response *out = x->out;
-    return group_fetch_offsets(s, call, &in->groups[item], &out->groups[item]);
+    int16_t error = group_fetch_offsets(s, call, &in->groups[item], &out->groups[item]);
+    if (error == KE_NONE && in->require_stable)
+        group_withhold_unstable(s, in->groups[item].group_id, &out->groups[item]);
+    return error;
 }
 
 static single_topic *add_topic(struct arena *arena, struct kp_offset_fetch_response *out, struct slice name,

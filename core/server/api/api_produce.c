@@ -15,16 +15,19 @@
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
+#include "core/server/coordinator/txn_verify.h"
 #include "core/server/partition/commit.h"
 #include "core/server/request/error_map.h"
 #include "core/server/api/leader_hints.h"
 #include "core/server/partition/preload.h"
 #include "core/server/request/request_conn.h"
 
-#define TOPIC_IDS_FROM 13 // version with topic ids instead of names
-#define HINTS_FROM 10     // version with leader hints
-#define ZSTD_FROM 7       // version that may carry zstd
-#define ERRORS_FROM 8     // version with record errors and messages
+#define TOPIC_IDS_FROM 13  // version with topic ids instead of names
+#define EPOCH_BUMP_FROM 12 // version that implies transaction version 2
+#define ABORTABLE_FROM 11  // version that knows TRANSACTION_ABORTABLE
+#define HINTS_FROM 10      // version with leader hints
+#define ZSTD_FROM 7        // version that may carry zstd
+#define ERRORS_FROM 8      // version with record errors and messages
 
 typedef struct kp_produce_response_topic_produce_response topic_answer;
 typedef struct kp_produce_response_partition_produce_response partition_answer;
@@ -35,18 +38,20 @@ struct produce_part {
     struct partition *partition; // borrowed while the handler runs
     struct slice records;        // as sent
     partition_answer *answer;    // its place in the answer
+    producer_guard guard;        // of a transactional batch
     time_ms append_time;         // with LogAppendTime, else -1
 };
 
 struct produce_op {
-    struct commit commit;           // writes the batches and waits
-    struct request *rq;             // the request
-    struct produce_part *parts;     // those that went to the plane
-    int32_t parts_count;            // number of them
-    struct preload preload;         // logs to load first
-    int16_t acks;                   // as asked
-    struct kp_produce_response out; // the answer; zeros are its defaults
-    struct leader_hints hints;      // leaders to name in it
+    struct commit commit;                  // writes the batches and waits
+    struct request *rq;                    // the request
+    struct produce_part *parts;            // those that went to the plane
+    int32_t parts_count;                   // number of them
+    struct preload preload;                // logs to load first
+    struct txn_verification *verification; // NULL without transactional batches
+    int16_t acks;                          // as asked
+    struct kp_produce_response out;        // the answer; zeros are its defaults
+    struct leader_hints hints;             // leaders to name in it
 };
 
 // The schema's defaults, without the codec's walk over the fields: there is one for every batch.
@@ -245,15 +250,15 @@ static bool take_part(struct produce_op *op, struct produce_part *part)
         return false;
     }
     uint8_t *batch = v->rewritten != NULL ? v->rewritten->data : (uint8_t *)(uintptr_t)records.data;
-    bool lacks_sequence = batch_has_producer(batch) && batch_base_sequence(batch) < 0;
-    if (batch_is_control(batch) || lacks_sequence || batch_is_transactional(batch)) {
-        // Transactional: no transaction can have been begun, there is no coordinator in this release.
-        int16_t error = batch_is_control(batch) || lacks_sequence ? KE_INVALID_RECORD : KE_INVALID_TXN_STATE;
+    bool lacks_sequence =
+        (batch_has_producer(batch) || batch_is_transactional(batch)) && batch_base_sequence(batch) < 0;
+    if (batch_is_control(batch) || lacks_sequence) {
         chunk_unref(v->rewritten);
-        refuse_batch(part->answer, error, log_start);
+        refuse_batch(part->answer, KE_INVALID_RECORD, log_start);
         return false;
     }
-    part->commit.entry = (struct append_entry){.batch = batch, .size = v->size, .rewritten = v->rewritten};
+    part->commit.entry = (struct append_entry){
+        .batch = batch, .size = v->size, .rewritten = v->rewritten, .guard = part->guard};
     part->append_time = rules.timestamp == TIMESTAMP_APPEND ? rules.now : -1;
     commit_add(&op->commit, &part->commit, p);
     return true;
@@ -338,7 +343,7 @@ static void take_parts(struct produce_op *op)
         if (kept < i) {
             op->parts[kept] = op->parts[i];
         }
-        kept += take_part(op, &op->parts[kept]);
+        kept += op->parts[kept].answer->error_code == KE_NONE && take_part(op, &op->parts[kept]);
     }
     op->parts_count = kept;
 }
@@ -362,12 +367,60 @@ static void refuse_all(struct produce_op *op, const struct kp_produce_request *i
     }
 }
 
+static bool is_transactional(struct slice records)
+{
+    return records.len >= BATCH_HEADER_BYTES && batch_is_transactional(records.data);
+}
+
+static void refuse_unverified(struct produce_op *op, const struct produce_part *part, int16_t error)
+{
+    partition_answer *a = part->answer;
+    int16_t version = op->rq->version;
+    if (error == KE_NOT_LEADER_OR_FOLLOWER) {
+        refuse_missing(op, a, image_topic(request_image(op->rq), part->partition->topic_id), false);
+    } else if (error == KE_COORDINATOR_NOT_AVAILABLE ||
+               (error == KE_CONCURRENT_TRANSACTIONS && version < EPOCH_BUMP_FROM)) {
+        refuse(a, KE_NOT_ENOUGH_REPLICAS); // which every client retries
+        a->error_message = SLICE_LIT("The transaction coordinator cannot confirm the partition right now.");
+    } else if (error == KE_TRANSACTION_ABORTABLE && version < ABORTABLE_FROM) {
+        refuse(a, KE_INVALID_TXN_STATE);
+        a->error_message = SLICE_LIT("The partition was not added to the transaction.");
+    } else {
+        refuse(a, error);
+    }
+}
+
+// True: the coordinator has to be asked first, and the handler will run again.
+static bool defer_for_verification(struct produce_op *op, struct slice transactional_id)
+{
+    struct request *rq = op->rq;
+    const struct produce_op *first_run = rq->state;
+    op->verification = first_run != NULL ? first_run->verification
+                                         : txn_verify_begin(rq, transactional_id,
+                                                            rq->version >= EPOCH_BUMP_FROM, op->parts_count);
+    rq->state = op;
+    for (struct produce_part *part = op->parts; part < op->parts + op->parts_count; part++) {
+        const uint8_t *batch = part->records.data;
+        if (!is_transactional(part->records) || batch_magic(batch) != BATCH_MAGIC ||
+            batch_is_control(batch) || batch_base_sequence(batch) < 0) {
+            continue; // plain, or about to be refused as invalid
+        }
+        struct producer_batch header = {.producer_id = batch_producer_id(batch),
+                                        .producer_epoch = batch_producer_epoch(batch),
+                                        .base_sequence = batch_base_sequence(batch)};
+        int16_t error = txn_verify_partition(op->verification, part->partition, &header, &part->guard);
+        if (error != KE_NONE) {
+            refuse_unverified(op, part, error);
+        }
+    }
+    return txn_verify_defer(op->verification);
+}
+
 static bool has_transactional(const struct kp_produce_request *in)
 {
     for (int32_t i = 0; i < in->topic_data_count; i++) {
         for (int32_t k = 0; k < in->topic_data[i].partition_data_count; k++) {
-            struct slice records = in->topic_data[i].partition_data[k].records.bytes;
-            if (records.len >= BATCH_HEADER_BYTES && batch_is_transactional(records.data)) {
+            if (is_transactional(in->topic_data[i].partition_data[k].records.bytes)) {
                 return true;
             }
         }
@@ -396,9 +449,10 @@ static void handle(struct request *rq)
     op->parts = arena_zalloc(&rq->arena, (size_t)parts * sizeof *op->parts);
     op->out.responses_count = in->topic_data_count;
     op->out.responses = arena_alloc(&rq->arena, (size_t)in->topic_data_count * sizeof *op->out.responses);
+    bool transactional = has_transactional(in);
     if (in->acks < -1 || in->acks > 1) {
         refuse_all(op, in, KE_INVALID_REQUIRED_ACKS);
-    } else if (has_transactional(in) &&
+    } else if (transactional &&
                (slice_is_null(in->transactional_id) ||
                 !authorize(rq->ctx, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id))) {
         refuse_all(op, in, KE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
@@ -407,7 +461,7 @@ static void handle(struct request *rq)
             take_topic(op, &in->topic_data[i], &op->out.responses[i]);
         }
     }
-    if (preload_defer(&op->preload)) {
+    if (preload_defer(&op->preload) || (transactional && defer_for_verification(op, in->transactional_id))) {
         return;
     }
     take_parts(op);
@@ -419,6 +473,7 @@ static void handle(struct request *rq)
     rq->state = op;
     rq->cancel = cancel;
     commit_submit(&op->commit);
+    request_resume_pipeline(rq);
 }
 
 const struct request_api api_produce = {.key = KP_API_PRODUCE,

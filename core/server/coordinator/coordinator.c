@@ -71,7 +71,8 @@ static void follow_image(struct coordinator_loop *l)
     const struct image *before = l->image;
     l->image = image_ref(l->data->image);
     resign_lost(l);
-    announce(l, before);
+    if (l->coordinator->type->image_changed)
+        announce(l, before);
     elect_won(l);
     image_unref(before);
 }
@@ -108,11 +109,12 @@ static void stop_cb(struct node_task *t)
 }
 
 struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
-                                       const char *commit_timeout_key)
+                                       const char *commit_timeout_key, coordinator_perform *perform)
 {
     struct coordinator *c = mem_zalloc(sizeof *c + b->loops_count * sizeof *c->loops);
     c->broker = b;
     c->type = type;
+    c->perform = perform;
     c->pool = node_pool_create(b->node, type->name, 1);
     c->commit_timeout_ms = config_resolve_long(&(struct config_chain){.file = b->settings.config},
                                                CONFIG_KIND_BROKER, commit_timeout_key);
@@ -130,6 +132,11 @@ struct coordinator *coordinator_create(struct broker *b, const struct shard_type
     return c;
 }
 
+void coordinator_run_job(struct coordinator *c, struct node_job *job)
+{
+    node_pool_run(c->pool, job);
+}
+
 void coordinator_stop(struct coordinator *c)
 {
     for (unsigned i = 0; i < c->broker->loops_count; i++)
@@ -145,6 +152,9 @@ void coordinator_free(struct coordinator *c)
             host_cancel_wait(h); // a node that ends without coordinator_stop still has shards
             if (h->shard)
                 c->type->destroy(h->shard);
+            h->term++;
+            for (struct list_node *n; (n = list_first(&h->actions));)
+                coordinator_action_done(LIST_ENTRY(n, struct shard_action, link));
             partition_unref(h->partition);
             mem_free(h);
         }

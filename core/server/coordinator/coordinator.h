@@ -6,18 +6,27 @@
 #ifndef KRAFT_SERVER_COORDINATOR_H
 #define KRAFT_SERVER_COORDINATOR_H
 
+#include "core/protocol/gen/errors.h"
 #include "core/server/partition/broker.h"
 #include "core/shard/shard.h"
 
 struct coordinator;
+struct producer_states;
+
+// Starts a shard's action on its loop; `epoch` is the shard's leader epoch. coordinator_action_done must
+// follow on the same loop, but not inside this call.
+typedef void coordinator_perform(struct broker_loop *loop, struct shard_action *action, leader_epoch epoch);
+void coordinator_action_done(struct shard_action *action);
 
 // After broker_init. `commit_timeout_key` names the setting that limits how long an answer waits for
-// replication.
+// replication. `perform` is NULL if the state machine has no actions.
 struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
-                                       const char *commit_timeout_key);
+                                       const char *commit_timeout_key, coordinator_perform *perform);
 void coordinator_stop(struct coordinator *c); // resigns all shards; any thread, once
 void coordinator_free(
     struct coordinator *c); // after the loops have ended and before broker_fini; NULL is allowed
+
+void coordinator_run_job(struct coordinator *c, struct node_job *job); // on the coordinator's own thread
 
 // Partitions of the coordinator's topic as the request sees them; 0 if it does not exist yet.
 int32_t coordinator_partitions(const struct coordinator *c, const struct request *rq);
@@ -37,16 +46,30 @@ struct coordinator_op {
     // A writing op is refused while the log cannot be written, and waits for all earlier writes of its shard.
     // Any other op waits only for the call->position that `run` sets.
     bool writes;
+    // Optional, for a step that writes on behalf of a producer: refuses it by returning an error. It sees the
+    // producers of the shard's log with all earlier steps applied, and runs under the partition's lock.
+    int16_t (*admit)(const struct producer_states *producers, void *state);
     // A step for one item, on the shard's loop; `state` is rq->state. Items of different shards may run at
-    // the same time. Only an op with a single item may hold the call.
+    // the same time. Only an op with a single item may hold the call; any writing op may defer it.
     int16_t (*run)(struct shard *s, struct shard_call *call, void *state, int32_t item);
     // Answers the request, on its loop. Besides the errors of `run`, an item can have NOT_COORDINATOR,
     // COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE, even after `run` has filled in an answer.
     void (*reply)(struct request *rq, const struct coordinator_item *items);
 };
 
+static inline bool coordinator_is_unavailable(int16_t error)
+{
+    return error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_LOAD_IN_PROGRESS ||
+           error == KE_COORDINATOR_NOT_AVAILABLE;
+}
+
 // `items` must be in the request's arena. May reply before it returns.
 void coordinator_submit(struct coordinator *c, struct request *rq, const struct coordinator_op *op,
                         struct coordinator_item *items, int32_t count);
+
+// Runs one step for the broker itself, without a request or a principal. `done` takes the place of op->reply
+// and is called on `loop`, never inside this call.
+void coordinator_call(struct coordinator *c, struct node_loop *loop, partition_id partition,
+                      const struct coordinator_op *op, void *state, void (*done)(void *state, int16_t error));
 
 #endif

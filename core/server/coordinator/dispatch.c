@@ -10,7 +10,11 @@
 
 struct dispatch {
     struct coordinator *coordinator;
-    struct request *rq;
+    struct node_loop *loop; // of the caller
+    void *state;
+    struct request *rq; // NULL for coordinator_call, which uses the next two
+    void (*done)(void *state, int16_t error);
+    struct coordinator_item only;
     const struct coordinator_op *op;
     struct coordinator_item *items;
     struct request_context ctx; // a copy, because the connection may close meanwhile
@@ -46,7 +50,10 @@ static void count_down(struct dispatch *d)
 {
     if (--d->outstanding > 0)
         return;
-    d->op->reply(d->rq, d->items);
+    if (d->rq)
+        d->op->reply(d->rq, d->items);
+    else
+        d->done(d->state, d->only.error);
     for (int32_t i = 0; i < d->count; i++)
         arena_fini(&d->visits[i].arena);
     mem_free(d);
@@ -65,19 +72,35 @@ void visit_finish(struct visit *v, int16_t error)
         d->items[i].error = error;
         d->items[i].message = NULL;
     }
-    run_on(d->rq->loop->loop, v, returned_cb);
+    if (d->rq) {
+        run_on(d->loop, v, returned_cb);
+    } else { // the caller may go on to use this shard, which is in the middle of a step
+        v->task.run = returned_cb;
+        node_loop_post(d->loop, &v->task);
+    }
+}
+
+int16_t visit_admit(struct visit *v, struct partition *p)
+{
+    int16_t error;
+    mutex_lock(&p->lock);
+    const struct producer_states *producers = partition_producers_locked(p, &error);
+    error = (int16_t)(producers ? v->op->admit(producers, v->dispatch->state) : KE_NOT_COORDINATOR);
+    mutex_unlock(&p->lock);
+    return error;
 }
 
 void visit_run(struct visit *v, struct shard *s)
 {
     struct dispatch *d = v->dispatch;
-    for (int32_t i = v->first; i != NO_ITEM; i = d->items[i].next) {
+    for (int32_t i = v->current; i != NO_ITEM && !v->call.awaits; i = d->items[i].next) {
+        v->current = i;
         v->call.message = NULL;
         if (shard_call_is_full(&v->call))
             d->items[i].error =
                 shard_refuse(&v->call, KE_INVALID_REQUEST, "The answer is too large; ask for less at once.");
         else
-            d->items[i].error = d->op->run(s, &v->call, d->rq->state, i);
+            d->items[i].error = d->op->run(s, &v->call, d->state, i);
         d->items[i].message = v->call.message;
         shard_end_step(s);
     }
@@ -110,9 +133,9 @@ static void plan_visits(struct dispatch *d, int32_t items_count)
             v++;
         if (v == d->visits + d->count)
             d->visits[d->count++] = (struct visit){
-                .dispatch = d, .partition = d->items[i].partition, .first = NO_ITEM, .writes = d->op->writes};
+                .dispatch = d, .partition = d->items[i].partition, .first = NO_ITEM, .op = d->op};
         d->items[i].next = v->first;
-        v->first = i;
+        v->first = v->current = i;
     }
 }
 
@@ -121,8 +144,13 @@ void coordinator_submit(struct coordinator *c, struct request *rq, const struct 
 {
     size_t room = count > 1 ? (size_t)coordinator_partitions(c, rq) + 1 : 1;
     struct dispatch *d = mem_alloc(sizeof *d + room * sizeof *d->visits);
-    *d = (struct dispatch){
-        .coordinator = c, .rq = rq, .op = op, .items = items, .ctx = shard_copy_context(rq->ctx, &rq->arena)};
+    *d = (struct dispatch){.coordinator = c,
+                           .loop = rq->loop->loop,
+                           .state = rq->state,
+                           .rq = rq,
+                           .op = op,
+                           .items = items,
+                           .ctx = shard_copy_context(rq->ctx, &rq->arena)};
     plan_visits(d, count);
     d->outstanding = d->count + 1;
     for (int32_t i = 0; i < d->count; i++) {
@@ -137,4 +165,23 @@ void coordinator_submit(struct coordinator *c, struct request *rq, const struct 
         run_on(home_of(v)->data->requests.loop, v, arrived_cb);
     }
     count_down(d);
+}
+
+void coordinator_call(struct coordinator *c, struct node_loop *loop, partition_id partition,
+                      const struct coordinator_op *op, void *state, void (*done)(void *state, int16_t error))
+{
+    struct dispatch *d = mem_alloc(sizeof *d + sizeof *d->visits);
+    *d = (struct dispatch){.coordinator = c,
+                           .loop = loop,
+                           .state = state,
+                           .done = done,
+                           .only.partition = partition,
+                           .op = op,
+                           .items = &d->only,
+                           .outstanding = 1};
+    plan_visits(d, 1);
+    struct visit *v = d->visits;
+    arena_init(&v->arena);
+    v->call.arena = &v->arena;
+    run_on(home_of(v)->data->requests.loop, v, arrived_cb);
 }

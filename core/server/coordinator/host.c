@@ -62,6 +62,35 @@ static void start_job(struct host *h, struct shard_job *job)
     node_pool_run(h->loop->coordinator->pool, &r->node);
 }
 
+// ---- actions
+
+void host_start_actions(struct host *h)
+{
+    for (struct list_node *n; (n = list_first(&h->shard->actions));) {
+        struct shard_action *action = LIST_ENTRY(n, struct shard_action, link);
+        if (action->position > h->committed)
+            break;
+        list_remove(n);
+        list_add_tail(&h->actions, n);
+        action->host = h;
+        action->term = h->term;
+        h->loop->coordinator->perform(h->loop->data, action, h->epoch);
+    }
+}
+
+void coordinator_action_done(struct shard_action *action)
+{
+    struct host *h = action->host;
+    list_remove(&action->link);
+    if (action->term != h->term) {
+        action->finish(NULL, action);
+        return;
+    }
+    host_begin_step(h);
+    action->finish(h->shard, action);
+    host_end_step(h);
+}
+
 // ---- steps
 
 void host_begin_step(struct host *h)
@@ -80,10 +109,21 @@ static void wait_for(struct host *h, struct visit *v, int64_t ms)
     list_add_tail(&h->waiting, &v->call.link);
 }
 
+static void run_visit(struct host *h, struct visit *v)
+{
+    visit_run(v, h->shard);
+    if (!v->op->writes)
+        list_add_tail(&h->shard->answered, &v->call.link);
+    else if (!list_is_linked(&v->call.link))
+        shard_answer(h->shard, &v->call, KE_NONE);
+}
+
 void host_end_step(struct host *h)
 {
     struct shard *s = h->shard;
     shard_end_step(s);
+    for (struct visit *v; (v = visit_at(list_pop(&s->resumed)));)
+        run_visit(h, v);
     for (struct visit *v; (v = visit_at(list_pop(&s->answered)));) {
         if (v->call.position <= h->committed)
             visit_finish(v, v->call.error);
@@ -94,6 +134,7 @@ void host_end_step(struct host *h)
     }
     for (struct list_node *n; (n = list_pop(&s->jobs));)
         start_job(h, LIST_ENTRY(n, struct shard_job, link));
+    host_start_actions(h);
     if (s->journal.position > h->written && !h->stalled)
         host_flush_soon(h);
     host_arm_timer(h);
@@ -101,21 +142,24 @@ void host_end_step(struct host *h)
 
 void host_accept(struct host *h, struct visit *v)
 {
+    if (v->op->admit && h->shard && !h->stalled && !journal_is_empty(&h->shard->journal))
+        host_flush(h);
     if (!h->shard) {
         wait_for(h, v, LOAD_WAIT_MS);
         host_arm_timer(h);
         return;
     }
-    if (v->writes && !host_can_write(h)) {
+    if (v->op->writes && !host_can_write(h)) {
         visit_finish(v, h->stalled);
         return;
     }
+    int16_t refusal = (int16_t)(v->op->admit ? visit_admit(v, h->partition) : KE_NONE);
+    if (refusal != KE_NONE) {
+        visit_finish(v, refusal);
+        return;
+    }
     host_begin_step(h);
-    visit_run(v, h->shard);
-    if (!v->writes)
-        list_add_tail(&h->shard->answered, &v->call.link);
-    else if (!list_is_linked(&v->call.link))
-        shard_answer(h->shard, &v->call, KE_NONE);
+    run_visit(h, v);
     host_end_step(h);
 }
 
@@ -173,6 +217,7 @@ struct host *host_create(struct coordinator_loop *l, partition_id index)
     h->index = index;
     h->timer.fire = timer_cb;
     list_init(&h->waiting);
+    list_init(&h->actions);
     host_init_writer(h);
     hmap_put_u64(&l->hosts, (uint64_t)index, h);
     return h;

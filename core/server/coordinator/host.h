@@ -27,6 +27,7 @@ struct coordinator {
     struct broker *broker;
     const struct shard_type *type;
     struct node_pool *pool; // for the shards' jobs
+    coordinator_perform *perform;
     int64_t commit_timeout_ms;
     struct coordinator_loop loops[]; // partition P lives on loop P modulo their number
 };
@@ -38,8 +39,9 @@ struct visit {
     struct node_task task;     // carries it between loops
     struct arena arena;        // used instead of the request's if there are several visits
     partition_id partition;
-    int32_t first;    // item
-    bool writes;      // as its op
+    int32_t first;   // item
+    int32_t current; // the next item to run
+    const struct coordinator_op *op;
     int64_t deadline; // while it waits, in loop milliseconds
 };
 
@@ -53,6 +55,7 @@ struct host {
     struct shard *shard;         // NULL until it is loaded
 
     struct list waiting;     // visits, oldest first: for the load, or with a shard for their commit
+    struct list actions;     // being performed
     struct node_timer timer; // the earliest deadline, retry or shard timer
     int64_t timer_due;       // of `timer`
     int64_t retry_at;        // of a failed load or write; 0 none
@@ -85,6 +88,7 @@ static inline int64_t host_now(const struct host *h)
 struct host *coordinator_find_host(struct coordinator_loop *l, partition_id index);
 
 // dispatch.c
+int16_t visit_admit(struct visit *v, struct partition *p);
 void visit_run(struct visit *v, struct shard *s);
 void visit_finish(struct visit *v, int16_t error); // an error applies to all its items
 
@@ -97,6 +101,7 @@ void host_resign(struct host *h);
 void host_accept(struct host *h, struct visit *v);
 void host_begin_step(struct host *h);
 void host_end_step(struct host *h);
+void host_start_actions(struct host *h); // those whose position is committed
 void host_arm_timer(struct host *h);
 void host_retry_after(struct host *h, int64_t ms);
 

@@ -21,12 +21,24 @@ struct load {
     leader_epoch epoch;
     int64_t started;
     struct shard *shard;
-    struct hmap transactions; // producer id -> struct strbuf with its batches that await a marker
     log_offset next, end;
     int64_t records;
     int err;
     struct errmsg why;
 };
+
+static int replay_record(struct load *l, const uint8_t *batch, const struct record *record)
+{
+    if (!batch_is_transactional(batch) && !batch_is_control(batch))
+        return l->type->replay(l->shard, record, &l->why);
+    if (!l->type->replay_pending)
+        return 0;
+    if (!batch_is_control(batch))
+        return l->type->replay_pending(l->shard, batch_producer_id(batch), record, &l->why);
+    l->type->replay_marker(l->shard, batch_producer_id(batch),
+                           control_type_of(record->key) == CONTROL_COMMIT);
+    return 0;
+}
 
 static int replay_records(struct load *l, const uint8_t *batch)
 {
@@ -35,7 +47,7 @@ static int replay_records(struct load *l, const uint8_t *batch)
     int err = 0;
     record_iter_init(&it, batch, NULL, NULL);
     while (err == 0 && (err = record_iter_next(&it, &record, &l->why)) == 0) {
-        err = l->type->replay(l->shard, &record, &l->why);
+        err = replay_record(l, batch, &record);
         shard_end_step(l->shard);
         l->records++;
     }
@@ -43,56 +55,10 @@ static int replay_records(struct load *l, const uint8_t *batch)
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
-// ---- transactional batches, found in logs that Apache Kafka wrote, count from their commit marker on
-
-static void defer(struct load *l, const uint8_t *batch)
-{
-    uint64_t producer = (uint64_t)batch_producer_id(batch);
-    struct strbuf *batches = hmap_get_u64(&l->transactions, producer);
-    if (!batches) {
-        batches = mem_zalloc(sizeof *batches);
-        hmap_put_u64(&l->transactions, producer, batches);
-    }
-    strbuf_add(batches, batch, batch_size(batch));
-}
-
-static bool is_commit_marker(const uint8_t *batch)
-{
-    struct record_iter it;
-    struct record record;
-    record_iter_init(&it, batch, NULL, NULL);
-    bool commit = record_iter_next(&it, &record, NULL) == 0 && control_type_of(record.key) == CONTROL_COMMIT;
-    record_iter_fini(&it);
-    return commit;
-}
-
-static int end_transaction(struct load *l, uint64_t producer, bool commit)
-{
-    struct strbuf *batches = hmap_remove_u64(&l->transactions, producer);
-    if (!batches)
-        return 0;
-    int err = 0;
-    for (struct batch_iter it = batch_iter_of(strbuf_slice(batches));
-         commit && err == 0 && batch_iter_next(&it);)
-        err = replay_records(l, it.batch);
-    strbuf_fini(batches);
-    mem_free(batches);
-    return err;
-}
-
-// ---- reading
-
 static int replay_batch(struct load *l, const uint8_t *batch)
 {
     int err = batch_check_crc(batch, &l->why);
-    if (err != 0)
-        return err;
-    if (batch_is_control(batch))
-        return end_transaction(l, (uint64_t)batch_producer_id(batch), is_commit_marker(batch));
-    if (!batch_is_transactional(batch))
-        return replay_records(l, batch);
-    defer(l, batch);
-    return 0;
+    return err != 0 ? err : replay_records(l, batch);
 }
 
 static int replay_range(struct load *l, const struct plog_range *range)
@@ -149,12 +115,7 @@ static void load_work(struct node_job *job)
 {
     struct load *l = LIST_ENTRY(job, struct load, job);
     l->shard = l->type->create();
-    hmap_init(&l->transactions, HMAP_U64);
     l->err = replay_log(l);
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&l->transactions, &at));)
-        end_transaction(l, slot->key.u64, false);
-    hmap_fini(&l->transactions);
 }
 
 static void load_done(struct node_job *job)

@@ -21,6 +21,12 @@ static void stall(struct host *h, int16_t cause)
     h->stalled = deposed ? KE_NOT_COORDINATOR : KE_COORDINATOR_NOT_AVAILABLE;
     for (struct list_node *n; (n = list_first(&h->waiting));)
         visit_finish(LIST_ENTRY(n, struct visit, call.link), h->stalled);
+    LIST_FOR_EACH_SAFE(it, &h->shard->held)
+    {
+        struct visit *v = LIST_ENTRY(it, struct visit, call.link);
+        if (v->call.awaits) // the timer that limits its wait stands still now
+            visit_finish(v, h->stalled);
+    }
     host_retry_after(h, RETRY_MS);
 }
 
@@ -50,6 +56,7 @@ static void release_committed(struct host *h)
         if (v->call.position <= h->committed)
             visit_finish(v, v->call.error);
     }
+    host_start_actions(h);
 }
 
 // The high watermark only advances with enough replicas, so what is below it stays committed when the ISR
@@ -123,6 +130,7 @@ static int16_t append_journal(struct host *h)
     while (error == KE_NONE && batch_iter_next(&it)) {
         struct append_entry e = {.batch = (uint8_t *)it.batch,
                                  .size = it.size,
+                                 .admitted = true,
                                  .acks = -1,
                                  .only_in_epoch = true,
                                  .epoch = h->epoch};

@@ -25,6 +25,16 @@ static const struct internal_topic {
                     {"compression.type", .value = "producer"},
                     {"segment.bytes", .broker_key = "offsets.topic.segment.bytes"}},
     },
+    {
+        .name = TOPIC_TRANSACTION_STATE,
+        .partitions_key = "transaction.state.log.num.partitions",
+        .factor_key = "transaction.state.log.replication.factor",
+        .configs = {{"cleanup.policy", .value = "compact"},
+                    {"compression.type", .value = "uncompressed"},
+                    {"min.insync.replicas", .broker_key = "transaction.state.log.min.isr"},
+                    {"segment.bytes", .broker_key = "transaction.state.log.segment.bytes"},
+                    {"unclean.leader.election.enable", .value = "false"}},
+    },
 };
 
 static void configure(const struct internal_topic *t, struct kp_create_topics_request_creatable_topic *out,

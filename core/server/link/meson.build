@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'auto_topics.c',
+  'broker_calls.c',
   'broker_lifecycle.c',
   'broker_presence.c',
   'controller_channel.c',

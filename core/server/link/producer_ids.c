@@ -27,8 +27,9 @@ struct wanted {
     struct list_node link; // producer_ids.waiting
     struct node_task hop;  // to the broker loop and back
     struct producer_ids *ids;
-    struct request *rq;
-    void (*done)(struct request *rq, int16_t error, int64_t producer_id);
+    struct node_loop *loop;
+    void *data;
+    void (*done)(void *data, int16_t error, int64_t producer_id);
     int16_t error;
     int64_t id;
 };
@@ -36,7 +37,7 @@ struct wanted {
 static void come_back(struct node_task *t)
 {
     struct wanted *w = LIST_ENTRY(t, struct wanted, hop);
-    w->done(w->rq, w->error, w->id);
+    w->done(w->data, w->error, w->id);
     mem_free(w);
 }
 
@@ -45,7 +46,7 @@ static void give(struct wanted *w, int16_t error, int64_t id)
     w->error = error;
     w->id = id;
     w->hop.run = come_back;
-    node_loop_post(w->rq->loop->loop, &w->hop);
+    node_loop_post(w->loop, &w->hop);
 }
 
 static void ask(struct producer_ids *p);
@@ -135,12 +136,13 @@ void producer_ids_free(struct producer_ids *p)
     mem_free(p);
 }
 
-void producer_ids_next(struct producer_ids *p, struct request *rq,
-                       void (*done)(struct request *rq, int16_t error, int64_t producer_id))
+void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,
+                       void (*done)(void *data, int16_t error, int64_t producer_id))
 {
     struct wanted *w = mem_zalloc(sizeof *w);
     w->ids = p;
-    w->rq = rq;
+    w->loop = loop;
+    w->data = data;
     w->done = done;
     w->hop.run = arrive;
     node_loop_post(p->loop, &w->hop);

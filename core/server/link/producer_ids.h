@@ -12,8 +12,8 @@ struct producer_ids;
 struct producer_ids *producer_ids_create(struct broker *b, struct node_loop *loop,
                                          struct controller_channel *ch);
 void producer_ids_free(struct producer_ids *p); // what waits is dropped: the node is ending
-// broker_ops.next_producer_id. Any thread; `done` on the request's loop, in a later turn.
-void producer_ids_next(struct producer_ids *p, struct request *rq,
-                       void (*done)(struct request *rq, int16_t error, int64_t producer_id));
+// broker_ops.next_producer_id. Any thread; `done` on `loop`, in a later turn.
+void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,
+                       void (*done)(void *data, int16_t error, int64_t producer_id));
 
 #endif

@@ -44,7 +44,6 @@ struct broker_settings {
     int32_t fetch_max_bytes;              // fetch.max.bytes
     int32_t fetch_sessions_max;           // max.incremental.fetch.session.cache.slots
     int32_t request_partitions_max;       // max.request.partition.size.limit
-    int32_t producer_id_expiration_ms;    // producer.id.expiration.ms
     int32_t replica_lag_time_ms_max;      // replica.lag.time.max.ms
     int64_t log_retention_check_ms;       // log.retention.check.interval.ms
     int64_t high_watermark_checkpoint_ms; // replica.high.watermark.checkpoint.interval.ms
@@ -68,8 +67,8 @@ struct broker_ops {
                                void (*done)(struct request *rq, const int16_t *errors, unsigned count));
     // One producer id of our block (KIP-730). done: error is an enum kafka_error,
     // COORDINATOR_LOAD_IN_PROGRESS while no block is there.
-    void (*next_producer_id)(struct broker *b, struct request *rq,
-                             void (*done)(struct request *rq, int16_t error, int64_t producer_id));
+    void (*next_producer_id)(struct broker *b, struct node_loop *loop, void *data,
+                             void (*done)(void *data, int16_t error, int64_t producer_id));
     // A log directory went offline: tells the controller at the next heartbeat. Any thread.
     void (*log_dir_offline)(struct broker *b, const struct uuid *dir);
     // A partition has a directory that the controller does not know of: AssignReplicasToDirs (KIP-858). Any
@@ -93,6 +92,7 @@ struct broker_loop {
         *image; // image of this turn; one reference. Changes between turns only; never NULL once serving
     struct data_plane *data;           // appends to flush and requests that wait, of this loop
     struct partition_cache partitions; // refreshed together with the image
+    struct txn_loop *txn;              // verifications and markers under way
     struct node_task image_task;       // brings a newer image
     atomic_bool image_task_posted;     // it is under way
 };
@@ -118,6 +118,7 @@ struct broker {
     struct fetch_sessions *sessions;  // incremental fetch sessions
     atomic_bool loopback_checked;     // a remote client has asked for metadata; see loopback_warning.h
     struct coordinator *groups;       // the group coordinator
+    struct coordinator *transactions; // the transaction coordinator
     struct log_limit internal_topic_warnings; // of failures to create one
     struct mutex image_lock;                  // guards `image`
     const struct image *image;                // newest published image; one reference

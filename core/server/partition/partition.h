@@ -59,11 +59,14 @@ void partition_unref(struct partition *p); // NULL allowed
 
 // One validated batch on its way into the log, and what became of it.
 struct append_entry {
-    struct append_entry *next; // next of the same partition, in order of arrival
-    uint8_t *batch;            // bytes: stamped in place
-    size_t size;               // of the batch
-    struct chunk *rewritten;   // owner of `batch` where it was recompressed; or NULL
-    int16_t acks;              // -1: the ISR must be large enough
+    struct append_entry *next;       // next of the same partition, in order of arrival
+    uint8_t *batch;                  // bytes: stamped in place
+    size_t size;                     // of the batch
+    struct chunk *rewritten;         // owner of `batch` where it was recompressed; or NULL
+    const struct txn_marker *marker; // what the batch says if it is a marker; else NULL
+    producer_guard guard;            // of a transactional batch
+    bool admitted;                   // the caller has checked the producer
+    int16_t acks;                    // -1: the ISR must be large enough
     bool only_in_epoch;     // refuse with NOT_LEADER_OR_FOLLOWER unless `epoch` is the current leader epoch
     bool duplicate;         // out: was stored already
     time_ms stored_time;    // out: largest timestamp of what was stored, for a duplicate
@@ -80,6 +83,9 @@ struct append_entry {
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
 // refused.
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl);
+
+// The producers of a partition that this broker leads, or NULL with an enum kafka_error in *error.
+struct producer_states *partition_producers_locked(struct partition *p, int16_t *error);
 
 // An append that waits, for the high watermark (acks=all) or for the disk.
 struct partition_ack {

@@ -87,14 +87,15 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
 // True: append it. False: the entry has its outcome.
 static bool check_producer(struct stretch *s, struct append_entry *e)
 {
-    if (!batch_has_producer(e->batch)) {
+    if (!batch_has_producer(e->batch) || e->admitted) {
         return true;
     }
     const uint8_t *before = find_producer(s, batch_producer_id(e->batch));
     if (before != NULL) {
         int32_t expected = batch_last_sequence(before) == INT32_MAX ? 0 : batch_last_sequence(before) + 1;
         if (batch_producer_epoch(before) == batch_producer_epoch(e->batch) &&
-            batch_base_sequence(e->batch) == expected) {
+            batch_base_sequence(e->batch) == expected && !batch_is_control(before) &&
+            batch_is_transactional(before) == batch_is_transactional(e->batch)) {
             return true;
         }
         write_out(s);
@@ -104,8 +105,14 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         }
     }
     struct producer_batch b = producer_of(e->batch);
-    struct producer_duplicate dup;
-    enum producer_verdict verdict = plog_check_producer(s->p->log, &b, &dup);
+    struct producer_duplicate dup = {0};
+    const struct producer_states *states = plog_producers(s->p->log);
+    if (states == NULL) {
+        fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
+        return false;
+    }
+    enum producer_verdict verdict = e->marker != NULL ? producer_states_check_marker(states, e->marker)
+                                                      : producer_states_admit(states, &b, e->guard, &dup);
     if (verdict == PRODUCER_OK) {
         return true;
     }
@@ -138,6 +145,19 @@ static void add(struct stretch *s, struct append_entry *e)
     s->entries[s->count] = e;
     s->bytes[s->count] = slice_of(e->batch, e->size);
     s->count++;
+}
+
+struct producer_states *partition_producers_locked(struct partition *p, int16_t *error)
+{
+    *error = partition_check_locked(p, -1, true);
+    if (*error == KE_NONE) {
+        *error = partition_load_locked(p);
+    }
+    struct producer_states *states = *error == KE_NONE ? plog_producers(p->log) : NULL;
+    if (states == NULL && *error == KE_NONE) {
+        *error = KE_KAFKA_STORAGE_ERROR;
+    }
+    return states;
 }
 
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)

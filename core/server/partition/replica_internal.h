@@ -48,7 +48,8 @@ struct upkeep_job {
 enum upkeep {
     UPKEEP_HIGH_WATERMARKS, // replication-offset-checkpoint
     UPKEEP_CHECKPOINTS,     // recovery points and log starts
-    UPKEEP_RETENTION,       // retention, rolling, producer expiry
+    UPKEEP_RETENTION,       // retention, rolling
+    UPKEEP_PRODUCERS,       // producer expiry
     UPKEEP_FLUSH,           // flush.ms
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
     UPKEEP_COUNT

@@ -5,6 +5,7 @@
 // the timer starts again.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/config/resolve.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_internal.h"
@@ -98,7 +99,6 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
         (void)plog_roll_if_old(p->log, now, NULL);
-        (void)plog_expire_producers(p->log, now);
         if (p->rules->log->cleanup_delete &&
             plog_retain(p->log, now, p->state.high_watermark, &files, NULL) == 0 && files.count > 0) {
             if (partition_state_log_start(&p->state, plog_start_offset(p->log))) {
@@ -128,6 +128,21 @@ static void work_retention(struct replica_manager *m)
             (void)log_dir_reserve_restore(m->dirs[i].dir, NULL);
         }
     }
+}
+
+static void expire_producers(void *data, struct partition *p)
+{
+    mutex_lock(&p->lock);
+    if (p->log != NULL && !p->deleted) {
+        (void)plog_expire_producers(p->log, *(const time_ms *)data);
+    }
+    mutex_unlock(&p->lock);
+}
+
+static void work_producers(struct replica_manager *m)
+{
+    time_ms now = node_wall(m->broker->node);
+    replica_manager_each(m, expire_producers, &now);
 }
 
 // ---- checkpoints and flush ------------------------------------------------------------------------------
@@ -226,6 +241,8 @@ void replica_manager_start_upkeep(struct replica_manager *m)
     int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
                                 ? s->log_start_checkpoint_ms
                                 : s->recovery_point_checkpoint_ms;
+    int64_t producers_ms = config_resolve_long(&(struct config_chain){.file = s->config}, CONFIG_KIND_BROKER,
+                                               "producer.id.expiration.check.interval.ms");
     const struct {
         int64_t every_ms;
         struct node_pool *pool;
@@ -236,6 +253,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
                                     work_high_watermarks, NULL},
         [UPKEEP_CHECKPOINTS] = {checkpoint_ms, m->broker->pool_short, work_checkpoints, NULL},
         [UPKEEP_RETENTION] = {s->log_retention_check_ms, m->broker->pool_long, work_retention, NULL},
+        [UPKEEP_PRODUCERS] = {producers_ms, m->broker->pool_long, work_producers, NULL},
         [UPKEEP_FLUSH] = {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms
                                                                                     : 1000,
                           m->broker->pool_short, work_flush, flush_due},

@@ -39,7 +39,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     log.flush_messages = c.flush_messages;
     log.flush_ms = c.flush_ms;
     log.file_delete_delay_ms = c.file_delete_delay_ms;
-    log.producer_expiration_ms = s->producer_id_expiration_ms;
+    log.producer_expiration_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "producer.id.expiration.ms");
     log.preallocate = c.preallocate;
     log.cleanup_delete = c.cleanup_delete;
     log.cleanup_compact = c.cleanup_compact;

@@ -69,6 +69,13 @@ enum kafka_error error_map_producer(enum producer_verdict verdict)
         return KE_OUT_OF_ORDER_SEQUENCE_NUMBER;
     case PRODUCER_FENCED:
         return KE_INVALID_PRODUCER_EPOCH;
+    case PRODUCER_UNVERIFIED: // a marker overtook the verification; every client retries, which verifies
+                              // again
+        return KE_NOT_ENOUGH_REPLICAS;
+    case PRODUCER_IN_TXN:
+        return KE_INVALID_TXN_STATE;
+    case PRODUCER_OLD_MARKER:
+        return KE_TRANSACTION_COORDINATOR_FENCED;
     }
     return KE_UNKNOWN_SERVER_ERROR;
 }

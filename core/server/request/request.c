@@ -352,9 +352,17 @@ static int start(struct request *rq, struct slice frame)
 
 void request_suspend(struct request *rq)
 {
-    rq->suspended = true;
-    if ((rq->api->flags & REQUEST_IN_PLACE) != 0) {
+    if (!rq->suspended && (rq->api->flags & REQUEST_IN_PLACE) != 0) {
         rq->frame = arena_dup_slice(&rq->arena, rq->frame);
+    }
+    rq->suspended = true;
+}
+
+void request_resume_pipeline(struct request *rq)
+{
+    if (rq->paused) {
+        rq->paused = false;
+        node_conn_resume(rq->conn->conn);
     }
 }
 

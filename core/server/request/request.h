@@ -202,6 +202,7 @@ static inline bool request_gone(const struct request *rq)
 // requests. request_restart then runs the handler again, in a later turn, unless the connection is gone.
 void request_suspend(struct request *rq);
 void request_restart(struct request *rq);
+void request_resume_pipeline(struct request *rq); // after a restart: later requests may start again
 
 // Runs `cb` on the request's loop, in a later turn. Any thread; the request must not be finished before it
 // ran.

@@ -115,11 +115,11 @@ static const struct image *make_image(const struct fixture *f, const struct imag
 
 // ---- the broker -----------------------------------------------------------------------------------------
 
-static void next_producer_id(struct broker *b, struct request *rq,
-                             void (*done)(struct request *, int16_t, int64_t))
+static void next_producer_id(struct broker *b, struct node_loop *loop, void *data,
+                             void (*done)(void *data, int16_t, int64_t))
 {
     struct fixture *f = b->ops_data;
-    done(rq, 0, f->next_producer_id++);
+    done(data, 0, f->next_producer_id++);
 }
 
 static void auto_create(struct broker *b, struct request *rq, const struct slice *names, unsigned count,
@@ -148,7 +148,6 @@ static void start_broker(void *data)
                                                   .fetch_max_bytes = 57671680,
                                                   .fetch_sessions_max = 100,
                                                   .request_partitions_max = 2000,
-                                                  .producer_id_expiration_ms = 86400000,
                                                   .replica_lag_time_ms_max = 30000,
                                                   .log_retention_check_ms = 300000,
                                                   .high_watermark_checkpoint_ms = 5000,

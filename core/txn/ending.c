@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// Ends a transaction: records the decision, has the markers written, and records the completion.
+//
+// Markers leave only after the decision is committed. They are retried until each partition has one or no
+// longer exists; a coordinator that loads a decision starts over with all its partitions.
+#include <inttypes.h>
+
+#include "core/base/mem.h"
+#include "core/txn/state.h"
+
+#define RETRY_MS_MIN 4
+#define RETRY_DOUBLINGS 7 // to about half a second; a failure that lasts so long is logged
+#define ID_WAIT_MS 100
+#define WARNING_PERIOD_US 60000000
+
+bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch)
+{
+    if (bumps_epoch && t->epoch >= TXN_EPOCH_LAST) {
+        t->next_id = txn_take_id(s, call);
+        if (t->next_id == TXN_NONE)
+            return false;
+    }
+    if (bumps_epoch && t->epoch <= TXN_EPOCH_LAST)
+        t->last_epoch = t->epoch++;
+    if (t->state != TXN_ONGOING)
+        t->started_at = s->wall;
+    t->bumps_epoch = bumps_epoch;
+    txn_enter(s, t, commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT, t->producer_id);
+    return true;
+}
+
+bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t)
+{
+    if (txn_level(s) >= TXN_LEVEL_BUMPS)
+        return txn_decide(s, call, t, false, true);
+    if (t->epoch <= TXN_EPOCH_LAST)
+        t->epoch++;
+    t->last_epoch = TXN_NONE;
+    return txn_decide(s, call, t, false, false);
+}
+
+void txn_time_out(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    if (txn_fence(s, NULL, t))
+        log_info(s->log, "txn", "transaction timed out and is aborted",
+                 "transactional_id=" SLICE_FMT " producer=%" PRId64 " timeout_ms=%d", SLICE_ARG(txn_id(t)),
+                 t->producer_id, t->timeout_ms);
+    else
+        shard_timer_start(s, timer, ID_WAIT_MS, txn_time_out);
+}
+
+static void complete(struct shard *s, struct txn *t)
+{
+    int64_t producer_id = t->producer_id;
+    if (t->next_id != TXN_NONE) {
+        producer_id = t->next_id;
+        t->next_id = TXN_NONE;
+        t->epoch = 0;
+    }
+    txn_enter(s, t, t->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT, producer_id);
+}
+
+// ---- markers
+
+static void send_markers(struct shard *s, struct shard_timer *timer);
+
+static void stop_deferring(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    t->defers = false;
+    shard_resume(s, t, KE_NONE);
+}
+
+static void retry_later(struct shard *s, struct txn *t, const struct txn_partition *failed)
+{
+    shard_timer_start(s, &t->timer, RETRY_MS_MIN << t->failures, send_markers);
+    if (t->failures < RETRY_DOUBLINGS)
+        t->failures++;
+    else if (log_limit_allow(&txn_shard_of(s)->marker_warnings, (mono_us)s->now * 1000, WARNING_PERIOD_US, 1,
+                             NULL))
+        log_warn(s->log, "txn", "cannot write a transaction marker, retrying",
+                 "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d error=%s",
+                 SLICE_ARG(txn_id(t)), SLICE_ARG(failed->topic), failed->index,
+                 kafka_error_name(failed->error));
+}
+
+static void take_results(struct shard *s, struct txn *t, struct txn_partitions results)
+{
+    const struct txn_partition *failed = NULL;
+    txn_set_clear(&t->partitions);
+    for (int32_t i = 0; i < results.count; i++) {
+        if (results.items[i].error != KE_NONE && txn_partition_exists(s, &results.items[i])) {
+            failed = &results.items[i];
+            txn_set_add(&t->partitions, failed->topic, failed->index);
+        }
+    }
+    if (failed)
+        retry_later(s, t, failed);
+    else
+        complete(s, t);
+    stop_deferring(s, &t->timer);
+}
+
+static void markers_tried(struct shard *s, struct shard_action *action)
+{
+    struct txn_action *a = LIST_ENTRY(action, struct txn_action, base);
+    if (s)
+        take_results(s, a->txn, a->partitions);
+    arena_fini(&a->arena);
+    mem_free(a);
+}
+
+static void send_markers(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    struct txn_action *a = mem_alloc(sizeof *a);
+    *a = (struct txn_action){
+        .base.finish = markers_tried,
+        .kind = TXN_WRITE_MARKERS,
+        .marker = {.producer_id = t->producer_id,
+                   .producer_epoch = t->epoch,
+                   .commit = t->state == TXN_PREPARE_COMMIT,
+                   .bumps_epoch = t->bumps_epoch},
+        .txn = t,
+    };
+    arena_init(&a->arena);
+    a->partitions = txn_set_list(&t->partitions, &a->arena);
+    shard_act(s, &a->base);
+}
+
+// The time for which calls are deferred counts from the decision, not from each call, so a stuck transaction
+// does not keep delaying the others in a broker's batched request.
+void txn_start_markers(struct shard *s, struct txn *t)
+{
+    t->failures = 0;
+    t->defers = true;
+    shard_timer_start(s, &t->timer, txn_shard_of(s)->defer_ms, stop_deferring);
+    send_markers(s, &t->timer);
+}

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of transactional ids: their records, loading, expiry and the supply of producer ids.
+#include "core/txn/state.h"
+
+#include "core/base/mem.h"
+#include "core/config/resolve.h"
+#include "core/metadata/image.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/transaction_log_key.h"
+
+struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id)
+{
+    struct txn *t = hmap_get(&txn_shard_of(s)->txns, id);
+    uint64_t position = t ? t->position : s->journal.position;
+    if (position > call->position)
+        call->position = position;
+    return t;
+}
+
+struct txn *txn_create(struct shard *s, struct slice id)
+{
+    struct txn *t = mem_alloc(sizeof *t + id.len);
+    *t = (struct txn){.next_id = TXN_NONE,
+                      .position = SHARD_POSITION_LOADED,
+                      .epoch = TXN_NONE,
+                      .last_epoch = TXN_NONE,
+                      .id_len = (uint32_t)id.len};
+    memcpy(t->id, id.data, id.len);
+    hmap_put(&txn_shard_of(s)->txns, txn_id(t), t);
+    return t;
+}
+
+static void txn_free(struct shard *s, struct txn *t)
+{
+    shard_timer_stop(s, &t->timer);
+    hmap_remove(&txn_shard_of(s)->txns, txn_id(t));
+    txn_set_clear(&t->partitions);
+    mem_free(t);
+}
+
+int16_t txn_level(const struct shard *s)
+{
+    return image_feature_level(s->image, SLICE_LIT("transaction.version"));
+}
+
+bool txn_partition_exists(const struct shard *s, const struct txn_partition *p)
+{
+    const struct image_topic *t = image_topic_named(s->image, p->topic);
+    return t && p->index >= 0 && p->index < topic_partition_count(t);
+}
+
+// ---- changes
+
+static void write_record(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)
+{
+    struct kp_transaction_log_key key = {.transactional_id = txn_id(t)};
+    int16_t version = txn_level(s) >= TXN_LEVEL_TAGS ? 1 : 0;
+    journal_add(&s->journal, s->wall,
+                &(struct journal_record){&kp_transaction_log_key_type, &kp_transaction_log_value_type, &key,
+                                         value, version});
+    t->position = s->journal.position;
+}
+
+static void expire(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    write_record(s, t, NULL);
+    txn_free(s, t);
+}
+
+// `since` may come from another broker's clock, so the result is kept within the period.
+static int64_t remaining_ms(const struct shard *s, time_ms since, int64_t period_ms)
+{
+    if (since >= s->wall)
+        return period_ms;
+    return since <= s->wall - period_ms ? 0 : period_ms - (s->wall - since);
+}
+
+static void schedule(struct shard *s, struct txn *t)
+{
+    if (txn_is_ending(t))
+        txn_start_markers(s, t);
+    else if (t->state == TXN_ONGOING)
+        shard_timer_start(s, &t->timer, remaining_ms(s, t->started_at, t->timeout_ms), txn_time_out);
+    else
+        shard_timer_start(s, &t->timer, remaining_ms(s, t->updated_at, txn_shard_of(s)->expiration_ms),
+                          expire);
+}
+
+void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id)
+{
+    bool continues = state == TXN_ONGOING && t->state == TXN_ONGOING;
+    t->state = (uint8_t)state;
+    t->previous_id = t->producer_id;
+    t->producer_id = producer_id;
+    t->updated_at = s->wall;
+    struct kp_transaction_log_value value = {
+        .producer_id = t->producer_id,
+        .producer_epoch = t->epoch,
+        .transaction_timeout_ms = t->timeout_ms,
+        .transaction_status = (int8_t)state,
+        .transaction_partitions = t->partitions.topics,
+        .transaction_partitions_count = state == TXN_EMPTY ? -1 : t->partitions.count,
+        .transaction_last_update_timestamp_ms = t->updated_at,
+        .transaction_start_timestamp_ms = t->started_at,
+        .previous_producer_id = t->previous_id,
+        .next_producer_id = t->next_id,
+        .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
+        .next_producer_epoch = TXN_NONE,
+    };
+    write_record(s, t, &value);
+    if (!continues)
+        schedule(s, t);
+}
+
+// ---- producer ids
+
+static void id_allocated(struct shard *s, struct shard_action *action)
+{
+    struct txn_action *a = LIST_ENTRY(action, struct txn_action, base);
+    if (s) {
+        struct txn_shard *ts = txn_shard_of(s);
+        ts->allocating = false;
+        ts->spare_id = a->allocated_id;
+        shard_resume(s, &ts->spare_id, ts->spare_id == TXN_NONE ? KE_COORDINATOR_LOAD_IN_PROGRESS : KE_NONE);
+    }
+    arena_fini(&a->arena);
+    mem_free(a);
+}
+
+int64_t txn_take_id(struct shard *s, struct shard_call *call)
+{
+    struct txn_shard *ts = txn_shard_of(s);
+    int64_t id = ts->spare_id;
+    ts->spare_id = TXN_NONE;
+    if (id != TXN_NONE)
+        return id;
+    if (!ts->allocating) {
+        struct txn_action *a = mem_alloc(sizeof *a);
+        *a = (struct txn_action){.base.finish = id_allocated, .kind = TXN_ALLOCATE_ID};
+        arena_init(&a->arena);
+        shard_act(s, &a->base);
+        ts->allocating = true;
+    }
+    if (call)
+        shard_defer(s, call, &ts->spare_id);
+    return TXN_NONE;
+}
+
+// ---- loading
+
+static void restore(struct txn *t, const struct kp_transaction_log_value *value)
+{
+    t->producer_id = value->producer_id;
+    t->previous_id = value->previous_producer_id;
+    t->next_id = value->next_producer_id;
+    t->started_at = value->transaction_start_timestamp_ms;
+    t->updated_at = value->transaction_last_update_timestamp_ms;
+    t->timeout_ms = value->transaction_timeout_ms;
+    t->epoch = value->producer_epoch;
+    t->state = (uint8_t)value->transaction_status;
+    t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
+    t->last_epoch = TXN_NONE;
+    if (t->bumps_epoch && t->state >= TXN_PREPARE_COMMIT)
+        t->last_epoch = (int16_t)(t->epoch > 0 ? t->epoch - 1 : TXN_EPOCH_LAST);
+    txn_set_clear(&t->partitions);
+    for (int32_t i = 0;
+         (t->state == TXN_ONGOING || txn_is_ending(t)) && i < value->transaction_partitions_count; i++) {
+        const txn_topic *topic = &value->transaction_partitions[i];
+        for (int32_t j = 0; j < topic->partition_ids_count; j++)
+            txn_set_add(&t->partitions, topic->topic, topic->partition_ids[j]);
+    }
+}
+
+static int replay(struct shard *s, const struct record *record, struct errmsg *msg)
+{
+    int type = journal_record_type(record, msg);
+    if (type != kp_transaction_log_key_type.key)
+        return type < 0 ? ERR_CORRUPT : 0;
+    struct journal_record r = {.key_type = &kp_transaction_log_key_type,
+                               .value_type = &kp_transaction_log_value_type};
+    if (!journal_decode(record, &s->scratch, &r, msg))
+        return ERR_CORRUPT;
+    const struct kp_transaction_log_key *key = r.key;
+    const struct kp_transaction_log_value *value = r.value;
+    if (value && (value->transaction_status < 0 || value->transaction_status > TXN_DEAD))
+        return err_set(msg, ERR_CORRUPT, "unknown transaction state %d", value->transaction_status);
+    struct txn *t = hmap_get(&txn_shard_of(s)->txns, key->transactional_id);
+    if (value && value->transaction_status != TXN_DEAD)
+        restore(t ? t : txn_create(s, key->transactional_id), value);
+    else if (t)
+        txn_free(s, t);
+    return 0;
+}
+
+static void each_txn(struct shard *s, void (*visit)(struct shard *s, struct txn *t))
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));)
+        visit(s, slot->value);
+}
+
+static void activate(struct shard *s)
+{
+    struct txn_shard *ts = txn_shard_of(s);
+    struct config_chain chain = {.file = s->config};
+    ts->timeout_ms_max = config_resolve_long(&chain, CONFIG_KIND_BROKER, "transaction.max.timeout.ms");
+    ts->expiration_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "transactional.id.expiration.ms");
+    ts->defer_ms =
+        config_resolve_long(&chain, CONFIG_KIND_BROKER, "add.partitions.to.txn.retry.backoff.max.ms");
+    each_txn(s, schedule);
+}
+
+static struct shard *create(void)
+{
+    struct txn_shard *ts = mem_zalloc(sizeof *ts);
+    shard_init(&ts->shard);
+    hmap_init_for_peers(&ts->txns, HMAP_SLICE);
+    ts->spare_id = TXN_NONE;
+    return &ts->shard;
+}
+
+static void destroy(struct shard *s)
+{
+    struct txn_shard *ts = txn_shard_of(s);
+    each_txn(s, txn_free);
+    hmap_fini(&ts->txns);
+    shard_fini(s);
+    mem_free(ts);
+}
+
+const struct shard_type txn_shard_type = {
+    .name = "txn",
+    .topic = TOPIC_TRANSACTION_STATE,
+    .create = create,
+    .destroy = destroy,
+    .replay = replay,
+    .activate = activate,
+};

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// The transactional ids of one shard. Private to core/txn.
+#ifndef KRAFT_TXN_STATE_H
+#define KRAFT_TXN_STATE_H
+
+#include "core/base/hmap.h"
+#include "core/txn/txn.h"
+
+#define TXN_NONE (-1)                  // producer id, epoch or time
+#define TXN_EPOCH_LAST (INT16_MAX - 1) // the one above is kept for the markers that fence it
+
+struct txn_shard {
+    struct shard shard;
+    struct hmap txns;       // transactional id -> struct txn
+    int64_t spare_id;       // an unused producer id, or TXN_NONE
+    bool allocating;        // one has been asked for
+    int64_t timeout_ms_max; // transaction.max.timeout.ms
+    int64_t expiration_ms;  // transactional.id.expiration.ms
+    int64_t defer_ms;       // add.partitions.to.txn.retry.backoff.max.ms
+    struct log_limit marker_warnings;
+};
+
+struct txn {
+    struct shard_timer timer;  // Ongoing: the timeout. Prepare: the end of `defers`, or a retry. Else: expiry
+    struct txn_set partitions; // in Prepare: those that may still lack the marker
+    int64_t producer_id;
+    int64_t previous_id; // producer id before the last change of state
+    int64_t next_id;     // in Prepare: replaces an id whose epochs are used up; else TXN_NONE
+    time_ms started_at, updated_at;
+    uint64_t position; // of its last record in the journal
+    int32_t timeout_ms;
+    int16_t epoch;
+    int16_t last_epoch; // a producer that missed the last bump may still name it; not stored
+    uint32_t id_len;
+    uint8_t state;    // enum txn_state
+    uint8_t failures; // rounds of markers that left partitions over
+    bool bumps_epoch; // the last change was of transaction version 2
+    bool defers;      // in Prepare: calls wait for the completion instead of failing
+    uint8_t id[];     // the transactional id
+};
+
+static inline struct txn_shard *txn_shard_of(struct shard *s)
+{
+    return LIST_ENTRY(s, struct txn_shard, shard);
+}
+
+static inline struct slice txn_id(const struct txn *t)
+{
+    return slice_of(t->id, t->id_len);
+}
+
+static inline bool txn_is_ending(const struct txn *t)
+{
+    return t->state == TXN_PREPARE_COMMIT || t->state == TXN_PREPARE_ABORT;
+}
+
+// state.c
+// Also makes the answer wait until what it finds is committed. NULL: unknown.
+struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id);
+struct txn *txn_create(struct shard *s, struct slice id);
+// Writes the record of the new state, with `producer_id`, and starts what the state calls for.
+void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id);
+int16_t txn_level(const struct shard *s); // transaction.version
+bool txn_partition_exists(const struct shard *s, const struct txn_partition *p);
+// An unused producer id. TXN_NONE: one is being fetched, and `call`, unless NULL, is deferred.
+int64_t txn_take_id(struct shard *s, struct shard_call *call);
+
+// ending.c. The first two return false, with nothing changed, if txn_take_id has no id for them.
+bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch);
+bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t); // aborts under a higher epoch
+void txn_time_out(struct shard *s, struct shard_timer *timer);
+void txn_start_markers(struct shard *s, struct txn *t);
+
+#endif
