@@ -546,7 +546,9 @@ static int read_options(struct consume *c, int32_t *only, int64_t *offset, int64
     c->separator = args_value(args, "key-separator") ? args_value(args, "key-separator") : "\t";
     c->left = max;
     c->exit_eof = args_flag(args, "exit-eof");
-    c->committed = args_flag(args, "committed");
+    c->committed = args_flag(args, "committed") || args_is(args, "isolation-level", "read_committed");
+    if (c->committed && args_is(args, "isolation-level", "read_uncommitted"))
+        return admin_usage(c->a, "--committed contradicts --isolation-level read_uncommitted");
     *only = (int32_t)partition;
     return ADMIN_OK;
 }
@@ -586,7 +588,9 @@ static const struct args_option consume_options[] = {
     {"exit-eof", NULL, "exit at the end of all partitions"},
     {"format", "FORMAT", "value (default), key-value or json; one record per line"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
-    {"committed", NULL, "skip aborted transactions and wait for open ones"},
+    {"isolation-level", "read_uncommitted|read_committed",
+     "read_committed skips aborted transactions and waits for open ones (default: read_uncommitted)"},
+    {"committed", NULL, "short for --isolation-level read_committed"},
     {0},
 };
 

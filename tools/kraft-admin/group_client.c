@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "core/base/base64.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/json.h"
 
 #define FIND_COORDINATOR_VERSION 3
@@ -108,7 +109,7 @@ static int try_call(struct group_client *g, int api_key, int version, json_t *re
     int rc = 0;
     if (g->coordinator < 0) {
         rc = group_call_node(g, -1, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION,
-                             json_pack("{s:s}", "key", g->id), response);
+                             json_pack("{s:s, s:i}", "key", g->id, "keyType", g->transactional), response);
         if (rc == 0 && group_error(*response) == KE_NONE)
             g->coordinator = (node_id)field_number(*response, "nodeId");
     }
@@ -116,7 +117,8 @@ static int try_call(struct group_client *g, int api_key, int version, json_t *re
         rc = group_call_node(g, g->coordinator, api_key, version, json_incref(request), response);
     int error = group_error(*response);
     if (error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_NOT_AVAILABLE ||
-        error == KE_COORDINATOR_LOAD_IN_PROGRESS || error == KE_REQUEST_TIMED_OUT) {
+        error == KE_COORDINATOR_LOAD_IN_PROGRESS || error == KE_REQUEST_TIMED_OUT ||
+        error == KE_CONCURRENT_TRANSACTIONS) {
         const char *message = field_text(find_failure(*response), "errorMessage");
         return err_set(&g->a->err, ERR_AGAIN, "%s: %s", kafka_error_name(error),
                        *message ? message : kafka_error_text(error));
@@ -138,6 +140,48 @@ int group_call(struct group_client *g, int api_key, int version, json_t *request
             break;
     }
     json_decref(request);
+    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+}
+
+static const char *state_topic(const struct group_client *g)
+{
+    return g->transactional ? TOPIC_TRANSACTION_STATE : TOPIC_CONSUMER_OFFSETS;
+}
+
+// Asks every broker, even after one has failed. `shards` are the partitions of that topic: no broker
+// lists the groups of one without a leader.
+static int list_brokers(struct group_client *g, group_lister *list_broker, json_t *shards, json_t *groups)
+{
+    struct admin *a = g->a;
+    struct errmsg why = {""};
+    int rc = 0;
+    for (void *it = json_object_iter(shards); it && rc == 0; it = json_object_iter_next(shards, it))
+        if (field_number(json_object_iter_value(it), "leader") < 0)
+            rc = err_set(&why, ERR_AGAIN, "%s-%lld has no leader", state_topic(g),
+                         field_number(json_object_iter_value(it), "partition"));
+    for (size_t i = 0; i < a->client->brokers_count; i++) {
+        int one = list_broker(g, a->client->brokers[i].id, groups);
+        if (one)
+            rc = err_set(&why, one, "%s", a->err.text);
+    }
+    return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
+}
+
+// Starts over after a failure, because the groups of a failed broker move to those that were already asked.
+int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found)
+{
+    int64_t since = 0;
+    int rc;
+    do {
+        group_release(g);
+        *found = group_hold(g, json_object());
+        json_t *topic = group_hold(g, json_object()), *shards;
+        (void)group_row(topic, state_topic(g), 0);
+        int status = group_partitions(g, topic, &shards);
+        if (status)
+            return status;
+        rc = list_brokers(g, list_broker, shards, *found);
+    } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
     return rc ? admin_failed(g->a, rc) : ADMIN_OK;
 }
 

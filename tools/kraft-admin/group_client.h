@@ -14,6 +14,7 @@
 struct group_client {
     struct admin *a;
     const char *id;                           // group.id
+    bool transactional;                       // `id` is a transactional id instead
     node_id coordinator;                      // -1 until it is found
     int extra_wait_ms;                        // how long the coordinator may hold the next requests
     const volatile sig_atomic_t *retry_until; // if set, --timeout ends retries only once this is true
@@ -33,6 +34,9 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
 int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response);
 int group_error(json_t *response);                         // its first error code at any depth, or KE_NONE
 int group_check(struct group_client *g, json_t *response); // reports that error
+// Calls `list_broker` (0 or an ERR_ code) for every broker, to fill one object. Begins with group_release.
+typedef int group_lister(struct group_client *g, node_id broker, json_t *found);
+int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found);
 // A subscription or assignment of the classic protocol from its bytes; NULL if they are not one.
 json_t *group_unpack(struct group_client *g, const struct kp_message_type *type, const json_t *bytes);
 json_t *group_pack(struct group_client *g, const struct kp_message_type *type, json_t *message);
@@ -44,7 +48,7 @@ json_t *group_row(json_t *table, const char *topic, int64_t partition);
 json_t *group_find_row(const json_t *table, const char *topic, int64_t partition);
 // The values of an object, ordered by their field `name` and then by "partition".
 json_t *group_sorted(struct group_client *g, json_t *table, const char *name);
-// The existing partitions, with their "leader", of the topics in a table.
+// The existing partitions, with their "leader", of the topics in a table, or of all for NULL.
 int group_partitions(struct group_client *g, json_t *table, json_t **out);
 // The existing partitions that the --topic NAME[:P,P] options select.
 int group_select(struct group_client *g, json_t **out);

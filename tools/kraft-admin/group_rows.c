@@ -122,7 +122,8 @@ int group_committed(struct group_client *g, json_t **out)
 
 int group_partitions(struct group_client *g, json_t *table, json_t **out)
 {
-    json_t *q = json_pack("{s:O, s:b}", "topics", group_topics(g, table), "allowAutoTopicCreation", false),
+    json_t *q = json_pack("{s:O, s:b}", "topics", table ? group_topics(g, table) : json_null(),
+                          "allowAutoTopicCreation", false),
            *r;
     int64_t since = 0;
     int rc;

@@ -260,43 +260,6 @@ static int list_broker(struct group_client *g, node_id broker, json_t *groups)
     return 0;
 }
 
-// Asks every broker, even after one has failed. `shards` are the partitions of the offsets topic: no broker
-// lists the groups of one without a leader.
-static int list_brokers(struct group_client *g, json_t *shards, json_t *groups)
-{
-    struct admin *a = g->a;
-    struct errmsg why = {""};
-    int rc = 0;
-    for (void *it = json_object_iter(shards); it && rc == 0; it = json_object_iter_next(shards, it))
-        if (field_number(json_object_iter_value(it), "leader") < 0)
-            rc = err_set(&why, ERR_AGAIN, TOPIC_CONSUMER_OFFSETS "-%lld has no leader",
-                         field_number(json_object_iter_value(it), "partition"));
-    for (size_t i = 0; i < a->client->brokers_count; i++) {
-        int one = list_broker(g, a->client->brokers[i].id, groups);
-        if (one)
-            rc = err_set(&why, one, "%s", a->err.text);
-    }
-    return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
-}
-
-// Starts over after a failure, because the groups of a failed broker move to those that were already asked.
-static int list_cluster(struct group_client *g, json_t **found)
-{
-    int64_t since = 0;
-    int rc;
-    do {
-        group_release(g);
-        *found = group_hold(g, json_object());
-        json_t *topic = group_hold(g, json_object()), *shards;
-        (void)group_row(topic, TOPIC_CONSUMER_OFFSETS, 0);
-        int status = group_partitions(g, topic, &shards);
-        if (status)
-            return status;
-        rc = list_brokers(g, shards, *found);
-    } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
-    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
-}
-
 int groups_list(struct group_client *g)
 {
     struct admin *a = g->a;
@@ -307,7 +270,7 @@ int groups_list(struct group_client *g)
     if (rc)
         return admin_failed(a, rc);
     json_t *found, *group, *rows;
-    int status = list_cluster(g, &found), lag_status = ADMIN_OK;
+    int status = group_list_cluster(g, list_broker, &found), lag_status = ADMIN_OK;
     json_t *groups = json_incref(group_sorted(g, found, "group"));
     for (size_t i = 0; lag && lag_status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
         g->id = field_text(group, "group");

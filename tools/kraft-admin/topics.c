@@ -258,6 +258,10 @@ static int topics_alter(struct admin *a)
     if (partitions && strcmp(name, TOPIC_CONSUMER_OFFSETS) == 0)
         return admin_refused(
             a, "groups would lose their offsets if %s got more partitions; nothing was changed", name);
+    if (partitions && strcmp(name, TOPIC_TRANSACTION_STATE) == 0)
+        return admin_refused(
+            a, "producers would lose their transactions if %s got more partitions; nothing was changed",
+            name);
     int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
     if (status == ADMIN_OK && partitions)
         status = set_partitions(a, name, (int32_t)partitions);
