@@ -241,6 +241,6 @@ def test_config_resources_are_listed_by_type(cluster):
 def test_conversations_recorded_from_kafka(cluster, subject):
     with open(os.path.join(RECORDED, 'server.properties')) as f:
         node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
-    scenarios = [name for name in sorted(glob.glob(f'{RECORDED}/{subject}-*.jsonl')) if 'offsets-transaction' not in name]
+    scenarios = sorted(glob.glob(f'{RECORDED}/{subject}-*.jsonl'))
     subprocess.run([sys.executable, f'{RECORDED}/replay.py', '--bootstrap', node.address, *scenarios], check=True)
     node.stop()

@@ -18,6 +18,7 @@ foreach t : [
     'retention',
     'stops',
     'stress',
+    'txn_sequences',
     'vfs',
   ]
   exe = executable('test_storage_' + t, 'test_@0@.c'.format(t), link_with: storage_fixture_lib,

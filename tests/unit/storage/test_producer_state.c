@@ -202,6 +202,54 @@ static void a_snapshot_keeps_the_last_batch_and_the_open_transaction(void **stat
     producer_states_free(q);
 }
 
+static void a_marker_voids_the_verification_of_its_own_transaction_only(void **state)
+{
+    for (int bumps = 0; bumps < 2; bumps++) {
+        struct producer_states *p = producer_states_new();
+        struct producer_batch b = {.producer_id = 1, .producer_epoch = 4, .transactional = true};
+        producer_guard early, late;
+        log_offset first;
+        assert_int_equal(producer_states_admit(p, &b, PRODUCER_GUARD_NONE, &dup), PRODUCER_UNVERIFIED);
+        assert_int_equal(producer_states_guard(p, &b, bumps, 0, &early), PRODUCER_OK);
+        (void)producer_states_marker(p, &b, false, 0, &first);
+        assert_int_equal(producer_states_guard(p, &b, bumps, 0, &late), PRODUCER_OK);
+        assert_int_equal(producer_states_admit(p, &b, early, &dup),
+                         bumps ? PRODUCER_OK : PRODUCER_UNVERIFIED);
+        assert_int_equal(producer_states_admit(p, &b, late, &dup), PRODUCER_OK);
+        producer_states_free(p);
+    }
+}
+
+static void a_batch_cannot_overtake_one_whose_verification_failed(void **state)
+{
+    struct producer_states *p = producer_states_new();
+    struct producer_batch b = {.producer_id = 1, .base_sequence = 5, .transactional = true};
+    producer_guard guard;
+    assert_int_equal(producer_states_guard(p, &b, false, 0, &guard), PRODUCER_OK);
+    b.base_sequence = 6;
+    assert_int_equal(producer_states_guard(p, &b, false, 0, &guard), PRODUCER_OK);
+    assert_int_equal(producer_states_admit(p, &b, guard, NULL), PRODUCER_OUT_OF_ORDER);
+    producer_states_free(p);
+}
+
+static void late_markers_and_those_of_former_coordinators_are_refused(void **state)
+{
+    struct producer_states *p = producer_states_new();
+    struct producer_batch b = {.producer_id = 1, .producer_epoch = 4, .transactional = true};
+    struct txn_marker m = {
+        .producer_id = 1, .producer_epoch = 4, .bumps_epoch = true, .coordinator_epoch = 7};
+    log_offset first;
+    (void)producer_states_marker(p, &b, true, 7, &first);
+    assert_int_equal(producer_states_check_marker(p, &m), PRODUCER_OK);
+    producer_states_append(p, &b);
+    assert_int_equal(producer_states_check_marker(p, &m), PRODUCER_FENCED);
+    m.producer_epoch++;
+    assert_int_equal(producer_states_check_marker(p, &m), PRODUCER_OK);
+    m.coordinator_epoch--;
+    assert_int_equal(producer_states_check_marker(p, &m), PRODUCER_OLD_MARKER);
+    producer_states_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +264,9 @@ int main(void)
             the_oldest_open_transaction_is_unstable_until_its_marker_is_below_the_high_watermark),
         cmocka_unit_test(a_marker_with_a_higher_epoch_forgets_the_sequences),
         cmocka_unit_test(a_snapshot_keeps_the_last_batch_and_the_open_transaction),
+        cmocka_unit_test(a_marker_voids_the_verification_of_its_own_transaction_only),
+        cmocka_unit_test(a_batch_cannot_overtake_one_whose_verification_failed),
+        cmocka_unit_test(late_markers_and_those_of_former_coordinators_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

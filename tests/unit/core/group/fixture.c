@@ -40,6 +40,12 @@ static void replay_log(struct fixture *f, struct shard *s, bool compact)
                 r.offset = offset++;
                 if (pass == 0)
                     hmap_put(&latest, r.key, (void *)r.key.data);
+                else if (batch_is_control(b.batch))
+                    group_shard_type.replay_marker(s, batch_producer_id(b.batch),
+                                                   control_type_of(r.key) == CONTROL_COMMIT);
+                else if (batch_is_transactional(b.batch))
+                    assert_int_equal(group_shard_type.replay_pending(s, batch_producer_id(b.batch), &r, NULL),
+                                     0);
                 else if (!compact || hmap_get(&latest, r.key) == r.key.data)
                     assert_int_equal(group_shard_type.replay(s, &r, NULL), 0);
             }
@@ -315,8 +321,12 @@ int16_t commit(struct fixture *f, const struct client *c, const char *topic, par
                                           .topics_count = 1};
     struct kp_offset_commit_response_offset_commit_response_partition result = {0};
     struct kp_offset_commit_response_offset_commit_response_topic results = {.partitions = &result};
-    int16_t error = settle(f, group_commit_offsets(f->shard, new_call(f, 9), &in,
-                                                   &(struct kp_offset_commit_response){.topics = &results}));
+    struct kp_offset_commit_response out = {.topics = &results};
+    int16_t error;
+    if (c && c->producer != 0)
+        error = settle(f, group_commit_pending(f->shard, new_call(f, 5), c->producer, 0, &in, &out));
+    else
+        error = settle(f, group_commit_offsets(f->shard, new_call(f, 9), &in, &out));
     return (int16_t)(error != KE_NONE ? error : result.error_code);
 }
 

@@ -41,6 +41,7 @@ struct client {
     const char *regex;        // consumer protocol; default: topic "t" by name
     int32_t epoch;            // or generation
     unsigned owned;
+    int64_t producer;        // if not 0, it commits inside the transaction of this producer
     struct shard_call *call; // its last join or sync
     bool syncing;            // which of the two
     struct kp_join_group_response *joined;

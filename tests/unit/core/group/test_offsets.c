@@ -123,6 +123,62 @@ static void unknown_record_types_are_skipped_and_malformed_records_refused(void 
     assert_string_equal(listed_as(f), "absent");
 }
 
+static void send_offset(struct fixture *f, int64_t producer, partition_id partition, log_offset offset)
+{
+    assert_int_equal(commit(f, &(struct client){.epoch = -1, .producer = producer}, "t", partition, offset),
+                     KE_NONE);
+}
+
+static void end_transaction(struct fixture *f, int64_t producer, bool commits)
+{
+    group_end_transaction(f->shard, &(struct txn_marker){.producer_id = producer, .commit = commits});
+    advance(f, 0);
+}
+
+static void the_later_offset_wins_whichever_transaction_ends_first(void **state)
+{
+    struct fixture *f = *state;
+    for (partition_id p = 0; p < 3; p++)
+        send_offset(f, 1, p, 10);
+    send_offset(f, 2, 0, 20);
+    assert_int_equal(commit(f, NULL, "t", 1, 30), KE_NONE);
+    send_offset(f, 3, 2, 40);
+    reload(f, false);
+    assert_int_equal(committed(f, "t", 0), -1);
+    end_transaction(f, 3, false);
+    end_transaction(f, 2, true);
+    end_transaction(f, 1, true);
+    for (int loads = 0; loads < 2; loads++, reload(f, false))
+        assert_true(committed(f, "t", 0) == 20 && committed(f, "t", 1) == 30 && committed(f, "t", 2) == 10);
+}
+
+static void pending_offsets_outlast_retention_but_not_their_group(void **state)
+{
+    struct fixture *f = *state;
+    send_offset(f, 1, 0, 10);
+    advance(f, RETENTION_MS + CHECK_MS);
+    end_transaction(f, 1, true);
+    assert_int_equal(committed(f, "t", 0), 10);
+    send_offset(f, 1, 1, 20);
+    assert_int_equal(group_delete(f->shard, GROUP), KE_NONE);
+    end_transaction(f, 1, true);
+    reload(f, false);
+    assert_string_equal(listed_as(f), "absent");
+}
+
+static void a_transaction_cannot_commit_for_a_former_generation(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.producer = 1};
+    struct client b = {0};
+    form_group(f, &a, &b);
+    assert_int_equal(commit(f, &a, "t", 0, 1), KE_NONE);
+    a.epoch--;
+    assert_int_equal(commit(f, &a, "t", 0, 2), KE_ILLEGAL_GENERATION);
+    end_transaction(f, 1, true);
+    assert_int_equal(committed(f, "t", 0), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +190,9 @@ int main(void)
         GROUP_TEST(a_recreated_topic_has_no_offsets),
         GROUP_TEST(only_empty_groups_are_deleted),
         GROUP_TEST(unknown_record_types_are_skipped_and_malformed_records_refused),
+        GROUP_TEST(the_later_offset_wins_whichever_transaction_ends_first),
+        GROUP_TEST(pending_offsets_outlast_retention_but_not_their_group),
+        GROUP_TEST(a_transaction_cannot_commit_for_a_former_generation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Transactions in real processes: fencing, failover, restarts, compaction, the tools, and Kafka's recorded answers."""
+import contextlib
+import glob
+import json
+import os
+import random
+import subprocess
+import sys
+
+import kafka
+import kraft
+import pytest
+import replicated
+import txn_wire
+import wire
+from txn_wire import STATE_TOPIC, Producer, read
+
+SETTINGS = {'transaction.state.log.num.partitions': 1, 'offsets.topic.num.partitions': 2, 'kraft.network.loops': 2}
+UNVERIFIED = {'transaction.partition.verification.enable': 'false'}
+RECORDED = os.path.join(kraft.TOP, '..', 'shared', 'vectors', 'txn', 'flows')
+both_versions = pytest.mark.parametrize('version', [1, 2])
+
+
+def start_single(cluster, extra=None):
+    node = cluster.single(extra=SETTINGS | (extra or {}))
+    replicated.Brokers([node]).create_topic('t', [[node.id]] * 2)
+    return node
+
+
+def find_coordinator(brokers):
+    kraft.wait_for(STATE_TOPIC, lambda: all(replicated.partitions(n, STATE_TOPIC) for n in brokers.nodes))
+    return brokers.wait_leader(STATE_TOPIC)
+
+
+def txn(node, *args):
+    return json.loads(kraft.admin(node.address, 'txn', *args, '--output', 'json').stdout)
+
+
+def wait_state(node, state):
+    kraft.wait_for(state, lambda: txn(node, 'describe', '--transactional-id', 'tx')['state'] == state, 60, 0.05)
+
+
+def wait_read(node, values, topic='t'):
+    kraft.wait_for(f'committed {values}', lambda: read(node, topic) == values, 60, 0.05)
+
+
+@both_versions
+def test_records_and_offsets_commit_or_abort_together_across_restarts(cluster, version):
+    node = start_single(cluster)
+    p = Producer([node], version=version)
+    assert (p.send('t', 'x'), p.send_offset('g', 't', 1), p.end(commit=False)) == (0, 0, 0)
+    assert (p.send('t', 'a'), p.stable_offset('g', 't')) == (0, -1)
+    assert (p.send('t', 'b', 1), p.send_offset('g', 't', 2)) == (0, 0)
+    node.kill()
+    node.start()
+    assert (p.stable_offset('g', 't'), read(node, 't'), read(node, 't', 'read_uncommitted')) == (None, [], ['a', 'b', 'x'])
+    node.stop()  # the markers will find logs that are not loaded
+    node.start()
+    assert p.end() == 0
+    wait_state(node, 'CompleteCommit')
+    assert (p.stable_offset('g', 't'), read(node, 't')) == (2, ['a', 'b'])
+    node.stop()
+
+
+@both_versions
+def test_fenced_and_confused_producers_append_nothing(cluster, version):
+    node = start_single(cluster)
+    old = Producer([node], version=version)
+    assert old.send('t', 'old') == 0
+    new = Producer([node], version=1)
+    assert (old.produce('t', 'x'), old.produce('t', 'x', 1), old.end()) == (txn_wire.INVALID_EPOCH,) * 2 + (txn_wire.FENCED,)
+    assert old.send_offset('g', 't', 1) in (txn_wire.INVALID_EPOCH, txn_wire.FENCED)
+    assert (new.produce('t', 'x'), new.end()) == (txn_wire.ABORTABLE, txn_wire.INVALID_STATE)
+    assert new.write_abort_marker('t', -1) == txn_wire.COORDINATOR_FENCED
+    new.id += 1
+    assert new.produce('t', 'x') == txn_wire.INVALID_ID_MAPPING
+    assert (read(node, 't'), read(node, 't', 'read_uncommitted')) == ([], ['old'])
+
+
+def test_a_timeout_releases_readers_and_fences(cluster):
+    node = start_single(cluster)
+    slow, quick = Producer([node], timeout_ms=300), Producer([node], 'other')
+    assert slow.send('t', 'x') in (0, txn_wire.INVALID_EPOCH)
+    assert (quick.send('t', 'a'), quick.end()) == (0, 0)
+    wait_read(node, ['a'])
+    assert (slow.send('t', 'y'), slow.end()) == (txn_wire.INVALID_EPOCH, txn_wire.INVALID_STATE)
+
+
+def test_pipelined_batches_wait_behind_the_one_being_verified(cluster):
+    node = start_single(cluster)
+    p = Producer([node])
+    with wire.Client(node.port) as client:
+        for i in range(10):
+            client.send(*p.produce_request('t', str(i), i % 2))
+        answers = [client.receive() for _ in range(10)]
+    assert [(r.take('9xh'), r.i64()) for r in answers] == [(0, i // 2) for i in range(10)]
+
+
+@both_versions
+def test_a_new_coordinator_finishes_a_half_written_commit(cluster, version):
+    brokers = replicated.start(cluster, extra=SETTINGS | {'transaction.state.log.min.isr': 1})
+    p = Producer(brokers.nodes, version=version)
+    coordinator = find_coordinator(brokers)
+    absent, survivor = (n for n in brokers.nodes if n is not coordinator)
+    brokers.create_topic('t', [[coordinator.id, survivor.id]])
+    brokers.create_topic('u', [[absent.id]])
+    assert (p.send('t', 'a'), p.send('u', 'b'), p.send_offset('g', 't', 5)) == (0, 0, 0)
+    absent.kill()
+    assert p.end() == 0
+    coordinator.kill()
+    wait_state(survivor, 'PrepareCommit')
+    absent.start()
+    wait_read(survivor, ['a'])
+    wait_read(survivor, ['b'], 'u')
+    assert (p.send('t', 'c'), p.stable_offset('g', 't')) == (0, 5)
+    absent.stop()
+    survivor.stop()
+
+
+def test_open_and_aborted_transactions_move_with_their_partitions(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS | {'transaction.state.log.replication.factor': 1})
+    p = Producer(brokers.nodes)
+    old = find_coordinator(brokers)
+    new = next(n for n in brokers.nodes if n is not old)
+    brokers.create_topic('t', [[old.id]])
+    assert (p.send('t', 'x'), p.end(commit=False), p.send('t', 'a')) == (0, 0, 0)
+    kraft.admin(new.address, 'brokers', 'drain', '--broker', str(old.id), '--wait')
+    old.stop()
+    assert (p.send('t', 'b'), read(new, 't'), p.end()) == (0, [], 0)
+    wait_read(new, ['a', 'b'])
+
+
+def test_compaction_keeps_the_last_committed_value_and_the_open_transaction(cluster):
+    node = start_single(cluster, {'log.cleaner.backoff.ms': 20, 'log.roll.ms': 1, 'log.retention.check.interval.ms': 50,
+                                  'log.cleaner.min.cleanable.ratio': 0, 'log.cleanup.policy': 'compact'})
+    p = Producer([node])
+    for offset, (value, commit) in enumerate([('a', True), ('b', True), ('x', False)]):
+        assert (p.send('t', value), p.send_offset('g', 't', offset), p.end(commit)) == (0, 0, 0)
+    kraft.wait_for('compaction', lambda: read(node, 't', 'read_uncommitted') == ['b'], 60, 0.05)
+    assert (p.send('t', 'y'), p.send_offset('g', 't', 9)) == (0, 0)
+    kraft.wait_for('compacted state', lambda: replicated.log_bytes(node.data, STATE_TOPIC).count(b'\0\2tx') == 1, 60, 0.05)
+    node.kill()
+    node.start()
+    assert (p.stable_offset('g', 't'), p.end(commit=False)) == (None, 0)
+    wait_state(node, 'CompleteAbort')
+    assert (p.stable_offset('g', 't'), read(node, 't')) == (1, ['b'])
+
+
+def test_blockers_are_found_and_aborted(cluster):
+    node = start_single(cluster, UNVERIFIED)
+    assert (txn(node, 'list'), txn(node, 'blockers')) == ([], [])
+    lost, slow, done = Producer([node], 'lost', version=1), Producer([node]), Producer([node], 'done')
+    assert (lost.produce('t', 'x'), slow.send('t', 'y'), done.send('t', 'a'), done.end(), done.end(commit=False)) == (0,) * 5
+    assert [t['transactional_id'] for t in txn(node, 'list', '--state', 'Ongoing')] == ['tx']
+    assert txn(node, 'describe', '--transactional-id', 'tx')['topics'] == [{'topic': 't', 'partitions': [0]}]
+    assert [(b['transactional_id'], b['state'], b['first_offset'], b['open_ms'] >= 0) for b in txn(node, 'blockers')] == [
+        ('lost', 'Hanging', 0, True), ('tx', 'Ongoing', 1, True)]
+    assert txn(node, 'blockers', '--older-than', '1h') == txn(node, 'blockers', '--topic', 't:1') == []
+    for args, status, message in [(f'abort --topic t --producer-id {slow.id}', 1, 'abort it with --transactional-id'),
+                                  ('abort --topic t --producer-id 999', 1, 'no open transaction'),
+                                  ('abort --transactional-id done', 1, 'nothing was changed'),
+                                  ('describe --transactional-id nobody', 1, 'does not exist'),
+                                  ('abort --topic t', 2, 'give either'), ('list --state open', 2, 'Ongoing')]:
+        refused = kraft.admin(node.address, 'txn', *args.split(), check=False)
+        assert refused.returncode == status and message in refused.stderr, refused.stderr
+    txn(node, 'abort', '--topic', 't:0', '--producer-id', str(lost.id))
+    assert read(node, 't') == []
+    txn(node, 'abort', '--transactional-id', 'tx')
+    assert (read(node, 't'), txn(node, 'blockers'), slow.end()) == (['a'], [], txn_wire.FENCED)
+
+
+def test_damaged_requests_leave_logs_that_load(cluster):
+    node, dice = start_single(cluster), random.Random(1)
+    p = Producer([node], version=1)
+    assert (p.send('t', 'x'), p.send_offset('g', 't', 1), p.write_abort_marker('t', 0), p.end()) == (0,) * 4
+    for api, version, body in [r for r in p.requests if r[0] != txn_wire.INIT_PRODUCER_ID] * 60:
+        damaged = bytearray(body)
+        damaged[dice.randrange(len(body))] = dice.choice([0, 1, 2, 127, 128, 255])
+        with wire.Client(node.port) as client, contextlib.suppress(OSError):
+            client.call(api, version, bytes(damaged))
+    node.stop()
+    fresh = Producer([node.start()], 'fresh')
+    assert (fresh.send_offset('h', 't', 3), fresh.end()) == (0, 0)
+    kraft.wait_for('offset', lambda: fresh.stable_offset('h', 't') == 3)
+
+
+@pytest.mark.slow
+def test_kafkas_transactions_command(cluster):
+    def tool(args):
+        out = kafka.tool('TransactionsCommand', '--bootstrap-server', node.address, *args.split())
+        return [line.split() for line in out.splitlines()[1:]]
+
+    node = start_single(cluster, UNVERIFIED)
+    lost, slow = Producer([node], 'lost', version=1), Producer([node])
+    assert (lost.produce('t', 'x'), slow.send('t', 'y')) == (0, 0)
+    assert tool('list --transactional-id-pattern t.') == [['tx', '1', str(slow.id), 'Ongoing']]
+    assert tool('describe --transactional-id tx')[0][-1] == 't-0'
+    assert [row[:3] for row in tool('find-hanging --topic t --max-transaction-timeout 0')] == [['t', '0', str(lost.id)]]
+    tool('abort --topic t --partition 0 --start-offset 0')
+    tool('forceTerminateTransaction --transactionalId tx')
+    assert (txn(node, 'blockers'), slow.end()) == ([], txn_wire.FENCED)
+
+
+@pytest.mark.extended
+@pytest.mark.skipif(not os.path.isdir(RECORDED), reason="Apache Kafka's recorded conversations are absent")
+@pytest.mark.parametrize('initials', ['a-f', 'g-m', 'n-p', 'q-z'])
+def test_conversations_recorded_from_kafka(cluster, initials):
+    with open(os.path.join(RECORDED, 'server.properties')) as f:
+        node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
+    # Kraft has no two-phase commit, and does not let a fenced producer abort its successor's transaction.
+    scenarios = [name for name in sorted(glob.glob(f'{RECORDED}/[{initials}]*.jsonl'))
+                 if not os.path.basename(name).startswith(('prepared-', 'init-while-open-old-epoch'))]
+    subprocess.run([sys.executable, f'{RECORDED}/play.py', '--bootstrap', node.address, *scenarios], check=True)
+    node.stop()

@@ -1,0 +1,372 @@
+// SPDX-License-Identifier: Apache-2.0
+// The transaction coordinator's state machine, driven by hand: one transactional id and the topic "t".
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "core/base/mem.h"
+#include "core/txn/txn.h"
+#include "tests/unit/core/metadata/history.h"
+
+#define PARTITIONS 3
+#define TIMEOUT_MS 10000
+#define EXPIRATION_MS (7LL * 24 * 3600 * 1000)
+#define DEFERRED (-2)
+#define NEW_PRODUCER ((struct txn_producer){SLICE_LIT("id"), -1, -1, false})
+#define TXN_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+struct fixture {
+    struct history metadata;
+    struct shard *shard;
+    struct strbuf log; // batches of earlier coordinators
+    struct request_context ctx;
+    struct shard_call call;   // the last one
+    struct txn_marker marker; // the last one
+    int64_t last_id;
+};
+
+static void reload(struct fixture *f)
+{
+    struct shard *s = txn_shard_type.create();
+    assert_false(f->shard->journal.failed);
+    strbuf_add_slice(&f->log, journal_batches(&f->shard->journal));
+    for (struct batch_iter b = batch_iter_of(strbuf_slice(&f->log)); batch_iter_next(&b);) {
+        struct record_iter it;
+        record_iter_init(&it, b.batch, NULL, NULL);
+        for (struct record r; record_iter_next(&it, &r, NULL) == 0; shard_end_step(s))
+            assert_int_equal(txn_shard_type.replay(s, &r, NULL), 0);
+        record_iter_fini(&it);
+    }
+    s->image = f->metadata.img;
+    s->wall = f->shard->wall;
+    list_remove(&f->call.link);
+    txn_shard_type.destroy(f->shard);
+    f->shard = s;
+    txn_shard_type.activate(s);
+}
+
+static int setup(void **state)
+{
+    struct fixture *f = *state = mem_zalloc(sizeof *f);
+    history_init(&f->metadata, 1);
+    assert_int_equal(history_feature(&f->metadata, "transaction.version", 2), 0);
+    assert_int_equal(history_topic(&f->metadata, "t", 1), 0);
+    for (partition_id p = 0; p < PARTITIONS; p++)
+        assert_int_equal(history_partition(&f->metadata, 1, p, (int32_t[]){1}, 1), 0);
+    f->shard = txn_shard_type.create();
+    f->shard->wall = 1700000000000;
+    reload(f);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    txn_shard_type.destroy(f->shard);
+    history_fini(&f->metadata);
+    strbuf_fini(&f->log);
+    mem_free(f);
+    return 0;
+}
+
+static void advance(struct fixture *f, int64_t ms)
+{
+    f->shard->now += ms;
+    f->shard->wall += ms;
+    while (shard_fire_timer(f->shard))
+        continue;
+}
+
+static struct txn_action *next_action(struct fixture *f)
+{
+    assert_false(list_is_empty(&f->shard->actions));
+    return LIST_ENTRY(f->shard->actions.head.next, struct txn_action, base.link);
+}
+
+static void supply_id(struct fixture *f, int64_t id)
+{
+    struct txn_action *a = next_action(f);
+    assert_int_equal(a->kind, TXN_ALLOCATE_ID);
+    a->allocated_id = id;
+    list_remove(&a->base.link);
+    a->base.finish(f->shard, &a->base);
+}
+
+// Sets of partitions are bit masks. Returns those that were tried.
+static unsigned write_markers(struct fixture *f, unsigned failing)
+{
+    struct txn_action *a = next_action(f);
+    unsigned tried = 0;
+    assert_int_equal(a->kind, TXN_WRITE_MARKERS);
+    for (struct txn_partition *p = a->partitions.items; p < a->partitions.items + a->partitions.count; p++) {
+        tried |= 1U << p->index;
+        p->error = failing >> p->index & 1 ? KE_UNKNOWN_TOPIC_OR_PARTITION : KE_NONE;
+    }
+    f->marker = a->marker;
+    list_remove(&a->base.link);
+    a->base.finish(f->shard, &a->base);
+    return tried;
+}
+
+static struct shard_call *new_call(struct fixture *f)
+{
+    list_remove(&f->call.link);
+    f->call = (struct shard_call){.arena = &f->metadata.arena, .ctx = &f->ctx};
+    return &f->call;
+}
+
+static int outcome(struct fixture *f, int16_t error)
+{
+    shard_end_step(f->shard);
+    return f->call.awaits ? DEFERRED : error;
+}
+
+static int init(struct fixture *f, struct txn_producer *p)
+{
+    return outcome(f, txn_init_producer(f->shard, new_call(f), p, TIMEOUT_MS));
+}
+
+static int add(struct fixture *f, const struct txn_producer *p, partition_id index)
+{
+    struct txn_partition partition = {.topic = SLICE_LIT("t"), .index = index};
+    return outcome(f, txn_add_partitions(f->shard, new_call(f), p, (struct txn_partitions){&partition, 1}));
+}
+
+static int end(struct fixture *f, struct txn_producer *p, bool commit)
+{
+    return outcome(f, txn_end(f->shard, new_call(f), p, commit));
+}
+
+static const char *state_of(struct fixture *f)
+{
+    struct kp_describe_transactions_response_transaction_state out;
+    assert_int_equal(txn_describe(f->shard, new_call(f), SLICE_LIT("id"), &out), KE_NONE);
+    return (const char *)out.transaction_state.data;
+}
+
+static struct txn_producer new_producer(struct fixture *f)
+{
+    struct txn_producer p = NEW_PRODUCER;
+    int result;
+    while ((result = init(f, &p)) == DEFERRED)
+        supply_id(f, ++f->last_id);
+    assert_int_equal(result, KE_NONE);
+    return p;
+}
+
+// A new producer with an open transaction in partition 0.
+static struct txn_producer start(struct fixture *f, bool bumps_epoch)
+{
+    struct txn_producer p = new_producer(f);
+    p.bumps_epoch = bumps_epoch;
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    return p;
+}
+
+static struct txn_producer start_at_last_epoch(struct fixture *f)
+{
+    for (int epoch = 0; epoch < INT16_MAX - 1; epoch++)
+        assert_int_equal(new_producer(f).epoch, epoch);
+    return start(f, true);
+}
+
+static void markers_follow_the_decision_and_precede_the_completion(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    assert_int_equal(add(f, &p, 2), KE_NONE);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(p.epoch, 1);
+    assert_string_equal(state_of(f), "PrepareCommit");
+    assert_int_equal(next_action(f)->base.position, f->shard->journal.position);
+    assert_int_equal(write_markers(f, 0), 0x5);
+    assert_true(f->marker.commit && f->marker.bumps_epoch && f->marker.producer_epoch == 1);
+    assert_string_equal(state_of(f), "CompleteCommit");
+}
+
+static void markers_are_retried_until_written_or_the_topic_is_gone(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, false);
+    assert_int_equal(add(f, &p, 1), KE_NONE);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(write_markers(f, 0x2), 0x3);
+    for (int i = 0; i < 40; i++) {
+        advance(f, 1000);
+        assert_int_equal(write_markers(f, 0x2), 0x2);
+    }
+    reload(f);
+    assert_int_equal(write_markers(f, 0x2), 0x3);
+    assert_true(f->marker.commit);
+    history_record(&f->metadata, METADATA_REMOVE_TOPIC, 0)->remove_topic.topic_id = uuid_number(1);
+    assert_int_equal(history_apply(&f->metadata), 0);
+    f->shard->image = f->metadata.img;
+    advance(f, 1000);
+    assert_int_equal(write_markers(f, 0x2), 0x2);
+    assert_string_equal(state_of(f), "CompleteCommit");
+}
+
+static void the_next_transaction_waits_for_the_markers_but_not_for_long(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(add(f, &p, 0), DEFERRED);
+    write_markers(f, 0);
+    assert_non_null(list_pop(&f->shard->resumed));
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(add(f, &p, 0), DEFERRED);
+    advance(f, 100);
+    assert_non_null(list_pop(&f->shard->resumed));
+    assert_int_equal(add(f, &p, 0), KE_CONCURRENT_TRANSACTIONS);
+}
+
+static void a_repeated_end_gets_the_same_answer_from_a_new_coordinator(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    struct txn_producer unanswered = p;
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    reload(f);
+    write_markers(f, 0);
+    assert_int_equal(end(f, &unanswered, false), KE_INVALID_TXN_STATE);
+    assert_int_equal(end(f, &unanswered, true), KE_NONE);
+    assert_int_equal(unanswered.epoch, p.epoch);
+    assert_int_equal(end(f, &p, true), KE_INVALID_TXN_STATE);
+}
+
+static void a_fenced_producer_cannot_disturb_its_successor(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer old = start(f, true);
+    assert_int_equal(init(f, &NEW_PRODUCER), KE_CONCURRENT_TRANSACTIONS);
+    write_markers(f, 0);
+    assert_false(f->marker.commit);
+    assert_int_equal(start(f, true).epoch, 2);
+    assert_int_equal(add(f, &old, 1), KE_PRODUCER_FENCED);
+    assert_int_equal(end(f, &old, false), KE_PRODUCER_FENCED);
+    assert_int_equal(init(f, &old), KE_PRODUCER_FENCED);
+    assert_string_equal(state_of(f), "Ongoing");
+}
+
+static void the_timeout_counts_from_the_start_across_coordinators(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    advance(f, TIMEOUT_MS - 1);
+    assert_int_equal(add(f, &p, 1), KE_NONE);
+    reload(f);
+    assert_string_equal(state_of(f), "Ongoing");
+    advance(f, 1);
+    assert_int_equal(write_markers(f, 0), 0x3);
+    assert_int_equal(end(f, &p, true), KE_INVALID_TXN_STATE);
+    reload(f);
+    assert_int_equal(init(f, &p), KE_NONE);
+}
+
+static void a_clock_that_is_behind_delays_a_timeout_by_one_period_at_most(void **state)
+{
+    struct fixture *f = *state;
+    start(f, true);
+    f->shard->wall -= 100LL * TIMEOUT_MS;
+    reload(f);
+    advance(f, TIMEOUT_MS);
+    assert_string_equal(state_of(f), "PrepareAbort");
+}
+
+static void the_last_epoch_ends_with_a_new_producer_id(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start_at_last_epoch(f);
+    struct txn_producer old = p;
+    assert_int_equal(end(f, &p, true), DEFERRED);
+    supply_id(f, 77);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_true(p.id == 77 && p.epoch == 0);
+    reload(f);
+    assert_int_equal(add(f, &p, 0), DEFERRED);
+    write_markers(f, 0);
+    assert_true(f->marker.producer_id == old.id && f->marker.producer_epoch == INT16_MAX);
+    assert_int_equal(end(f, &old, true), KE_NONE);
+    assert_true(old.id == 77 && old.epoch == 0);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+}
+
+static void a_timeout_at_the_last_epoch_waits_for_a_producer_id(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start_at_last_epoch(f);
+    advance(f, TIMEOUT_MS);
+    supply_id(f, -1);
+    advance(f, 1000);
+    supply_id(f, 77);
+    advance(f, 1000);
+    write_markers(f, 0);
+    assert_int_equal(init(f, &p), KE_NONE);
+    assert_true(p.id == 77 && p.epoch == 0);
+}
+
+static void at_level_0_a_timeout_fences_for_good_even_at_the_last_epoch(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start_at_last_epoch(f);
+    assert_int_equal(history_feature(&f->metadata, "transaction.version", 0), 0);
+    reload(f);
+    assert_int_equal(end(f, &p, true), KE_UNSUPPORTED_VERSION);
+    advance(f, TIMEOUT_MS);
+    write_markers(f, 0);
+    assert_true(!f->marker.bumps_epoch && f->marker.producer_epoch == INT16_MAX);
+    assert_int_equal(init(f, &p), KE_PRODUCER_FENCED);
+    p.epoch = INT16_MAX;
+    assert_int_equal(add(f, &p, 0), KE_PRODUCER_FENCED);
+    assert_int_equal(start(f, false).epoch, 0);
+}
+
+static void verification_waits_for_the_record_that_added_the_partition(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, false);
+    struct txn_partition asked[] = {{.topic = SLICE_LIT("t")}, {.topic = SLICE_LIT("t"), .index = 1}};
+    assert_int_equal(txn_verify_partitions(f->shard, new_call(f), &p, (struct txn_partitions){asked, 2}),
+                     KE_NONE);
+    assert_true(asked[0].error == KE_NONE && asked[1].error == KE_TRANSACTION_ABORTABLE);
+    assert_int_equal(f->call.position, f->shard->journal.position);
+    assert_int_equal(add(f, &p, PARTITIONS), KE_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+static void only_idle_ids_expire(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    assert_int_equal(end(f, &p, false), KE_NONE);
+    advance(f, 2 * EXPIRATION_MS);
+    write_markers(f, 0);
+    advance(f, EXPIRATION_MS - 1);
+    assert_string_equal(state_of(f), "CompleteAbort");
+    advance(f, 1);
+    reload(f);
+    assert_int_equal(add(f, &p, 0), KE_INVALID_PRODUCER_ID_MAPPING);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
+        TXN_TEST(markers_are_retried_until_written_or_the_topic_is_gone),
+        TXN_TEST(the_next_transaction_waits_for_the_markers_but_not_for_long),
+        TXN_TEST(a_repeated_end_gets_the_same_answer_from_a_new_coordinator),
+        TXN_TEST(a_fenced_producer_cannot_disturb_its_successor),
+        TXN_TEST(the_timeout_counts_from_the_start_across_coordinators),
+        TXN_TEST(a_clock_that_is_behind_delays_a_timeout_by_one_period_at_most),
+        TXN_TEST(the_last_epoch_ends_with_a_new_producer_id),
+        TXN_TEST(a_timeout_at_the_last_epoch_waits_for_a_producer_id),
+        TXN_TEST(at_level_0_a_timeout_fences_for_good_even_at_the_last_epoch),
+        TXN_TEST(verification_waits_for_the_record_that_added_the_partition),
+        TXN_TEST(only_idle_ids_expire),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
