@@ -20,7 +20,7 @@ bookworm | trixie) ;;
 *) die "this script knows Debian 12 (bookworm) and 13 (trixie), this is '$suite'; install the packages that docs/contributing.md lists" ;;
 esac
 
-packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps
+packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps libcjose-dev libcurl4-openssl-dev
   libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
 if [ "$1" != build ]; then
     packages="$packages clang clang-tidy libclang-rt-dev kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven

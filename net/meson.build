@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
+library_lib = static_library('library', files('library.c'), include_directories: root_inc, implicit_include_directories: false)
+library_dep = declare_dependency(link_with: library_lib, dependencies: base_dep)
+subdir('sasl')
 subdir('tls')
 
 net_lib = static_library('net', files(

@@ -165,6 +165,9 @@ int quorum_confirm(struct quorum *q, quorum_propose_cb cb, void *data);
 // An active controller whose image has no metadata.version proposes them as its first batch. Valid as long as
 // the quorum; count 0 = none.
 void quorum_bootstrap_records(const struct quorum *q, const struct slice **values, uint32_t *count);
+// An image whose SCRAM credentials are those of the whole local log, committed or not, or else those that
+// kraft-format wrote. Its other content is meaningless. Blocks; the caller owns the reference.
+struct image *quorum_stored_credentials(struct quorum *q);
 
 // ---- reading (Fetch, FetchSnapshot)
 // -------------------------------------------------------------------------- Appends to `out`

@@ -18,12 +18,12 @@ executable('kraft-dump',
   install: true)
 
 kclient_lib = static_library('kclient',
-  files('client/cluster.c', 'client/conn.c', 'client/security.c'),
+  files('client/cluster.c', 'client/conn.c', 'client/login.c', 'client/security.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [tls_dep, protocol_dep, base_dep])
+  dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
 kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: root_inc,
-  dependencies: [tls_dep, protocol_dep, base_dep])
+  dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
 
 executable('kraft-admin',
   files(
@@ -65,6 +65,7 @@ executable('kraft-admin',
     'kraft-admin/txn.c',
     'kraft-admin/txn_blockers.c',
     'kraft-admin/units.c',
+    'kraft-admin/users.c',
     'kraft-admin/view.c',
   ),
   include_directories: root_inc,

@@ -30,7 +30,8 @@
     X(ERR_MALFORMED, 20, "malformed message")                                                                \
     X(ERR_RESOLVE, 21, "host name does not resolve")                                                         \
     X(ERR_NOTLEADER, 22, "not the leader")                                                                   \
-    X(ERR_FENCED, 23, "fenced by a newer epoch")
+    X(ERR_FENCED, 23, "fenced by a newer epoch")                                                             \
+    X(ERR_LOGIN, 24, "authentication failed")
 
 enum err {
 #define X(name, code, text) name = code,

@@ -85,7 +85,8 @@ const struct config_key *config_find(enum config_kind kind, struct slice name)
         k = find_exact(kind, rest);
         if (!k) { // past the mechanism
             rest = after_dot(rest);
-            k = !slice_is_null(rest) && rest.len > 5 && memcmp(rest.data, "sasl.", 5) == 0
+            k = (rest.len > 5 && memcmp(rest.data, "sasl.", 5) == 0) ||
+                        slice_equal_str(rest, "connections.max.reauth.ms")
                     ? find_exact(kind, rest)
                     : NULL;
         }

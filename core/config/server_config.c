@@ -449,28 +449,6 @@ static int check_times(const struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
-// What would leave a door open that the operator believes to be shut.
-static int check_security(const struct server_config *c, struct errmsg *msg)
-{
-    for (uint32_t i = 0; i < c->listeners_count; i++) {
-        if (c->listeners[i].security > SECURITY_SSL) {
-            return err_set(msg, ERR_INVALID,
-                           "listener %s has the security protocol %s, but this release serves PLAINTEXT "
-                           "only: use a PLAINTEXT "
-                           "listener on a network that you trust",
-                           (const char *)c->listeners[i].name.data,
-                           security_protocol_name(c->listeners[i].security));
-        }
-    }
-    if (c->controller_security > SECURITY_SSL) {
-        return err_set(msg, ERR_INVALID,
-                       "listener %s of the controllers has the security protocol %s, but this release speaks "
-                       "PLAINTEXT only",
-                       c->controller_listener_names[0], security_protocol_name(c->controller_security));
-    }
-    return 0;
-}
-
 #define STANDARD_AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 static int make_authorizer(struct server_config *c, struct errmsg *msg)
@@ -504,7 +482,6 @@ int server_config_make(struct config_values *values, const struct config_warn *w
         make_rest(c);
         rc = check_times(c, msg);
     }
-    rc = rc ? rc : check_security(c, msg);
     if (rc) {
         locate_error(c, msg);
         server_config_free(c);

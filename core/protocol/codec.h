@@ -96,6 +96,8 @@ static inline bool kp_message_has_version(const struct kp_message_type *t, int v
 void kp_message_init(const struct kp_message_type *t, void *m);
 // The same for a nested struct: `index` as in t->structs.
 void kp_struct_init(const struct kp_message_type *t, unsigned index, void *s);
+// The top-level field with this name in the schema, such as "errorCode"; NULL if there is none.
+void *kp_message_field(const struct kp_message_type *type, void *message, const char *name);
 
 // Reads a message. Fields that the version does not have get their defaults. Bytes behind the message are
 // left in the reader. Errors: ERR_UNSUPPORTED (no such version), ERR_MALFORMED, ERR_TOO_LARGE (the arena's

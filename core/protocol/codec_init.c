@@ -139,3 +139,12 @@ void kp_struct_init(const struct kp_message_type *t, unsigned index, void *s)
     memset(s, 0, t->structs[index].size);
     kp__struct_defaults(t, &t->structs[index], s);
 }
+
+void *kp_message_field(const struct kp_message_type *type, void *message, const char *name)
+{
+    const struct kp_field *fields = &type->fields[type->structs[0].first];
+    for (unsigned i = 0; i < type->structs[0].count; i++)
+        if (strcmp(kp_names + fields[i].name, name) == 0)
+            return (char *)message + fields[i].offset;
+    return NULL;
+}

@@ -2,6 +2,7 @@
 // SCRAM keys by OpenSSL's digests. Does not include core/base/err.h: OpenSSL has an ERR_STATE of its own.
 #include "core/security/scram.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <strings.h>
@@ -44,15 +45,26 @@ bool scram_salt_password(enum scram_mechanism m, struct slice password, struct s
                              iterations, digest(m), (int)scram_key_bytes(m), out) == 1;
 }
 
+bool scram_hash(enum scram_mechanism m, struct slice data, uint8_t *out)
+{
+    return EVP_Digest(data.data, data.len, out, NULL, digest(m), NULL) == 1;
+}
+
+bool scram_hmac(enum scram_mechanism m, const uint8_t *key, struct slice data, uint8_t *out)
+{
+    return HMAC(digest(m), key, (int)scram_key_bytes(m), data.data, data.len, out, NULL) != NULL;
+}
+
+bool scram_equal(struct slice a, struct slice b)
+{
+    return a.len == b.len && CRYPTO_memcmp(a.data, b.data, a.len) == 0;
+}
+
 bool scram_derive_keys(enum scram_mechanism m, const uint8_t *salted_password, struct scram_keys *out)
 {
     uint8_t client_key[SCRAM_KEY_BYTES_MAX];
-    unsigned len = 0;
     out->len = scram_key_bytes(m);
-    bool ok = HMAC(digest(m), salted_password, (int)out->len, (const uint8_t *)"Client Key", 10, client_key,
-                   &len) != NULL &&
-              EVP_Digest(client_key, out->len, out->stored_key, &len, digest(m), NULL) == 1 &&
-              HMAC(digest(m), salted_password, (int)out->len, (const uint8_t *)"Server Key", 10,
-                   out->server_key, &len) != NULL;
-    return ok;
+    return scram_hmac(m, salted_password, SLICE_LIT("Client Key"), client_key) &&
+           scram_hash(m, slice_of(client_key, out->len), out->stored_key) &&
+           scram_hmac(m, salted_password, SLICE_LIT("Server Key"), out->server_key);
 }

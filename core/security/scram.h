@@ -34,4 +34,10 @@ bool scram_salt_password(enum scram_mechanism m, struct slice password, struct s
 // The two keys that are stored, from a salted password of scram_key_bytes(m) bytes.
 bool scram_derive_keys(enum scram_mechanism m, const uint8_t *salted_password, struct scram_keys *out);
 
+// H and HMAC of the mechanism. The key and the results have scram_key_bytes(m) bytes.
+bool scram_hash(enum scram_mechanism m, struct slice data, uint8_t *out);
+bool scram_hmac(enum scram_mechanism m, const uint8_t *key, struct slice data, uint8_t *out);
+// Compares in a time that depends only on the lengths.
+bool scram_equal(struct slice a, struct slice b);
+
 #endif

@@ -5,6 +5,7 @@
 // then each half on its loop. Stop: the broker half hands over its leaderships and leaves while everything
 // still works; then its lines are closed, then the quorum; the owner ends the loops; last the logs are closed
 // and marked clean.
+#include "core/server/request/login.h"
 #include "core/server/server_priv.h"
 
 #include <stdio.h>
@@ -97,6 +98,7 @@ static void prepare_listener(struct server *s, struct server_listener *l, const 
     l->request = (struct request_listener){.name = (const char *)e->name.data,
                                            .controller = controller,
                                            .security_protocol = (int16_t)e->security,
+                                           .login = server_sasl_listener(s, e),
                                            .broker = controller ? NULL : &s->broker,
                                            .cluster_id = s->cluster_id,
                                            .node_id = s->config->id,
@@ -164,6 +166,8 @@ static int open_listener(struct server *s, struct server_listener *l, struct err
         .accept = controller ? accept_controller : accept_broker,
         .accept_magic = controller ? accept_quorum : NULL,
         .data = l};
+    if (l->request.login)
+        l->request.login->frame_bytes = o.limits.frame_bytes_max;
     int err = node_listen(s->node, &o, &l->socket, msg);
     if (err != 0)
         err_prefix(msg, "listener " SLICE_FMT, SLICE_ARG(l->config->name));
@@ -317,7 +321,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->pool_short = node_pool_create(s->node, "short", c->log_dirs_count > 1 ? 4 * c->log_dirs_count : 2);
     suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
     s->incarnation = c->is_broker ? uuid_random(s->node) : UUID_ZERO;
-    int err = lock_metadata_dir(s, msg);
+    int err = server_sasl_create(s, msg);
+    err = err ? err : lock_metadata_dir(s, msg);
     if (err == 0 && c->is_broker) {
         s->pool_long = node_pool_create(s->node, "long", 1);
         s->broker_loop = node_loop_create(s->node, "broker");
@@ -389,6 +394,7 @@ int server_start(struct server *s, struct errmsg *msg)
     }
     note_ports(s);
     gather_places(s);
+    server_sasl_start(s);
     s->start_broker.run = start_broker_task;
     s->start_controller.run = start_controller_task;
     s->stop_broker.run = stop_broker_task;
@@ -402,6 +408,7 @@ int server_start(struct server *s, struct errmsg *msg)
 
 void server_stop(struct server *s)
 {
+    server_sasl_stop(s);
     if (s->broker_loop)
         node_loop_post(s->broker_loop, &s->stop_broker);
     else
@@ -449,6 +456,7 @@ void server_free(struct server *s)
     image_unref(s->peer_acls);
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);
+    server_sasl_free(s);
     mem_free(s->listeners);
     mem_free(s->data_loops);
     mem_free(s->validator);

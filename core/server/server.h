@@ -22,6 +22,7 @@ struct server_opts {
     struct vfs *fs;                     // disk
     struct log_sink *log;               // may be NULL
     struct tls_provider *tls;           // NULL if no listener uses TLS
+    const struct sasl_system *sasl;     // may be NULL without OAUTHBEARER and JAAS files
     const struct server_config *config; // outlives the server
     unsigned data_loops;                // loops for broker listeners, at least 1
     unsigned open_files_max;            // descriptors of partitions kept open; 0 = 8192

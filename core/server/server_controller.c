@@ -204,6 +204,7 @@ void server_controller_start(struct server *s)
     for (uint32_t i = 0; i < s->listeners_count; i++)
         if (s->listeners[i].request.controller)
             s->listeners[i].request.controller_node = s->controller;
+    server_sasl_load_credentials(s);
     register_controller(s);
     atomic_store(&s->controller_accepts, true);
 }

@@ -68,6 +68,7 @@ struct server {
     struct controller_endpoint places[SERVER_ENDPOINTS_MAX]; // where controllers may be
     unsigned places_count;                                   // of them
     struct dial_security to_brokers, to_controllers;         // of outgoing connections
+    struct server_sasl *sasl;                                // logins in both directions
 
     // broker half
     struct broker broker;                                        // the data path
@@ -133,6 +134,15 @@ void server_guard_listener(struct server *s, struct request_listener *listener);
 bool server_admits_peer(struct server *s, const struct request_context *peer);
 // Makes peers connect again if the ACLs that admitted them have changed.
 void server_recheck_peers(struct server *s, const struct image *image);
+
+// server_sasl.c
+int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks
+struct login_listener *server_sasl_listener(struct server *s,
+                                            const struct config_endpoint *listener); // or NULL
+void server_sasl_start(struct server *s);            // before the first outgoing connection
+void server_sasl_load_credentials(struct server *s); // on the controller loop, before it accepts connections
+void server_sasl_stop(struct server *s);
+void server_sasl_free(struct server *s);
 
 // Steps on their loops.
 void server_broker_start(struct server *s);

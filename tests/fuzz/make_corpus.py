@@ -7,6 +7,7 @@ To add seeds for a target, add a function named like it and list it in TARGETS.
 """
 
 import argparse
+import base64
 import json
 import struct
 import subprocess
@@ -117,6 +118,23 @@ def crc32c(data):
     return crc ^ 0xFFFFFFFF
 
 
+def jaas(v):
+    """Entries, alone and in a file."""
+    entries = [b'a.Module required user_a="x\\"\\101\\n" b=\'y\' c=z;', b'M optional /* c */ // d\n;']
+    yield from entries
+    yield from (b"KafkaServer {\n%s\n};" % entry for entry in entries)
+
+
+def sasl(v):
+    """Two of each kind of message."""
+    token = b".".join(base64.urlsafe_b64encode(part).rstrip(b"=") for part in (b'{"alg":"none"}', b'{"sub":"a","exp":9,"scope":["kafka"]}', b""))
+    yield from (b"a\0a\0password", b"\0a\0b")
+    yield from (b"n,a=a=2C,m=x,n=a=2C,r=one,tokenauth=false", b"n,,n=a,r=one")
+    yield from (b"r=onetwo,s=AAAA,i=4096", b"r=onetwo,s=,i=16384,x=y")
+    yield from (b"c=biws,r=onetwo,%sp=%s=" % (extension, b"A" * 43) for extension in (b"x=y,", b""))
+    yield from (b"n,%s,\1auth=Bearer %s\1x=y\1\1" % (authzid, token) for authzid in (b"a=a", b""))
+
+
 def properties(v):
     """Every kind of line that Java's format knows, and a whole configuration."""
     yield b"process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093\n" \
@@ -127,7 +145,7 @@ def properties(v):
           b"listener.security.protocol.map=C:PLAINTEXT\nlog.retention.hours=1\nlog.retention.ms=5\nlog.cleanup.policy=compact,delete\n"
 
 
-TARGETS = (raft_messages, requests, responses, metadata_records, batch, storage_files, storage_log, properties)
+TARGETS = (jaas, sasl, raft_messages, requests, responses, metadata_records, batch, storage_files, storage_log, properties)
 
 
 def main():

@@ -6,11 +6,13 @@
 # A new target: a line in `targets`, a file fuzz_NAME.c, and a function of that name in make_corpus.py.
 targets = {
   'batch': [record_dep],
+  'jaas': [security_dep],
   'metadata_records': [protocol_dep],
   'properties': [base_dep, config_dep],
   'raft_messages': [raft_room_dep],
   'requests': [protocol_dep],
   'responses': [protocol_dep],
+  'sasl': [security_dep],
   'storage_files': [storage_dep],
   'storage_log': [faulty_disk_dep],
 }

@@ -47,8 +47,8 @@ static int dial_bootstrap(struct kclient *c, struct errmsg *err)
         size_t len = strcspn(at, ", ");
         if (!kclient_parse_address(at, len, host, &port))
             return err_set(err, ERR_INVALID, "%.*s is not an address; HOST:PORT is wanted", (int)len, at);
-        if ((rc = kclient_dial(&c->first, host, port, &c->opts, err)) == 0)
-            return 0;
+        if ((rc = kclient_dial(&c->first, host, port, &c->opts, err)) == 0 || rc == ERR_LOGIN)
+            return rc;
         at += len;
     }
     if (strchr(c->bootstrap, ','))

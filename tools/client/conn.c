@@ -16,6 +16,7 @@
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/produce_request.h"
 #include "core/protocol/header.h"
 #include "net/tls/context.h"
 #include "net/tls/stream.h"
@@ -120,6 +121,10 @@ static int lost(struct kclient_conn *c, int code, struct errmsg *err)
         (void)err_set(err, code, "TLS failed: %s; check the ssl.* settings", c->tls->failure);
     else if (code == ERR_TIMEOUT)
         (void)err_set(err, code, "no answer in time");
+    else if (c->awaited == 1 && !(c->opts.security && c->opts.security->identity)) // just after ApiVersions
+        (void)err_set(err, code,
+                      "the server closed the connection; if this listener uses SASL, pass --command-config "
+                      "with the credentials");
     else
         (void)err_set(err, code, "the server closed the connection%s",
                       c->tls && !c->tls->greeted ? "; it is still starting, or this listener has no TLS"
@@ -192,17 +197,30 @@ int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *
     return rc ? rc : send_all(c, frame.data, frame.len, err);
 }
 
+static int renew_session(struct kclient_conn *c, struct errmsg *err)
+{
+    bool due = c->login_due_ms != 0 && c->in_flight == 0 && kclient_now_ms() >= c->login_due_ms;
+    int rc = due ? kclient_login(c, err) : 0;
+    if (rc)
+        drop(c);
+    return rc;
+}
+
 int kclient_send(struct kclient_conn *c, int api_key, int version, const void *request, struct errmsg *err)
 {
     struct kp_request_header h;
     struct rope rope;
+    int rc = renew_session(c, err);
+    if (rc)
+        return rc;
+    c->in_flight += api_key != KP_API_PRODUCE || ((const struct kp_produce_request *)request)->acks != 0;
     kp_request_header_init(&h);
     h.request_api_key = (int16_t)api_key;
     h.request_api_version = (int16_t)version;
     h.correlation_id = c->next_correlation++;
     h.client_id = slice_str(c->opts.client_id);
     rope_init(&rope);
-    int rc = kp_header_write_request(&rope, &h);
+    rc = kp_header_write_request(&rope, &h);
     if (rc == 0)
         rc = kp_message_encode(kp_message_of_api(api_key, KP_REQUEST), request, &rope, version);
     uint8_t *flat = mem_alloc(rope.len);
@@ -218,7 +236,7 @@ int kclient_send(struct kclient_conn *c, int api_key, int version, const void *r
     return rc;
 }
 
-static int receive_frame(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err)
+int kclient_receive_raw(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err)
 {
     uint8_t prefix[4];
     int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
@@ -249,9 +267,10 @@ int kclient_receive(struct kclient_conn *c, int api_key, int version, void *resp
     struct kp_response_header h;
     struct kp_reader r;
     struct slice frame = SLICE_NULL;
-    int rc = receive_frame(c, arena, &frame, err);
+    int rc = kclient_receive_raw(c, arena, &frame, err);
     if (rc)
         return rc;
+    c->in_flight--;
     kp_reader_init(&r, frame, arena, err);
     if ((rc = kp_header_read_response(&r, api, version, &h)) == 0) {
         if (h.correlation_id < c->awaited)
@@ -326,9 +345,10 @@ static int ask_versions(struct kclient_conn *c, struct errmsg *err)
         // The answer to an unknown version is version 0: no tagged fields, no throttle time. Its error code
         // stands first in all versions.
         struct slice frame = SLICE_NULL;
-        if ((rc = receive_frame(c, &arena, &frame, err)))
+        if ((rc = kclient_receive_raw(c, &arena, &frame, err)))
             break;
         c->awaited++;
+        c->in_flight--;
         int answered =
             frame.len >= 6 && bytes_load_be16(frame.data + 4) == KE_UNSUPPORTED_VERSION ? 0 : version;
         struct kp_reader reader;
@@ -362,6 +382,8 @@ int kclient_dial(struct kclient_conn **out, const char *host, uint16_t port,
         rc = start_tls(c, err);
     if (rc == 0)
         rc = ask_versions(c, err);
+    if (rc == 0)
+        rc = kclient_login(c, err);
     if (rc) {
         kclient_hangup(c);
         return rc;

@@ -22,6 +22,7 @@ struct kclient_security {
     const struct config_values *values; // client properties, or a node's configuration
     const char *listener;               // whose keys apply in a node's configuration; else NULL
     struct tls_context *tls;            // NULL without TLS
+    struct kclient_identity *identity;  // NULL without SASL
 };
 
 // Both load the stores and borrow the properties. ERR_INVALID.
@@ -51,6 +52,8 @@ struct kclient_conn {
     uint16_t port;                     // where it leads
     int32_t next_correlation;          // of the next request
     int32_t awaited;                   // lowest correlation id that the next response may have
+    int32_t in_flight;                 // requests whose response has yet to be read
+    int64_t login_due_ms;              // when the SASL session must be renewed; 0: never
     int16_t min_version[KP_API_SLOTS]; // what the server advertises; 0 to -1 where it has no such API
     int16_t max_version[KP_API_SLOTS];
 };
@@ -80,6 +83,12 @@ int kclient_receive(struct kclient_conn *c, int api_key, int version, void *resp
 
 // Sends bytes as they are, framed (for tests of what servers do with malformed requests).
 int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *err);
+int kclient_receive_raw(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err);
+
+// SASL, which the functions above call when it is needed. ERR_INVALID; ERR_LOGIN.
+int kclient_identity_open(struct kclient_security *s, struct errmsg *err);
+void kclient_identity_close(struct kclient_security *s);
+int kclient_login(struct kclient_conn *c, struct errmsg *err);
 
 // ---- a cluster
 

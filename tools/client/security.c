@@ -21,6 +21,15 @@ static int load_stores(struct kclient_security *s, bool own_listener, struct err
     return rc;
 }
 
+static int load(struct kclient_security *s, bool own_listener, struct errmsg *err)
+{
+    int rc = kclient_identity_open(s, err);
+    rc = rc ? rc : load_stores(s, own_listener, err);
+    if (rc)
+        kclient_identity_close(s);
+    return rc;
+}
+
 int kclient_security_of_client(struct kclient_security *s, const struct config_values *values,
                                struct errmsg *err)
 {
@@ -29,7 +38,7 @@ int kclient_security_of_client(struct kclient_security *s, const struct config_v
     if (!slice_is_null(name) && !security_protocol_parse(name, &s->protocol))
         return err_set(err, ERR_INVALID,
                        "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
-    return load_stores(s, false, err);
+    return load(s, false, err);
 }
 
 int kclient_security_of_node(struct kclient_security *s, const struct server_config *config,
@@ -39,10 +48,11 @@ int kclient_security_of_node(struct kclient_security *s, const struct server_con
                                    .values = &config->values,
                                    .listener = own ? (const char *)own->name.data
                                                    : config->controller_listener_names[0]};
-    return load_stores(s, own != NULL, err);
+    return load(s, own != NULL, err);
 }
 
 void kclient_security_fini(struct kclient_security *s)
 {
+    kclient_identity_close(s);
     tls_context_unref(s->tls);
 }

@@ -23,7 +23,7 @@ static bool next_pair(struct slice *list, struct slice *key, struct slice *value
     *list = config_trim(*list);
     const uint8_t *equals = list->len > 0 ? memchr(list->data, '=', list->len) : NULL;
     if (!equals) {
-        (void)err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is not key=value", SLICE_ARG(*list));
+        (void)err_set(msg, ERR_INVALID, "an item is not key=value; quote a password that contains a comma");
         return false;
     }
     *key = config_trim(slice_of(list->data, (size_t)(equals - list->data)));
@@ -45,7 +45,7 @@ static bool next_pair(struct slice *list, struct slice *key, struct slice *value
     }
     struct slice after = config_trim(slice_of(end, (size_t)(rest.data + rest.len - end)));
     if (after.len > 0 && after.data[0] != ',') {
-        (void)err_set(msg, ERR_INVALID, "a comma is missing before \"" SLICE_FMT "\"", SLICE_ARG(after));
+        (void)err_set(msg, ERR_INVALID, "a comma is missing after a quoted value");
         return false;
     }
     *list = after.len > 0 ? slice_of(after.data + 1, after.len - 1) : slice_of(end, 0);
@@ -65,10 +65,12 @@ static int read_user(struct slice list, struct user *u, struct errmsg *msg)
                            : slice_equal_str(key, "saltedpassword") ? &u->salted_password
                            : slice_equal_str(key, "iterations")     ? &u->iterations
                                                                     : NULL;
-        if (!to || !slice_is_null(*to)) {
+        if (!to) { // not quoted: it may be part of a password
             return err_set(msg, ERR_INVALID,
-                           to ? "\"" SLICE_FMT "\" is given twice" : "\"" SLICE_FMT "\" is not known",
-                           SLICE_ARG(key));
+                           "a key is not known: use name, password, saltedpassword, salt and iterations");
+        }
+        if (!slice_is_null(*to)) {
+            return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is given twice", SLICE_ARG(key));
         }
         *to = value;
     }

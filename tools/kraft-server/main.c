@@ -18,6 +18,7 @@
 #include "core/server/server.h"
 #include "net/certificates.h"
 #include "net/net.h"
+#include "net/sasl/posix.h"
 #include "raft/format.h"
 #include "storage/meta_properties.h"
 #include "tools/cli/load_config.h"
@@ -167,6 +168,7 @@ static int create(struct program *p, struct errmsg *msg)
         ids[i] = directory_id(p->dirs, c->log_dirs[i]);
     struct server_opts o = {.node = p->node,
                             .fs = vfs_posix(),
+                            .sasl = sasl_posix(),
                             .tls = p->tls,
                             .log = &p->loggers.sink,
                             .config = c,

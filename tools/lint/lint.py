@@ -27,7 +27,7 @@ ROOMS = {
     'core/record': (core('base'), ['lz4.h', 'lz4frame.h', 'lz4hc.h', 'zstd.h', 'zlib.h', 'snappy-c.h', 'isa-l.h', 'isa-l/']),
     'core/config': (core('base'), []),
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
-    'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/']),
+    'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
     'core/controller': (core(*DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),

@@ -2,7 +2,6 @@
 // The check that every request passes on a node with an authorizer.
 #include "core/server/api/access.h"
 
-#include "core/protocol/codec_table.h"
 #include "core/security/authorize.h"
 #include "core/security/authorizer.h"
 #include "core/server/active/controller_node.h"
@@ -21,23 +20,14 @@ static const struct access {
 #undef API
 };
 
-static void *top_field(const struct kp_message_type *type, void *message, const char *name)
-{
-    const struct kp_field *fields = &type->fields[type->structs[0].first];
-    for (unsigned i = 0; i < type->structs[0].count; i++)
-        if (strcmp(kp_names + fields[i].name, name) == 0)
-            return (char *)message + fields[i].offset;
-    return NULL;
-}
-
 static void deny_whole_request(struct request *rq)
 {
     const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_RESPONSE);
     void *out = arena_alloc(&rq->arena, type->size);
     kp_message_init(type, out);
-    int16_t *code = top_field(type, out, "errorCode");
-    struct slice *message = top_field(type, out, "errorMessage");
-    int32_t *throttle_ms = top_field(type, out, "throttleTimeMs");
+    int16_t *code = kp_message_field(type, out, "errorCode");
+    struct slice *message = kp_message_field(type, out, "errorMessage");
+    int32_t *throttle_ms = kp_message_field(type, out, "throttleTimeMs");
     if (!code) { // an empty response would read as success
         request_close(rq);
         return;

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
+#include "core/server/request/login.h"
 
 #define FEATURES_FROM 3      // version with features
 #define FEATURES_MIN0_FROM 4 // version that may carry a lowest level of 0
@@ -124,6 +125,7 @@ static void handle(struct request *rq)
     out.throttle_time_ms = rq->throttle_ms;
     out.error_code = judge(rq, in);
     if (out.error_code == KE_NONE) {
+        login_note_versions(rq);
         list_apis(rq, &out, false, slice_equal_str(in->client_software_name, "kraft-tools"));
         if (rq->version >= FEATURES_FROM) {
             list_features(rq, &out);

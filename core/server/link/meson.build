@@ -20,6 +20,7 @@ server_sources += files(
   'metadata_follower_snapshot.c',
   'outbound.c',
   'peer_line.c',
+  'peer_login.c',
   'producer_ids.c',
   'replica_fetchers.c',
   'suspects.c',

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/server/link/outbound.h"
+#include "core/server/link/peer_login.h"
 
 #define API_VERSIONS_VERSION 3
 
@@ -28,6 +29,8 @@ void peer_line_close(struct peer_line *l)
         node_conn_set_data(l->conn, NULL);
         node_conn_close(l->conn, false);
     }
+    peer_login_free(l->login);
+    l->login = NULL;
     l->dial = NULL;
     l->conn = NULL;
     l->state = PEER_LINE_CLOSED;
@@ -57,7 +60,10 @@ int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct
     rope_init(&frame);
     l->correlation = l->correlation == INT32_MAX ? 1 : l->correlation + 1;
     outbound_request_frame(&frame, api, version, l->correlation, l->opts.client_id, body);
-    node_conn_send(l->conn, &frame);
+    if (l->login)
+        peer_login_send(l->login, &frame);
+    else
+        node_conn_send(l->conn, &frame);
     rope_clear(&frame);
     return l->correlation;
 }
@@ -139,6 +145,8 @@ static int frame_cb(struct node_conn *c, uint8_t *data, size_t len)
     int32_t correlation;
     if (outbound_response_correlation(frame, &correlation) != 0)
         return ERR_MALFORMED;
+    if (l->login && correlation == SASL_CORRELATION)
+        return peer_login_receive(l->login, frame);
     node_timer_stop(l->opts.loop, &l->timer);
     if (l->state == PEER_LINE_READY)
         return l->opts.ops->answer ? l->opts.ops->answer(l, correlation, frame) : ERR_MALFORMED;
@@ -175,6 +183,8 @@ static void dial_cb(struct node_conn *c, int err, void *data)
     }
     l->dial = NULL;
     l->conn = c;
+    if (c && l->opts.security && l->opts.security->login)
+        l->login = peer_login_create(l->opts.security->login, c, l->opts.client_id);
     if (err)
         lose(l, err);
     else
@@ -194,5 +204,5 @@ void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
                              .security = l->opts.security,
                              .done = dial_cb,
                              .data = l->dial};
-    node_dial_peer(l->opts.loop, &dial);
+    node_dial(l->opts.loop, &dial); // the line logs in by itself, because it must renew its session
 }

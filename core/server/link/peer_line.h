@@ -22,7 +22,8 @@ struct peer_line_ops {
     // result closes the connection, and `lost` follows. May be NULL if the owner sends no requests.
     int (*answer)(struct peer_line *l, int32_t correlation, struct slice frame);
     // The line is CLOSED. `err`: ERR_REFUSED (nobody listens), ERR_RESOLVE, ERR_TIMEOUT, ERR_RESET (closed by
-    // the peer), ERR_MALFORMED, ERR_IO, ERR_CANCELED (the loop is ending). `was_ready`: `ready` came before.
+    // the peer), ERR_LOGIN, ERR_MALFORMED, ERR_IO, ERR_CANCELED (the loop is ending). `was_ready`: `ready`
+    // came before.
     void (*lost)(struct peer_line *l, int err, bool was_ready);
 };
 
@@ -43,6 +44,7 @@ struct peer_line {
     enum peer_line_state state; // the owner may read it
     struct peer_dial *dial;     // the connection attempt while DIALING
     struct node_conn *conn;     // while VERSIONS or READY
+    struct peer_login *login;   // of that connection; NULL without SASL
     struct node_timer timer;    // limits the wait for a response
     int32_t correlation;        // of the last request
     struct {

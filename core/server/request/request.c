@@ -9,7 +9,9 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/config/endpoint.h"
 #include "core/metadata/image.h"
+#include "core/server/request/login.h"
 #include "core/server/request/request_conn.h"
 
 static struct request *take(struct request_loop *l)
@@ -156,6 +158,9 @@ static void flush_dirty(struct node_hook *h)
             c->magic = 0;
             mem_free(c);
             continue;
+        }
+        if (c->login != NULL && login_has_failed(c)) {
+            continue; // the end of the failure delay sends and closes
         }
         if (c->broken) {
             rope_clear(&c->out);
@@ -343,6 +348,9 @@ static int start(struct request *rq, struct slice frame)
     if (handle == NULL) {
         return ERR_UNSUPPORTED;
     }
+    if (rq->listener->login != NULL && login_refuse_interruption(rq)) {
+        return 0;
+    }
     if (rq->listener->guard != NULL) {
         handle = rq->listener->guard(rq, handle);
     }
@@ -376,6 +384,16 @@ void request_restart(struct request *rq)
     MUST(err == 0); // the same header was accepted before
 }
 
+// On a SASL_SSL listener the login names the principal, not the certificate.
+static void take_certificate_principal(struct request_conn *c)
+{
+    const char *name = c->listener->security_protocol == SECURITY_SSL ? node_conn_principal(c->conn) : NULL;
+    if (name != NULL) {
+        c->ctx.principal_name = slice_str(name);
+    }
+    c->has_spoken = true;
+}
+
 static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
 {
     struct request_conn *c = node_conn_data(conn);
@@ -391,6 +409,13 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     rq->listener = c->listener;
     rq->ctx = &c->ctx;
     rq->frame = slice_of(data, len);
+    if (!c->has_spoken) {
+        take_certificate_principal(c);
+    }
+    if (c->login != NULL && login_screen(rq) != 0) {
+        release(rq);
+        return ERR_LOGIN;
+    }
     // What is decoded may have to outlive the turn: produce requests, which are large, are read where they
     // lie.
     bool produce = len >= 2 && data[0] == 0 && data[1] == KP_API_PRODUCE;
@@ -487,6 +512,7 @@ static void closed_cb(struct node_conn *conn, int reason)
         w->conn = NULL;
         w->gone(w);
     }
+    login_close(c);
     if (!c->dirty) {
         rope_clear(&c->out);
         c->magic = 0;
@@ -508,18 +534,19 @@ static const struct node_conn_ops request_conn_ops = {
 
 const struct request_context *request_conn_context(struct node_conn *conn)
 {
-    const struct request_conn *c = node_conn_data(conn);
-    return &c->ctx;
+    struct request_conn *c = node_conn_data(conn);
+    take_certificate_principal(c);
+    return c->login == NULL || login_is_valid(c) ? &c->ctx : NULL;
 }
 
 void request_hand_on(struct node_conn *conn)
 {
     struct request_conn *c = node_conn_data(conn);
-    MUST(c->magic == REQUEST_CONN_MAGIC && c->first == NULL && !c->dirty && c->watches == NULL);
+    if (c->out.len > 0) { // the peer did not wait for the end of its login
+        node_conn_send(conn, &c->out);
+    }
+    closed_cb(conn, 0);
     node_conn_set_data(conn, NULL);
-    c->magic = 0;
-    rope_clear(&c->out);
-    mem_free(c);
 }
 
 int request_accept(struct node_conn *conn, void *data)
@@ -546,6 +573,9 @@ int request_accept(struct node_conn *conn, void *data)
                                       .listener_name = slice_str(l->name),
                                       .authorizer = l->authorizer,
                                       .security_protocol = l->security_protocol};
+    if (l->login != NULL) {
+        login_open(c);
+    }
     rope_init(&c->out);
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &request_conn_ops);

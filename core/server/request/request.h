@@ -70,6 +70,7 @@ struct request_listener {
     const char *name;                        // "PLAINTEXT"; outlives the listener
     bool controller;                         // a controller listener
     int16_t security_protocol;               // SecurityProtocol id
+    struct login_listener *login;            // NULL without SASL
     struct broker *broker;                   // broker half; NULL on a controller listener
     struct controller_node *controller_node; // controller half; NULL on a broker listener
     struct request_loop *const *loops;       // the request loops that its connections may live on
@@ -112,7 +113,7 @@ int request_accept(struct node_conn *c, void *data);
 // Gives back what request_accept made, before anything was asked: the connection goes to somebody else
 // (accept_magic of node_listen_opts).
 void request_hand_on(struct node_conn *c);
-// Who is behind an accepted connection; valid until request_hand_on.
+// Who is behind an accepted connection; valid until request_hand_on. NULL if it has yet to log in.
 const struct request_context *request_conn_context(struct node_conn *c);
 
 struct request {

@@ -14,6 +14,7 @@ struct request_conn {
     const struct request_listener *listener; // where it came in
     struct request_loop *loop;               // its loop
     struct request_context ctx;              // who is behind it
+    struct login *login;                     // NULL without SASL
     char host[HOST_TEXT_BYTES];              // text behind ctx.client_host
     struct request *first, *last;            // requests in order of arrival, the oldest not yet answered
     uint32_t unanswered;                     // number of them
@@ -23,6 +24,7 @@ struct request_conn {
     struct node_timer throttle;              // ends a throttled client's pause
     struct request_watch *watches;           // told when the connection is gone
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
+    bool has_spoken;                         // a frame has arrived, so the TLS handshake is over
     bool dirty;                              // in the loop's list
     bool full;                               // paused because of too many unanswered requests
     bool congested;                          // paused because the client does not read

@@ -259,9 +259,6 @@ static void voters_must_fit(void **state)
 static void doors_are_not_left_open(void **state)
 {
     refused(COMBINED "authorizer.class.name=com.example.Authorizer\n", "Java plug-in");
-    refused("process.roles=broker\nnode.id=1\ncontroller.listener.names=C\nlisteners=SASL_SSL://h:1\n"
-            "controller.quorum.bootstrap.servers=h:2\n",
-            "PLAINTEXT only");
 }
 
 static void times_must_fit(void **state)

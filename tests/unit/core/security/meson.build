@@ -5,3 +5,5 @@ test('security_principal', executable('test_security_principal', 'test_principal
     include_directories: root_inc, dependencies: [security_dep, cmocka_dep]), suite: 'quick')
 test('security/scram', executable('test_security_scram', 'test_scram.c', dependencies: [security_dep, cmocka_dep]),
   suite: 'quick')
+test('security/sasl', executable('test_security_sasl', 'test_sasl.c', dependencies: [security_dep, cmocka_dep]),
+  suite: 'quick')

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+// Checks changes of SCRAM credentials and derives the stored keys from the salted passwords.
+#include "core/controller/controller_scram.h"
+
+#include "core/controller/controller_priv.h"
+#include "core/security/scram.h"
+
+#define SALT_BYTES_MAX 1024 // every login carries it
+
+typedef struct kp_alter_user_scram_credentials_request alter_request;
+typedef struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion;
+typedef struct kp_alter_user_scram_credentials_request_scram_credential_upsertion upsertion;
+typedef struct kp_alter_user_scram_credentials_response alter_response;
+typedef struct kp_alter_user_scram_credentials_response_alter_user_scram_credentials_result user_result;
+
+// Makes one result for each user, and returns the result of each change, deletions first.
+static user_result **list_users(const alter_request *in, struct arena *arena, alter_response *out)
+{
+    int32_t count = in->deletions_count + in->upsertions_count;
+    user_result **results = arena_alloc(arena, ((size_t)count + 1) * sizeof(user_result *));
+    struct hmap by_name;
+    hmap_init_for_peers(&by_name, HMAP_SLICE);
+    kp_alter_user_scram_credentials_response_init(out);
+    out->results = arena_zalloc(arena, ((size_t)count + 1) * sizeof *out->results);
+    for (int32_t i = 0; i < count; i++) {
+        struct slice name =
+            i < in->deletions_count ? in->deletions[i].name : in->upsertions[i - in->deletions_count].name;
+        results[i] = hmap_get(&by_name, name);
+        if (results[i]) {
+            results[i]->error_code = KE_DUPLICATE_RESOURCE;
+            results[i]->error_message =
+                SLICE_LIT("A user credential cannot be altered twice in the same request");
+        } else {
+            results[i] = &out->results[out->results_count++];
+            results[i]->user = name;
+            (void)hmap_put(&by_name, name, results[i]);
+        }
+    }
+    hmap_fini(&by_name);
+    return results;
+}
+
+void controller_fail_scram(const alter_request *in, int16_t error, struct arena *arena, alter_response *out)
+{
+    (void)list_users(in, arena, out);
+    for (int32_t i = 0; i < out->results_count; i++)
+        out->results[i] = (user_result){.user = out->results[i].user, .error_code = error};
+}
+
+static struct refusal check_subject(struct controller *c, struct slice name, int8_t mechanism)
+{
+    if (name.len == 0)
+        return controller__refuse(c, KE_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
+    if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512)
+        return controller__refuse(c, KE_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
+    return NO_REFUSAL;
+}
+
+static struct refusal delete_credential(struct controller *c, const deletion *d, struct record_list *records)
+{
+    struct refusal refusal = check_subject(c, d->name, d->mechanism);
+    if (refusal.code != KE_NONE)
+        return refusal;
+    if (!image_scram(c->image, d->mechanism, d->name))
+        return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "The user has no %s credential",
+                                  scram_mechanism_name((enum scram_mechanism)d->mechanism));
+    record_list_add(records, METADATA_REMOVE_USER_SCRAM_CREDENTIAL, 0)->body.remove_user_scram_credential =
+        (struct kp_remove_user_scram_credential_record){.name = d->name, .mechanism = d->mechanism};
+    return NO_REFUSAL;
+}
+
+static struct refusal set_credential(struct controller *c, const upsertion *u, struct record_list *records)
+{
+    struct refusal refusal = check_subject(c, u->name, u->mechanism);
+    if (refusal.code != KE_NONE)
+        return refusal;
+    enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
+    if (u->iterations < SCRAM_ITERATIONS_MIN || u->iterations > SCRAM_ITERATIONS_MAX)
+        return controller__refuse(c, KE_UNACCEPTABLE_CREDENTIAL, "Iterations must be from %d to %d",
+                                  SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
+    if (u->salt.len > SALT_BYTES_MAX || u->salted_password.len == 0 ||
+        u->salted_password.len > scram_key_bytes(mechanism))
+        return controller__refuse(c, KE_UNACCEPTABLE_CREDENTIAL,
+                                  "The salted password must have %zu bytes, and the salt at most %d",
+                                  scram_key_bytes(mechanism), SALT_BYTES_MAX);
+    uint8_t salted[SCRAM_KEY_BYTES_MAX] = {0}; // Kafka accepts a short one, which HMAC pads like this
+    memcpy(salted, u->salted_password.data, u->salted_password.len);
+    struct scram_keys *keys = arena_alloc(c->arena, sizeof *keys);
+    if (!scram_derive_keys(mechanism, salted, keys))
+        return controller__refuse(c, KE_UNKNOWN_SERVER_ERROR, "OpenSSL failed to derive the keys");
+    record_list_add(records, METADATA_USER_SCRAM_CREDENTIAL, 0)->body.user_scram_credential =
+        (struct kp_user_scram_credential_record){.name = u->name,
+                                                 .mechanism = u->mechanism,
+                                                 .salt = u->salt,
+                                                 .stored_key = slice_of(keys->stored_key, keys->len),
+                                                 .server_key = slice_of(keys->server_key, keys->len),
+                                                 .iterations = u->iterations};
+    return NO_REFUSAL;
+}
+
+static struct refusal check_request(struct controller *c, int32_t count)
+{
+    if (count > CONTROLLER_RECORDS_MAX)
+        return controller__refuse(c, KE_POLICY_VIOLATION, "A request can change at most %d credentials",
+                                  CONTROLLER_RECORDS_MAX);
+    if (image_metadata_version(c->image) < METADATA_VERSION_SCRAM)
+        return controller__refuse(c, KE_UNSUPPORTED_VERSION, "SCRAM needs metadata.version 3.5-IV2 or later");
+    return controller__require(c, CAPABILITY_SECURITY, KE_UNSUPPORTED_VERSION);
+}
+
+void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
+                            struct record_list *records)
+{
+    int32_t count = in->deletions_count + in->upsertions_count;
+    user_result **results = list_users(in, c->arena, out);
+    struct refusal of_all = check_request(c, count);
+    for (int32_t i = 0; i < count; i++) {
+        if (results[i]->error_code != KE_NONE)
+            continue;
+        struct refusal refusal = of_all;
+        if (refusal.code == KE_NONE)
+            refusal = i < in->deletions_count
+                          ? delete_credential(c, &in->deletions[i], records)
+                          : set_credential(c, &in->upsertions[i - in->deletions_count], records);
+        results[i]->error_code = (int16_t)refusal.code;
+        results[i]->error_message = refusal.text;
+    }
+}

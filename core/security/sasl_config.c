@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds a mechanism's settings and JAAS entry, and refuses what Kraft does not implement.
+#include "core/security/sasl_config.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#include "core/config/check.h"
+#include "core/config/endpoint.h"
+#include "core/config/listener_config.h"
+#include "core/security/scan.h"
+
+#define PACKAGE "org.apache.kafka.common.security."
+
+static const struct {
+    const char *name, *module;
+} mechanisms[SASL_MECHANISMS] = {
+    [SASL_PLAIN] = {"PLAIN", PACKAGE "plain.PlainLoginModule"},
+    [SASL_SCRAM_SHA_256] = {"SCRAM-SHA-256", PACKAGE "scram.ScramLoginModule"},
+    [SASL_SCRAM_SHA_512] = {"SCRAM-SHA-512", PACKAGE "scram.ScramLoginModule"},
+    [SASL_OAUTHBEARER] = {"OAUTHBEARER", PACKAGE "oauthbearer.OAuthBearerLoginModule"},
+};
+
+// The keys that name a Java class, with the classes of Kafka whose behavior is built in.
+static const struct {
+    const char *key, *built_in;
+} plugins[] = {
+    {"sasl.client.callback.handler.class", "SaslClientCallbackHandler,OAuthBearerSaslClientCallbackHandler"},
+    {"sasl.login.callback.handler.class",
+     "OAuthBearerLoginCallbackHandler,OAuthBearerUnsecuredLoginCallbackHandler"},
+    {"sasl.login.class", "DefaultLogin,OAuthBearerRefreshingLogin"},
+    {"sasl.oauthbearer.jwt.retriever.class",
+     "DefaultJwtRetriever,ClientCredentialsJwtRetriever,FileJwtRetriever"},
+    {"sasl.oauthbearer.jwt.validator.class", "DefaultJwtValidator,BrokerJwtValidator,ClientJwtValidator"},
+    {"sasl.server.callback.handler.class",
+     "PlainServerCallbackHandler,ScramServerCallbackHandler,OAuthBearerValidatorCallbackHandler,"
+     "OAuthBearerUnsecuredValidatorCallbackHandler"},
+};
+
+const char *sasl_mechanism_name(enum sasl_mechanism mechanism)
+{
+    return mechanisms[mechanism].name;
+}
+
+bool sasl_mechanism_find(struct slice name, enum sasl_mechanism *out)
+{
+    for (enum sasl_mechanism m = 0; m < SASL_MECHANISMS; m++) {
+        if (slice_equal_str(name, mechanisms[m].name)) {
+            *out = m;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sasl_is_required(int security_protocol)
+{
+    return security_protocol == SECURITY_SASL_PLAINTEXT || security_protocol == SECURITY_SASL_SSL;
+}
+
+static struct slice mechanism_value(const struct sasl_config *c, const char *key)
+{
+    return c->prefix ? config_values_get(c->values, arena_printf(c->arena, "%s%s", c->prefix, key))
+                     : SLICE_NULL;
+}
+
+const char *sasl_config_text(const struct sasl_config *c, const char *key)
+{
+    const struct config_key *known = config_find(CONFIG_KIND_BROKER, slice_str(key));
+    struct slice value = mechanism_value(c, key);
+    if (slice_is_null(value))
+        value = config_listener_get(c->values, c->listener, key);
+    if (slice_is_null(value) && known)
+        value = slice_str(known->value);
+    value = config_trim(value);
+    return value.len > 0 ? arena_printf(c->arena, SLICE_FMT, SLICE_ARG(value)) : NULL;
+}
+
+int64_t sasl_config_number(const struct sasl_config *c, const char *key, int64_t otherwise)
+{
+    int64_t number;
+    const char *text = sasl_config_text(c, key);
+    return text && config_read_long(slice_str(text), &number) ? number : otherwise;
+}
+
+bool sasl_config_flag(const struct sasl_config *c, const char *key)
+{
+    const char *text = sasl_config_text(c, key);
+    return text && strcasecmp(text, "true") == 0;
+}
+
+int sasl_config_lacks(const struct sasl_config *c, const char *what, const char *options, struct errmsg *msg)
+{
+    return err_set(
+        msg, ERR_INVALID,
+        "%s needs %s: set %ssasl.jaas.config=%s required %s; or name a JAAS file in kraft.sasl.jaas.file",
+        mechanisms[c->mechanism].name, what, c->prefix, mechanisms[c->mechanism].module, options);
+}
+
+static int refuse_plugins(const struct sasl_config *c, struct errmsg *msg)
+{
+    for (size_t i = 0; i < sizeof plugins / sizeof *plugins; i++) {
+        const char *name = sasl_config_text(c, plugins[i].key);
+        struct slice rest = slice_str(name);
+        if (name && !(scan_prefix(&rest, PACKAGE) &&
+                      config_list_has(slice_str(plugins[i].built_in), strrchr(name, '.') + 1)))
+            return err_set(
+                msg, ERR_INVALID,
+                "%s is %s, but Kraft cannot load Java classes: remove the key to use the built-in %s",
+                plugins[i].key, name, mechanisms[c->mechanism].name);
+    }
+    return 0;
+}
+
+static int refuse_delegation_tokens(const struct sasl_config *c, struct errmsg *msg)
+{
+    const char *token = jaas_option(c->jaas, "tokenauth");
+    const char *setting = token && strcasecmp(token, "true") == 0 ? "tokenauth" : NULL;
+    if (sasl_config_text(c, "delegation.token.secret.key"))
+        setting = "delegation.token.secret.key";
+    if (!setting || !sasl_is_scram(c->mechanism))
+        return 0;
+    return err_set(
+        msg, ERR_INVALID,
+        "%s is set, but Kraft does not support delegation tokens: remove it and create SCRAM users instead",
+        setting);
+}
+
+static bool is_built_in(const struct jaas_entry *entry)
+{
+    for (size_t m = 0; m < SASL_MECHANISMS; m++)
+        if (strcmp(entry->module, mechanisms[m].module) == 0)
+            return true;
+    return false;
+}
+
+// The section's entry for the mechanism, or else its first one. NULL if there is no such section.
+static struct jaas_entry *find_entry(const struct sasl_config *c, struct jaas_entry *entries,
+                                     const char *section)
+{
+    struct jaas_entry *first = NULL;
+    for (struct jaas_entry *e = entries; e; e = e->next) {
+        if (strcasecmp(e->section, section) != 0)
+            continue;
+        if (strcmp(e->module, mechanisms[c->mechanism].module) == 0)
+            return e;
+        first = first ? first : e;
+    }
+    return first;
+}
+
+static int read_jaas_file(const struct sasl_config *c, const char *path, struct jaas_entry **out,
+                          struct errmsg *msg)
+{
+    struct strbuf text = {0};
+    struct jaas_entry *entries = NULL;
+    int err =
+        c->system->fetch(&(struct sasl_fetch){.url = arena_printf(c->arena, "file:%s", path)}, &text, msg);
+    if (err == 0)
+        err = jaas_parse_file(strbuf_slice(&text), c->arena, &entries, msg);
+    strbuf_fini(&text);
+    if (err != 0)
+        return err;
+    const char *section = c->listener ? "KafkaServer" : "KafkaClient";
+    *out = c->listener ? find_entry(c, entries, arena_printf(c->arena, "%s.%s", c->listener, section)) : NULL;
+    if (!*out)
+        *out = find_entry(c, entries, section);
+    return 0;
+}
+
+static int read_jaas(struct sasl_config *c, struct errmsg *msg)
+{
+    static const struct jaas_entry none = {.module = ""};
+    struct jaas_entry *entry = NULL;
+    struct slice text = mechanism_value(c, "sasl.jaas.config");
+    const char *path = text.len > 0 ? NULL : sasl_config_text(c, "kraft.sasl.jaas.file");
+    int err = 0;
+    if (text.len > 0)
+        err = jaas_parse(text, c->arena, &entry, msg);
+    else if (path)
+        err = read_jaas_file(c, path, &entry, msg);
+    if (err == 0 && entry && !is_built_in(entry))
+        err = err_set(msg, ERR_INVALID, "Kraft cannot load the login module %s: use %s", entry->module,
+                      mechanisms[c->mechanism].module);
+    c->jaas = entry ? entry : &none;
+    if (err == 0)
+        return 0;
+    if (path)
+        err_prefix(msg, "kraft.sasl.jaas.file %s", path);
+    else
+        err_prefix(msg, "%ssasl.jaas.config", c->prefix);
+    return ERR_INVALID;
+}
+
+int sasl_config_select(struct sasl_config *c, const char *key, struct slice name, struct errmsg *msg)
+{
+    if (name.len == 0 || slice_equal_str(name, "GSSAPI"))
+        name = SLICE_LIT("GSSAPI (Kerberos, the default)");
+    if (!sasl_mechanism_find(name, &c->mechanism))
+        return err_set(msg, ERR_INVALID,
+                       "Kraft does not support the SASL mechanism " SLICE_FMT
+                       ": set %s to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+                       SLICE_ARG(name), key);
+    c->prefix = "";
+    if (c->listener) {
+        char *prefix =
+            arena_printf(c->arena, "listener.name.%s.%s.", c->listener, mechanisms[c->mechanism].name);
+        for (char *at = prefix; *at; at++)
+            *at = (char)tolower((unsigned char)*at);
+        c->prefix = prefix;
+    }
+    int err = refuse_plugins(c, msg);
+    err = err ? err : read_jaas(c, msg);
+    return err ? err : refuse_delegation_tokens(c, msg);
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeUserScramCredentials (50): the mechanisms and iteration counts of users, never their keys.
+#include <stdlib.h>
+
+#include "core/metadata/image.h"
+#include "core/protocol/gen/describe_user_scram_credentials_request.h"
+#include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/security/scram.h"
+#include "core/server/api/api.h"
+
+typedef struct kp_describe_user_scram_credentials_response describe_response;
+typedef struct kp_describe_user_scram_credentials_response_describe_user_scram_credentials_result user_result;
+typedef struct kp_describe_user_scram_credentials_response_credential_info credential_info;
+
+// Only counts while `results` is NULL.
+static int list_user(const struct image_scram *credential, void *data)
+{
+    describe_response *out = data;
+    if (out->results)
+        out->results[out->results_count].user = credential->user;
+    out->results_count++;
+    return 0;
+}
+
+// Makes a result for each name in the request. False: the request is gone.
+static bool list_named(struct request *rq, describe_response *out)
+{
+    const struct kp_describe_user_scram_credentials_request *in =
+        REQUEST_DECODE(rq, describe_user_scram_credentials_request);
+    size_t count = in && in->users_count > 0 ? (size_t)in->users_count : 0;
+    if (!in || !request_has_room(rq, count, sizeof(user_result) + 2 * sizeof(credential_info)))
+        return false;
+    *out = (describe_response){.throttle_time_ms = rq->throttle_ms, .results_count = (int32_t)count};
+    out->results = arena_zalloc(&rq->arena, (count + 1) * sizeof *out->results);
+    for (size_t i = 0; i < count; i++)
+        out->results[i].user = in->users[i].name;
+    return true;
+}
+
+static void list_all(struct request *rq, const struct image *image, describe_response *out)
+{
+    describe_response counted = {0};
+    (void)image_scram_each(image, list_user, &counted);
+    out->results = arena_zalloc(&rq->arena, ((size_t)counted.results_count + 1) * sizeof *out->results);
+    (void)image_scram_each(image, list_user, out);
+}
+
+static user_result describe_user(struct request *rq, const struct image *image, struct slice user)
+{
+    user_result result = {.user = user,
+                          .credential_infos = arena_alloc(&rq->arena, 2 * sizeof(credential_info))};
+    for (int mechanism = SCRAM_SHA_256; image && mechanism <= SCRAM_SHA_512; mechanism++) {
+        const struct image_scram *found = image_scram(image, (int8_t)mechanism, user);
+        if (found)
+            result.credential_infos[result.credential_infos_count++] =
+                (credential_info){.mechanism = found->mechanism, .iterations = found->iterations};
+    }
+    if (result.credential_infos_count == 0) {
+        result.error_code = KE_RESOURCE_NOT_FOUND;
+        result.error_message = SLICE_LIT("The user has no SCRAM credential");
+    }
+    return result;
+}
+
+static int compare_users(const void *a, const void *b)
+{
+    return slice_compare(((const user_result *)a)->user, ((const user_result *)b)->user);
+}
+
+static void handle(struct request *rq)
+{
+    const struct image *image = request_image(rq);
+    describe_response out;
+    if (!list_named(rq, &out))
+        return;
+    bool named = out.results_count > 0;
+    if (!named && image)
+        list_all(rq, image, &out);
+    qsort(out.results, (size_t)out.results_count, sizeof *out.results, compare_users);
+    int32_t kept = 0;
+    for (int32_t i = 0; i < out.results_count; i++) {
+        struct slice user = out.results[i].user;
+        if (kept == 0 || !slice_equal(user, out.results[kept - 1].user))
+            out.results[kept++] = describe_user(rq, image, user);
+        else if (named)
+            out.results[kept - 1] =
+                (user_result){.user = user,
+                              .error_code = KE_DUPLICATE_RESOURCE,
+                              .error_message = SLICE_LIT("The request names the user twice")};
+    }
+    out.results_count = kept;
+    REQUEST_REPLY(rq, describe_user_scram_credentials_response, &out);
+}
+
+static void deny(struct request *rq)
+{
+    describe_response out;
+    if (!list_named(rq, &out))
+        return;
+    out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
+    for (int32_t i = 0; i < out.results_count; i++)
+        out.results[i].error_code = out.error_code;
+    REQUEST_REPLY(rq, describe_user_scram_credentials_response, &out);
+}
+
+const struct request_api api_describe_user_scram_credentials = {.key = KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
+                                                                .on_broker = handle,
+                                                                .on_controller = handle,
+                                                                .deny = deny};

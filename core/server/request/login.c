@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+// The login state of a connection on a SASL listener; see login.h.
+#include "core/server/request/login.h"
+
+#include "core/base/bytes.h"
+#include "core/base/mem.h"
+#include "core/base/metrics.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/sasl_authenticate_request.h"
+#include "core/protocol/gen/sasl_authenticate_response.h"
+#include "core/protocol/gen/sasl_handshake_request.h"
+#include "core/protocol/gen/sasl_handshake_response.h"
+#include "core/security/audit.h"
+#include "core/server/request/request_conn.h"
+
+#define SMALL_FRAME_BYTES 16384 // before a login; only bearer tokens can be larger
+#define GREETINGS_MAX 8         // ApiVersions attempts, whose responses a client might never read
+#define RENEWAL_GAP_US 1000000  // least time between two re-authentications
+#define SESSION_MS_MAX                                                                                       \
+    (INT64_C(1) << 42)       // over a century; keeps sums of nanoseconds in clients from overflowing
+#define FAILURE_LINES_MAX 20 // in REFUSED_LOG_PERIOD_US
+
+enum login_state { LOGIN_NEW, LOGIN_GREETED, LOGIN_EXCHANGE, LOGIN_SESSION, LOGIN_FAILED };
+
+struct login {
+    struct request_conn *conn;       // whose
+    struct login_listener *listener; // its settings
+    enum login_state state;          // see login.h
+    enum sasl_mechanism mechanism;   // SASL_MECHANISMS before the handshake
+    struct sasl_server *exchange;    // during one
+    bool bare;                       // SaslHandshake v0: the messages have no Kafka headers
+    uint8_t greetings;               // ApiVersions requests so far
+    char *user;                      // NULL before the first success
+    mono_us session_end;             // 0: never
+    mono_us next_renewal;            // no re-authentication before this time
+    struct node_timer timer;         // the deadline of the first login, or the failure delay
+};
+
+enum counter { LOGINS, RENEWALS, FAILURES, EXPIRED, COUNTERS };
+
+struct metric_set *login_register_metrics(struct metrics *registry, const char *labels)
+{
+    static const struct metric_def counters[COUNTERS] = {
+        [LOGINS] = {"sasl_logins_total", METRIC_COUNTER, "Successful SASL logins."},
+        [RENEWALS] = {"sasl_reauthentications_total", METRIC_COUNTER, "Successful SASL re-authentications."},
+        [FAILURES] = {"sasl_failures_total", METRIC_COUNTER,
+                      "Connections closed because they failed to log in."},
+        [EXPIRED] = {"sasl_expired_sessions_total", METRIC_COUNTER,
+                     "Connections closed because their SASL session had ended."},
+    };
+    return metrics_register(registry, counters, COUNTERS, labels);
+}
+
+static void count(const struct login *l, enum counter counter)
+{
+    if (l->listener->metrics)
+        metric_inc(l->listener->metrics, counter);
+}
+
+static struct node_loop *loop_of(const struct login *l)
+{
+    return l->conn->loop->loop;
+}
+
+static struct login *login_of(const struct request *rq)
+{
+    return rq->conn ? rq->conn->login : NULL;
+}
+
+static int report(struct login *l, enum counter counter, const char *reason)
+{
+    const struct request_conn *c = l->conn;
+    struct slice user = l->user || !l->exchange ? slice_str(l->user) : l->exchange->user;
+    uint32_t dropped = 0;
+    count(l, counter);
+    if (log_limit_allow(&l->listener->failures, node_now(loop_of(l)), REFUSED_LOG_PERIOD_US,
+                        FAILURE_LINES_MAX, &dropped))
+        log_warn(c->loop->log, "sasl", "authentication failed",
+                 "listener=%s client=%s mechanism=%s user=%s reason=\"%s\" suppressed=%u", c->listener->name,
+                 c->host, l->mechanism < SASL_MECHANISMS ? sasl_mechanism_name(l->mechanism) : "-",
+                 user.len > 0 ? AUDIT_TEXT(user) : "-", reason, dropped);
+    return ERR_LOGIN;
+}
+
+static void end_exchange(struct login *l)
+{
+    if (l->exchange)
+        arena_fini(&l->exchange->arena);
+    mem_free(l->exchange);
+    l->exchange = NULL;
+}
+
+// `reason` is NULL if it has been reported already.
+static void fail(struct login *l, const char *reason)
+{
+    if (reason)
+        (void)report(l, FAILURES, reason);
+    l->state = LOGIN_FAILED;
+    node_conn_pause(l->conn->conn);
+    node_timer_start(loop_of(l), &l->timer, l->listener->failure_delay_ms);
+}
+
+static void timer_cb(struct node_timer *t)
+{
+    struct login *l = LIST_ENTRY(t, struct login, timer);
+    if (l->state != LOGIN_FAILED)
+        (void)report(l, FAILURES, "no login within kraft.sasl.login.timeout.ms");
+    else if (l->conn->out.len > 0 && !l->conn->broken)
+        node_conn_send(l->conn->conn, &l->conn->out);
+    node_conn_close(l->conn->conn, true);
+}
+
+static void limit_frames(struct login *l)
+{
+    uint32_t limit = l->listener->login_frame_bytes;
+    bool small = l->mechanism != SASL_OAUTHBEARER && limit > SMALL_FRAME_BYTES;
+    node_conn_set_frame_limit(l->conn->conn, small ? SMALL_FRAME_BYTES : limit);
+}
+
+void login_open(struct request_conn *c)
+{
+    struct login *l = c->login = mem_alloc(sizeof *l);
+    *l = (struct login){
+        .conn = c, .listener = c->listener->login, .mechanism = SASL_MECHANISMS, .timer.fire = timer_cb};
+    limit_frames(l);
+    node_conn_allow_magic(c->conn, false);
+    node_timer_start(loop_of(l), &l->timer, l->listener->timeout_ms);
+}
+
+void login_close(struct request_conn *c)
+{
+    struct login *l = c->login;
+    if (!l)
+        return;
+    node_timer_stop(loop_of(l), &l->timer);
+    end_exchange(l);
+    mem_free(l->user);
+    mem_free(l);
+    c->login = NULL;
+}
+
+bool login_is_valid(const struct request_conn *c)
+{
+    const struct login *l = c->login;
+    return l->state == LOGIN_SESSION && (l->session_end == 0 || node_now(loop_of(l)) < l->session_end);
+}
+
+bool login_has_failed(const struct request_conn *c)
+{
+    return c->login->state == LOGIN_FAILED;
+}
+
+// Gives a bare message the form of SaslAuthenticate v0, so that it takes the same path.
+static void wrap_bare_message(struct request *rq)
+{
+    enum { HEADER_BYTES = 10, LENGTH_BYTES = 4 }; // key, version 0, correlation 0, empty client id
+    size_t size = HEADER_BYTES + LENGTH_BYTES + rq->frame.len;
+    uint8_t *frame = arena_zalloc(&rq->arena, size);
+    bytes_store_be16(frame, KP_API_SASL_AUTHENTICATE);
+    bytes_store_be32(frame + HEADER_BYTES, (uint32_t)rq->frame.len);
+    memcpy(frame + HEADER_BYTES + LENGTH_BYTES, rq->frame.data, rq->frame.len);
+    rq->frame = slice_of(frame, size);
+}
+
+int login_screen(struct request *rq)
+{
+    struct login *l = rq->conn->login;
+    if (login_is_valid(rq->conn))
+        return 0;
+    if (l->state == LOGIN_EXCHANGE) {
+        if (l->bare)
+            wrap_bare_message(rq);
+        return 0;
+    }
+    int api = rq->frame.len >= 2 ? bytes_load_be16(rq->frame.data) : -1;
+    if (api == KP_API_SASL_HANDSHAKE && l->state != LOGIN_FAILED)
+        return 0;
+    if (api == KP_API_API_VERSIONS && l->state == LOGIN_NEW && l->greetings++ < GREETINGS_MAX)
+        return 0;
+    if (l->state == LOGIN_SESSION)
+        return report(l, EXPIRED, "the session ended and the client did not re-authenticate");
+    return report(l, FAILURES, "a request before the login; check the client's security.protocol");
+}
+
+bool login_refuse_interruption(struct request *rq)
+{
+    struct login *l = login_of(rq);
+    if (!l || l->state != LOGIN_EXCHANGE || rq->api_key == KP_API_SASL_AUTHENTICATE)
+        return false;
+    fail(l, "another request interrupted the login");
+    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_RESPONSE);
+    void *out = arena_alloc(&rq->arena, type->size);
+    kp_message_init(type, out);
+    int16_t *code = kp_message_field(type, out, "errorCode");
+    if (code)
+        *code = KE_ILLEGAL_SASL_STATE;
+    if (code || rq->api_key == KP_API_METADATA) { // which then lists no brokers
+        request_reply_end(rq, kp_message_encode(type, out, request_reply_begin(rq), rq->version));
+    } else {
+        request_reply_none(rq); // an empty response could pass for a success
+    }
+    return true;
+}
+
+void login_note_versions(struct request *rq)
+{
+    struct login *l = login_of(rq);
+    if (l && l->state == LOGIN_NEW)
+        l->state = LOGIN_GREETED;
+}
+
+static bool may_begin(const struct login *l)
+{
+    return l &&
+           (l->state != LOGIN_SESSION || (l->session_end != 0 && node_now(loop_of(l)) >= l->next_renewal));
+}
+
+static enum kafka_error begin_exchange(struct login *l, struct slice name, bool bare)
+{
+    enum sasl_mechanism mechanism;
+    if (!sasl_mechanism_find(name, &mechanism) || !l->listener->policy.enabled[mechanism]) {
+        fail(l, "the client's mechanism is not in sasl.enabled.mechanisms");
+        return KE_UNSUPPORTED_SASL_MECHANISM;
+    }
+    if (l->user)
+        l->next_renewal = node_now(loop_of(l)) + RENEWAL_GAP_US;
+    else
+        l->mechanism = mechanism;
+    l->state = LOGIN_EXCHANGE;
+    l->bare = bare;
+    l->exchange = mem_alloc(sizeof *l->exchange);
+    *l->exchange = (struct sasl_server){.policy = &l->listener->policy, .mechanism = mechanism};
+    node_random(node_loop_node(loop_of(l)), l->exchange->random, sizeof l->exchange->random);
+    limit_frames(l);
+    return KE_NONE;
+}
+
+void login_handshake(struct request *rq)
+{
+    const struct kp_sasl_handshake_request *in = REQUEST_DECODE(rq, sasl_handshake_request);
+    if (!in)
+        return;
+    struct login *l = login_of(rq);
+    struct slice names[SASL_MECHANISMS];
+    struct kp_sasl_handshake_response out = {.error_code = KE_ILLEGAL_SASL_STATE, .mechanisms = names};
+    if (may_begin(l)) {
+        out.error_code = (int16_t)begin_exchange(l, in->mechanism, rq->version == 0);
+        for (enum sasl_mechanism m = 0; m < SASL_MECHANISMS; m++)
+            if (l->listener->policy.enabled[m])
+                names[out.mechanisms_count++] = slice_str(sasl_mechanism_name(m));
+    }
+    REQUEST_REPLY(rq, sasl_handshake_response, &out);
+}
+
+// A controller goes by its own log until the committed metadata has caught up with that or replaced it.
+static const struct image *credentials(struct login_listener *listener, const struct image *committed)
+{
+    struct image *stored = listener->stored;
+    if (!stored)
+        return committed;
+    if (!committed || image_metadata_version(committed) == 0 ||
+        (image_offset(committed) < image_offset(stored) && image_epoch(committed) <= image_epoch(stored)))
+        return stored;
+    image_unref(stored);
+    listener->stored = NULL;
+    return committed;
+}
+
+// Returns the session's lifetime, or 0 if it has none.
+static int64_t begin_session(struct login *l, time_ms wall)
+{
+    struct request_conn *c = l->conn;
+    int64_t lifetime = l->listener->policy.session_ms[l->mechanism], left = l->exchange->expires - wall;
+    if (l->exchange->expires != 0 && (lifetime <= 0 || left < lifetime))
+        lifetime = left > 0 ? left : 1;
+    lifetime = lifetime < 0 ? 0 : lifetime > SESSION_MS_MAX ? SESSION_MS_MAX : lifetime;
+    l->state = LOGIN_SESSION;
+    l->session_end = lifetime > 0 ? node_now(loop_of(l)) + (mono_us)lifetime * 1000 : 0;
+    count(l, l->user ? RENEWALS : LOGINS);
+    node_conn_set_frame_limit(c->conn, l->listener->frame_bytes);
+    if (!l->user) {
+        l->user = slice_dup_str(l->exchange->user);
+        c->ctx.principal_name = slice_str(l->user);
+        node_timer_stop(loop_of(l), &l->timer);
+        node_conn_allow_magic(c->conn, c->listener->controller);
+    }
+    log_debug(c->loop->log, "sasl", "authenticated", "listener=%s client=%s mechanism=%s user=%s",
+              c->listener->name, c->host, sasl_mechanism_name(l->mechanism),
+              AUDIT_TEXT(c->ctx.principal_name));
+    return lifetime;
+}
+
+static void take_message(struct login *l, struct request *rq, struct slice message,
+                         struct kp_sasl_authenticate_response *out)
+{
+    struct sasl_server *x = l->exchange;
+    time_ms wall = node_wall(node_loop_node(loop_of(l)));
+    bool reported = x->refusal != NULL;
+    enum sasl_step step = sasl_server_step(x, message, credentials(l->listener, request_image(rq)), wall);
+    if (x->mechanism != l->mechanism ||
+        (step == SASL_ACCEPTED && l->user && !slice_equal_str(x->user, l->user))) {
+        step = SASL_REFUSED;
+        x->refusal = "re-authentication cannot change the user or the mechanism";
+        x->reply = slice_str(x->refusal);
+    }
+    if (x->refusal && !reported) // at once: a client with a bad token may leave before the exchange ends
+        (void)report(l, FAILURES, x->refusal);
+    if (step == SASL_REFUSED) {
+        out->error_code = KE_SASL_AUTHENTICATION_FAILED;
+        out->error_message = arena_dup_slice(&rq->arena, x->reply);
+        fail(l, NULL);
+    } else {
+        out->auth_bytes = arena_dup_slice(&rq->arena, x->reply);
+        out->session_lifetime_ms = step == SASL_ACCEPTED ? begin_session(l, wall) : 0;
+    }
+    if (step != SASL_CONTINUE)
+        end_exchange(l);
+}
+
+void login_authenticate(struct request *rq)
+{
+    const struct kp_sasl_authenticate_request *in = REQUEST_DECODE(rq, sasl_authenticate_request);
+    if (!in)
+        return;
+    struct login *l = login_of(rq);
+    struct kp_sasl_authenticate_response out = {.error_message = SLICE_LIT(""), .auth_bytes = SLICE_LIT("")};
+    bool expected = l && l->state == LOGIN_EXCHANGE;
+    if (expected) {
+        take_message(l, rq, in->auth_bytes, &out);
+    } else {
+        out.error_code = KE_ILLEGAL_SASL_STATE;
+        out.error_message = l ? SLICE_LIT("The connection is already authenticated.")
+                              : SLICE_LIT("This listener does not use SASL.");
+    }
+    if (!expected || !l->bare)
+        REQUEST_REPLY(rq, sasl_authenticate_response, &out);
+    else if (out.error_code == KE_NONE)
+        request_reply_raw(rq, out.auth_bytes);
+    else
+        request_reply_none(rq);
+}

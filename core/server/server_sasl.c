@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents.
+#include "core/base/mem.h"
+#include "core/base/metrics.h"
+#include "core/server/link/peer_login.h"
+#include "core/server/request/login.h"
+#include "core/server/server_priv.h"
+
+#define CONTROLLER_MECHANISM "sasl.mechanism.controller.protocol"
+#define BROKER_MECHANISM "sasl.mechanism.inter.broker.protocol"
+#define REFRESH_CHECK_MS 100 // the default of the shortest pause between two attempts
+
+// Keeps one key set or token up to date. Each has a thread, so that a slow provider delays no other.
+struct refresher {
+    struct server *server;       // whose
+    struct oauth_source *source; // what
+    struct node_pool *pool;      // fetches
+    struct node_task start;      // of the timer
+    struct node_timer timer;     // runs while the job does not
+    struct node_job job;         // one refresh
+    struct refresher *next;
+};
+
+struct server_sasl {
+    struct arena arena;                                // holds everything below
+    struct login_listener *listeners;                  // for each of config->listeners
+    struct peer_identity *to_brokers, *to_controllers; // NULL: no login
+    struct refresher *refreshers;                      // a list
+    atomic_bool stopping;                              // ends the refreshes
+};
+
+static int64_t now_ms(const struct refresher *r)
+{
+    return (int64_t)(node_clock(r->server->node) / 1000);
+}
+
+static int refresh(struct refresher *r, struct errmsg *msg)
+{
+    return oauth_source_refresh(r->source, now_ms(r), node_wall(r->server->node), msg);
+}
+
+static void report_refresh(struct refresher *r, const struct errmsg *msg)
+{
+    log_warn(r->server->log, "sasl", "OAuth refresh failed and will be retried", "error=\"%s\"", msg->text);
+}
+
+static void refresh_work(struct node_job *j)
+{
+    struct refresher *r = LIST_ENTRY(j, struct refresher, job);
+    struct errmsg msg = {""};
+    if (refresh(r, &msg) != 0 && !r->server->sasl->stopping)
+        report_refresh(r, &msg);
+}
+
+static void check_cb(struct node_timer *t)
+{
+    struct refresher *r = LIST_ENTRY(t, struct refresher, timer);
+    if (r->server->sasl->stopping)
+        return;
+    if (oauth_source_is_due(r->source, now_ms(r)))
+        node_pool_run(r->pool, &r->job);
+    else
+        node_timer_start(r->job.loop, t, REFRESH_CHECK_MS);
+}
+
+static void refreshed_cb(struct node_job *j)
+{
+    node_timer_start(j->loop, &LIST_ENTRY(j, struct refresher, job)->timer, REFRESH_CHECK_MS);
+}
+
+static void start_cb(struct node_task *t)
+{
+    check_cb(&LIST_ENTRY(t, struct refresher, start)->timer);
+}
+
+// A bad file or a missing library stops the start. A provider that is down does not.
+static int keep_fresh(struct server *s, struct oauth_source *source, struct errmsg *msg)
+{
+    if (!source)
+        return 0;
+    struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
+    *r = (struct refresher){.server = s,
+                            .source = source,
+                            .start.run = start_cb,
+                            .timer.fire = check_cb,
+                            .job = {.work = refresh_work, .done = refreshed_cb},
+                            .next = s->sasl->refreshers};
+    s->sasl->refreshers = r;
+    source->request.canceled = &s->sasl->stopping;
+    struct errmsg why = {""};
+    int err = refresh(r, &why);
+    if (err != 0 && (source->is_file || err == ERR_UNSUPPORTED))
+        return err_set(msg, err, "%s", why.text);
+    if (err != 0)
+        report_refresh(r, &why);
+    return 0;
+}
+
+static struct sasl_config config_of(struct server *s, const char *listener)
+{
+    return (struct sasl_config){
+        .values = &s->config->values, .listener = listener, .system = s->opts.sasl, .arena = &s->sasl->arena};
+}
+
+static int make_listener(struct server *s, const char *name, struct login_listener *l, struct errmsg *msg)
+{
+    struct sasl_config c = config_of(s, name);
+    l->failure_delay_ms = (uint32_t)sasl_config_number(&c, "connection.failed.authentication.delay.ms", 0);
+    l->timeout_ms = (uint32_t)sasl_config_number(&c, "kraft.sasl.login.timeout.ms", 0);
+    l->login_frame_bytes = (uint32_t)sasl_config_number(&c, "sasl.server.max.receive.size", 0);
+    if (l->login_frame_bytes > s->config->request_bytes_max)
+        l->login_frame_bytes = s->config->request_bytes_max;
+    int err = sasl_policy_init(&l->policy, &c, msg);
+    err = err ? err : keep_fresh(s, l->policy.oauth.keys, msg);
+    if (err != 0)
+        err_prefix(msg, "listener %s", name);
+    else if (l->policy.enabled[SASL_OAUTHBEARER] && !l->policy.oauth.keys)
+        log_warn(s->log, "sasl", "unsigned tokens are accepted, so anybody can be any user", "listener=%s",
+                 name);
+    return err;
+}
+
+struct login_listener *server_sasl_listener(struct server *s, const struct config_endpoint *listener)
+{
+    return listener && sasl_is_required(listener->security)
+               ? &s->sasl->listeners[listener - s->config->listeners]
+               : NULL;
+}
+
+static int make_identity(struct server *s, const char *listener, const char *key, struct peer_identity **out,
+                         struct errmsg *msg)
+{
+    struct peer_identity *identity = *out = arena_zalloc(&s->sasl->arena, sizeof *identity);
+    const struct login_listener *own = server_sasl_listener(s, server_config_listener(s->config, listener));
+    identity->log = s->log;
+    int err = sasl_credentials_init(&identity->credentials, config_of(s, listener), key, msg);
+    if (err == 0 && own && !own->policy.enabled[identity->credentials.mechanism])
+        err = err_set(msg, ERR_INVALID, "%s is %s: add it to sasl.enabled.mechanisms", key,
+                      sasl_mechanism_name(identity->credentials.mechanism));
+    err = err ? err : keep_fresh(s, identity->credentials.tokens, msg);
+    if (err != 0)
+        err_prefix(msg, "connections to listener %s", listener);
+    return err;
+}
+
+// A controller connects to brokers only to notice their crashes sooner, so it may lack the credentials.
+static void make_probe_identity(struct server *s)
+{
+    struct sasl_config node = config_of(s, NULL);
+    const char *listener = sasl_config_text(&node, "inter.broker.listener.name");
+    struct peer_identity *identity;
+    if (!listener)
+        return;
+    struct refresher *before = s->sasl->refreshers;
+    if (make_identity(s, listener, BROKER_MECHANISM, &identity, NULL) == 0) {
+        s->sasl->to_brokers = identity;
+    } else {
+        s->sasl->refreshers = before;
+        sasl_credentials_fini(&identity->credentials);
+    }
+}
+
+int server_sasl_create(struct server *s, struct errmsg *msg)
+{
+    const struct server_config *c = s->config;
+    struct server_sasl *sasl = s->sasl = mem_zalloc(sizeof *sasl);
+    sasl->listeners = arena_zalloc(&sasl->arena, c->listeners_count * sizeof *sasl->listeners);
+    int err = 0;
+    for (uint32_t i = 0; err == 0 && i < c->listeners_count; i++)
+        if (sasl_is_required(c->listeners[i].security))
+            err = make_listener(s, (const char *)c->listeners[i].name.data, &sasl->listeners[i], msg);
+    if (err == 0 && sasl_is_required(c->controller_security))
+        err = make_identity(s, c->controller_listener_names[0], CONTROLLER_MECHANISM, &sasl->to_controllers,
+                            msg);
+    if (err == 0 && c->is_broker &&
+        sasl_is_required(server_config_listener(c, c->inter_broker_listener)->security))
+        err = make_identity(s, c->inter_broker_listener, BROKER_MECHANISM, &sasl->to_brokers, msg);
+    if (err == 0 && !c->is_broker && sasl->to_controllers)
+        make_probe_identity(s);
+    return err;
+}
+
+static void attach(struct dial_security *security, struct peer_identity *identity)
+{
+    security->login = identity;
+    security->dial = identity ? peer_login_dial : NULL;
+    if (!identity && sasl_is_required(security->protocol)) // probes only what needs no login
+        *security = (struct dial_security){.protocol = SECURITY_PLAINTEXT};
+}
+
+void server_sasl_start(struct server *s)
+{
+    attach(&s->to_controllers, s->sasl->to_controllers);
+    attach(&s->to_brokers, s->sasl->to_brokers);
+    for (struct refresher *r = s->sasl->refreshers; r; r = r->next) {
+        r->pool = node_pool_create(s->node, "oauth", 1);
+        r->job.loop = server_signal_loop(s);
+        node_loop_post(r->job.loop, &r->start);
+    }
+}
+
+void server_sasl_load_credentials(struct server *s)
+{
+    for (uint32_t i = 0; i < s->listeners_count; i++) {
+        struct login_listener *l = &s->sasl->listeners[i];
+        if (s->listeners[i].request.controller &&
+            (l->policy.enabled[SASL_SCRAM_SHA_256] || l->policy.enabled[SASL_SCRAM_SHA_512]))
+            l->stored = quorum_stored_credentials(controller_node_quorum(s->controller));
+    }
+}
+
+void server_sasl_stop(struct server *s)
+{
+    s->sasl->stopping = true;
+}
+
+void server_sasl_free(struct server *s)
+{
+    struct server_sasl *sasl = s->sasl;
+    if (!sasl)
+        return;
+    for (uint32_t i = 0; i < s->config->listeners_count; i++) {
+        sasl_policy_fini(&sasl->listeners[i].policy);
+        image_unref(sasl->listeners[i].stored);
+    }
+    if (sasl->to_brokers)
+        sasl_credentials_fini(&sasl->to_brokers->credentials);
+    if (sasl->to_controllers)
+        sasl_credentials_fini(&sasl->to_controllers->credentials);
+    arena_fini(&sasl->arena);
+    mem_free(sasl);
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin users: the SCRAM credentials in the metadata log.
+#include <errno.h>
+#include <unistd.h>
+
+#include "core/protocol/gen/alter_user_scram_credentials_request.h"
+#include "core/protocol/gen/alter_user_scram_credentials_response.h"
+#include "core/protocol/gen/describe_user_scram_credentials_request.h"
+#include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "core/security/scram.h"
+#include "tools/kraft-admin/admin.h"
+
+#define SALT_BYTES 24
+#define PASSWORD_BYTES_MAX 1024
+
+static json_t *credential_row(struct slice user, int mechanism)
+{
+    bool known = mechanism == SCRAM_SHA_256 || mechanism == SCRAM_SHA_512;
+    return json_pack("{s:o, s:s}", "user", admin_text(user), "mechanism",
+                     known ? scram_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN");
+}
+
+static int users_list(struct admin *a)
+{
+    static const struct view view = {
+        .empty = "no SCRAM users",
+        .columns = {{"USER", "{user}"}, {"MECHANISM", "{mechanism}"}, {"ITERATIONS", "{iterations}"}}};
+    struct kp_describe_user_scram_credentials_request_user_name only = {
+        .name = slice_str(args_value(&a->args, "user"))};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only,
+                                                           .users_count = !slice_is_null(only.name)};
+    struct kp_describe_user_scram_credentials_response r;
+    int rc = admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, SLICE_LIT("users"), r.error_code, r.error_message);
+    if (r.results_count == 1 && r.results[0].error_code)
+        return admin_refusal(a, r.results[0].user, r.results[0].error_code, r.results[0].error_message);
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < r.results_count; i++) {
+        for (int32_t k = 0; k < r.results[i].credential_infos_count; k++) {
+            json_t *row = credential_row(r.results[i].user, r.results[i].credential_infos[k].mechanism);
+            json_object_set_new(row, "iterations", json_integer(r.results[i].credential_infos[k].iterations));
+            json_array_append_new(rows, row);
+        }
+    }
+    return admin_print(a, rows, &view);
+}
+
+// Sets one credential, or deletes it if `password` is NULL. Adds a row unless there was nothing to delete.
+static int alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+                 int iterations, json_t *rows)
+{
+    uint8_t salt[SALT_BYTES], salted[SCRAM_KEY_BYTES_MAX];
+    struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion = {
+        .name = user, .mechanism = (int8_t)mechanism};
+    struct kp_alter_user_scram_credentials_request_scram_credential_upsertion upsertion = {
+        .name = user,
+        .mechanism = (int8_t)mechanism,
+        .iterations = iterations,
+        .salt = {salt, sizeof salt},
+        .salted_password = {salted, scram_key_bytes(mechanism)}};
+    if (password &&
+        (getentropy(salt, sizeof salt) != 0 ||
+         !scram_salt_password(mechanism, slice_str(password), upsertion.salt, iterations, salted)))
+        return admin_refused(a, "the password could not be hashed");
+    struct kp_alter_user_scram_credentials_request q = {.deletions = &deletion,
+                                                        .deletions_count = !password,
+                                                        .upsertions = &upsertion,
+                                                        .upsertions_count = password != NULL};
+    struct kp_alter_user_scram_credentials_response r;
+    int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.results_count != 1)
+        return admin_refused(a, "the response has no result for the user");
+    if (r.results[0].error_code == KE_NONE)
+        json_array_append_new(rows, credential_row(user, mechanism));
+    else if (r.results[0].error_code != KE_RESOURCE_NOT_FOUND)
+        return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
+    return ADMIN_OK;
+}
+
+// A request can change only one credential of a user.
+static int alter_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+{
+    const struct view view = {.line = password ? "set the {mechanism} credential of {user}"
+                                               : "deleted the {mechanism} credential of {user}"};
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
+        if (!args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m)))
+            status = alter(a, slice_str(user), m, password, iterations, rows);
+    if (json_array_size(rows) > 0) {
+        (void)admin_print(a, rows, &view);
+        return status;
+    }
+    json_decref(rows);
+    return status ? status
+                  : admin_refusal(a, slice_str(user), KE_RESOURCE_NOT_FOUND,
+                                  SLICE_LIT("there is no such credential"));
+}
+
+static int prompt_password(struct admin *a, const char **out)
+{
+    const char *typed = getpass("Password: ");
+    *out = arena_printf(&a->arena, "%s", typed ? typed : "");
+    typed = getpass("Repeat it: ");
+    return typed && strcmp(typed, *out) == 0 ? ADMIN_OK : admin_usage(a, "the passwords differ");
+}
+
+// There is no option for the password itself, because other users can see a command line.
+static int read_password(struct admin *a, const char **out)
+{
+    const char *path = args_value(&a->args, "password-file");
+    if (!path && isatty(STDIN_FILENO))
+        return prompt_password(a, out);
+    FILE *file = path ? fopen(path, "re") : stdin;
+    if (!file)
+        return admin_usage(a, "%s: %s", path, strerror(errno));
+    char *line = arena_zalloc(&a->arena, PASSWORD_BYTES_MAX + 2);
+    line[fgets(line, PASSWORD_BYTES_MAX + 2, file) ? strcspn(line, "\r\n") : 0] = '\0';
+    if (path)
+        (void)fclose(file);
+    *out = line;
+    return ADMIN_OK;
+}
+
+static int users_set(struct admin *a)
+{
+    const char *user = admin_need(a, "user"), *password = "";
+    int64_t iterations;
+    if (!user)
+        return ADMIN_USAGE;
+    for (const char *at = user; *at; at++)
+        if ((unsigned char)*at >= 0x80)
+            return admin_usage(a, "a SCRAM user name must be ASCII");
+    if (!args_number(&a->args, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN,
+                     &iterations))
+        return admin_usage(a, "%s", a->args.error);
+    int status = read_password(a, &password);
+    if (status)
+        return status;
+    if (!*password || strlen(password) > PASSWORD_BYTES_MAX)
+        return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
+                           PASSWORD_BYTES_MAX);
+    return alter_each_mechanism(a, user, password, (int)iterations);
+}
+
+static int users_delete(struct admin *a)
+{
+    const char *user = admin_need(a, "user");
+    return user ? alter_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
+}
+
+static const struct args_option list_options[] = {
+    {"user", "NAME", "show only this user"},
+    {0},
+};
+
+static const struct args_option set_options[] = {
+    {"user", "NAME", "the user to create or change"},
+    {"password-file", "FILE", "take the password from the first line of this file (default: standard input)"},
+    {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "set only this credential (default: both)"},
+    {"iterations", "N", "rounds of hashing, from 4096 to 16384 (default: 4096)"},
+    {0},
+};
+
+static const struct args_option delete_options[] = {
+    {"user", "NAME", "the user to delete"},
+    {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "delete only this credential (default: both)"},
+    {0},
+};
+
+const struct admin_verb users_verbs[] = {
+    {{.name = "users list",
+      .purpose = "list the SCRAM users",
+      .options = list_options,
+      .example = "kraft-admin users list"},
+     users_list},
+    {{.name = "users set",
+      .purpose = "create a SCRAM user or change its password",
+      .options = set_options,
+      .example = "kraft-admin users set --user alice --password-file alice.txt"},
+     users_set},
+    {{.name = "users delete",
+      .purpose = "delete a SCRAM user",
+      .options = delete_options,
+      .example = "kraft-admin users delete --user alice",
+      .details = "The user's ACLs remain, and its connections stay open until they must re-authenticate."},
+     users_delete},
+    {.run = NULL},
+};
