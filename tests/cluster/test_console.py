@@ -125,6 +125,7 @@ def test_consume_exits_when_its_topic_is_deleted(shared_node):
 def test_produce_and_consume_follow_leader_changes(cluster, tmp_path):
     brokers = replicated.start(cluster)
     topic = Topic(brokers[11], '--replica-assignment', '11:12:13,12:13:11,13:11:12')
+    brokers.wait_topic(topic.name)
     with topic.pipeline(tmp_path / 'out') as exchange:
         exchange()
         for end in brokers[11].kill, brokers[12].stop:  # 11 is the only bootstrap server

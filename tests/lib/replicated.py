@@ -73,6 +73,10 @@ class Brokers:
             r = client.call(wire.CREATE_TOPICS, 4, wire.array([entry]) + struct.pack('>ib', 30000, 0))
         r.i32(), r.i32(), r.string()
         assert r.i16() == wire.NONE, r.string()
+        self.wait_topic(topic)
+
+    def wait_topic(self, topic):
+        """Until all running brokers know the topic."""
         kraft.wait_for(f'topic {topic}', lambda: all(partitions(n, topic) for n in self.running()))
 
     def wait_leader(self, topic, partition=0):
