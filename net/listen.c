@@ -55,6 +55,7 @@ static void run_handover(struct node_task *t)
 {
     struct handover *h = LIST_ENTRY(t, struct handover, task);
     adopt(h->l, h->loop, h->fd);
+    atomic_fetch_sub(&h->l->node->handovers, 1);
     mem_free(h);
 }
 
@@ -93,12 +94,24 @@ static void refuse_one(struct node_listener *l)
     pthread_mutex_unlock(&n->mutex);
 }
 
+// Stops watching the socket while the owner wants no more connections.
+static bool may_accept(struct node_listener *l)
+{
+    uint32_t ms =
+        l->opts.accept_delay ? l->opts.accept_delay(l->opts.data, atomic_load(&l->node->handovers)) : 0;
+    if (ms > 0) {
+        MUST(uv_poll_stop(&l->poll) == 0);
+        node_timer_start(l->opts.loops[0], &l->delay, ms);
+    }
+    return ms == 0;
+}
+
 static void on_acceptable(uv_poll_t *h, int status, int events)
 {
     struct node_listener *l = h->data;
     struct node_loop *here = l->opts.loops[0];
     loop_touch(here);
-    for (int i = 0; i < NET_ACCEPT_MAX; i++) {
+    for (int i = 0; i < NET_ACCEPT_MAX && may_accept(l); i++) {
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) {
             if (errno == EMFILE || errno == ENFILE)
@@ -121,8 +134,14 @@ static void on_acceptable(uv_poll_t *h, int status, int events)
         }
         struct handover *t = mem_alloc(sizeof *t);
         *t = (struct handover){.task.run = run_handover, .loop = loop, .l = l, .fd = fd};
+        atomic_fetch_add(&l->node->handovers, 1);
         node_loop_post(loop, &t->task);
     }
+}
+
+static void delay_over(struct node_timer *t)
+{
+    MUST(uv_poll_start(&LIST_ENTRY(t, struct node_listener, delay)->poll, UV_READABLE, on_acceptable) == 0);
 }
 
 static void start_listener(struct node_task *t)
@@ -139,6 +158,7 @@ static void start_listener(struct node_task *t)
 static void stop_listener(struct node_task *t)
 {
     struct node_listener *l = LIST_ENTRY(t, struct node_listener, stop);
+    node_timer_stop(l->opts.loops[0], &l->delay);
     if (l->watching)
         uv_close((uv_handle_t *)&l->poll, NULL);
     l->watching = false;
@@ -216,6 +236,7 @@ static struct node_listener *listener_start(struct node *n, const struct node_li
     l->port = bound_port(fd);
     l->start.run = start_listener;
     l->stop.run = stop_listener;
+    l->delay.fire = delay_over;
     pthread_mutex_lock(&n->mutex);
     list_add_tail(&n->listeners, &l->link);
     pthread_mutex_unlock(&n->mutex);

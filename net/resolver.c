@@ -139,3 +139,14 @@ void resolver_abandon(struct node_loop *l)
         }
     }
 }
+
+bool net_lookup(const char *name, void (*found)(void *data, struct slice address), void *data)
+{
+    struct addresses all;
+    if (!resolve(name, false, &all))
+        return false;
+    for (const union address *a = all.items; a < all.items + all.count; a++)
+        found(data,
+              a->any.sa_family == AF_INET ? slice_of(&a->four.sin_addr, 4) : slice_of(&a->six.sin6_addr, 16));
+    return true;
+}

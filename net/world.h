@@ -76,6 +76,7 @@ struct node {
     int signal_fd, stop_fd;                       // what the main thread waits for
     unsigned conns_max;                           // connections, above which none is accepted
     atomic_uint conns;                            // open now
+    atomic_uint handovers;                        // accepted, and on their way to another loop
     int spare_fd;                                 // given up to refuse a connection when descriptors run out
     struct log_limit limit_full, limit_malformed, limit_memory, limit_accept; // one for each kind of line
     struct log_limit limit_tls_in, limit_tls_out;                             // the same
@@ -220,6 +221,7 @@ struct node_listener {
     unsigned next_loop;            // for the next connection
     atomic_bool closing;           // node_listener_close was called
     bool watching;                 // `poll` is initialised
+    struct node_timer delay;       // ends a pause that accept_delay asked for
     struct node_task start, stop;  // run on loops[0]
     uv_poll_t poll;                // watches it
 };

@@ -142,6 +142,9 @@ struct node_listen_opts {
     unsigned loops_count;
     struct node_conn_limits limits;
     uint32_t magic; // first four bytes (big-endian value) that select `accept_magic`; 0 = none
+    // Milliseconds to leave new connections in the backlog before asking again; 0 accepts one. `pending`
+    // connections of the node are on their way to `accept`. On the first loop; may be NULL.
+    uint32_t (*accept_delay)(void *data, unsigned pending);
     // A connection was accepted, on its loop. Sets ops and data. Return non-zero to refuse (it is closed, no
     // `closed`).
     int (*accept)(struct node_conn *c, void *data);

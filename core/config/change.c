@@ -6,6 +6,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/config/connection_overrides.h"
 
 #define NAME_BYTES_MAX 128 // longest name of a broker key that bounds a group key
 
@@ -42,6 +43,9 @@ int config_check_entry(enum config_kind kind, bool cluster_default, struct slice
     }
     if (slice_is_null(value)) {
         return 0;
+    }
+    if (strcmp(key->name, CONNECTION_OVERRIDES_KEY) == 0) {
+        return connection_overrides_check(value, msg);
     }
     return config_check(key, value, msg);
 }
@@ -136,6 +140,20 @@ static int check_broker_time(const struct config_key *key, struct slice value, s
     return 0;
 }
 
+static int check_per_ip_limit(const struct config_chain *chain, const struct pairs *own, struct errmsg *msg)
+{
+    struct slice limit = pairs_get(own, SLICE_LIT("max.connections.per.ip"));
+    int64_t n;
+    if (slice_is_null(limit) || !config_read_long(limit, &n) || n > 0 ||
+        pairs_get(own, SLICE_LIT(CONNECTION_OVERRIDES_KEY)).len > 0 ||
+        config_resolve_text(chain, CONFIG_KIND_BROKER, CONNECTION_OVERRIDES_KEY).len > 0) {
+        return 0;
+    }
+    return err_set(msg, ERR_INVALID,
+                   "max.connections.per.ip=0 would refuse every client; set " CONNECTION_OVERRIDES_KEY
+                   " with it");
+}
+
 int config_check_resource(enum config_kind kind, bool cluster_default, const struct config_pair *pairs,
                           size_t count, const struct config_chain *chain, struct errmsg *msg)
 {
@@ -156,6 +174,9 @@ int config_check_resource(enum config_kind kind, bool cluster_default, const str
         if (rc) {
             return rc;
         }
+    }
+    if (kind == CONFIG_KIND_BROKER) {
+        return check_per_ip_limit(chain, &own, msg);
     }
     return kind == CONFIG_KIND_TOPIC ? check_topic(&with, msg) : 0;
 }

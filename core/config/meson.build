@@ -2,6 +2,7 @@
 config_lib = static_library('config', files(
     'change.c',
     'check.c',
+    'connection_overrides.c',
     'endpoint.c',
     'key.c',
     'keys_broker_groups.c',

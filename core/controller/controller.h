@@ -17,6 +17,7 @@
 #include "core/controller/sessions.h"
 #include "core/metadata/image.h"
 #include "core/metadata/record_list.h"
+#include "core/security/mutation_budget.h"
 
 // Most records that one request may ask for (one batch of the metadata log); more is answered
 // POLICY_VIOLATION.
@@ -82,6 +83,7 @@ struct controller {
     int16_t kraft_version;                // of the quorum: 0 static voters, 1 dynamic
     log_offset next_offset;               // offset that the first record of this operation gets
     struct slice client_id;               // of the request; null for an internal operation
+    struct mutation_budget mutations;     // the client's quota of partitions to create or delete
     struct controller_random random;      // random bits
     struct arena *arena;                  // takes responses, records and texts
     struct slice

@@ -66,6 +66,8 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
             no = controller__refuse(
                 c, KE_INVALID_REPLICA_ASSIGNMENT,
                 "All replicas of partition %d are on brokers that are fenced or stopping.", now + i);
+    if (no.code == KE_NONE)
+        no = controller__charge_mutation(c, in->name, more);
     if (no.code != KE_NONE)
         record_list_cut(records, before);
     return no;
@@ -75,6 +77,8 @@ void controller_create_partitions(struct controller *c, const struct kp_create_p
                                   struct kp_create_partitions_response *out, struct record_list *records)
 {
     kp_create_partitions_response_init(out);
+    if (in->validate_only)
+        c->mutations = (struct mutation_budget){0};
     int32_t count = in->topics_count > 0 ? in->topics_count : 0;
     out->results = arena_alloc(c->arena, (size_t)count * sizeof *out->results + 1);
     struct hmap names, twice;
@@ -99,6 +103,7 @@ void controller_create_partitions(struct controller *c, const struct kp_create_p
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
     }
+    out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&names);
     hmap_fini(&twice);
     if (in->validate_only)

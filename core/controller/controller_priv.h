@@ -24,6 +24,9 @@ struct refusal controller__require(struct controller *c, enum capability what, e
 // The same for new partitions of the topic with this name.
 struct refusal controller__require_for_topic(struct controller *c, struct slice name);
 
+// Charges partitions that are about to be created or deleted to c->mutations.
+struct refusal controller__charge_mutation(struct controller *c, struct slice topic, int32_t partitions);
+
 // STALE_BROKER_EPOCH (for an unknown broker too, as in Kafka) or KE_NONE.
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch);
 uint64_t controller__random(struct controller *c, uint64_t below); // evenly spread over [0, below); below > 0

@@ -241,6 +241,8 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
         no = controller__refuse(c, KE_POLICY_VIOLATION,
                                 "One request can make at most %d topics and partitions.",
                                 CONTROLLER_RECORDS_MAX);
+    if (no.code == KE_NONE)
+        no = controller__charge_mutation(c, in->name, placed.count);
     if (no.code != KE_NONE) {
         record_list_cut(records, before);
         return no;
@@ -272,6 +274,8 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
                               struct record_list *records)
 {
     kp_create_topics_response_init(out);
+    if (in->validate_only)
+        c->mutations = (struct mutation_budget){0};
     int32_t count = in->topics_count > 0 ? in->topics_count : 0;
     out->topics = arena_alloc(c->arena, (size_t)count * sizeof *out->topics + 1);
     struct hmap names, twice, shapes;
@@ -304,6 +308,7 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
     }
+    out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&names);
     hmap_fini(&twice);
     hmap_fini(&shapes);
@@ -357,6 +362,9 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
     if (records->count >= CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION, "One request can delete at most %d topics.",
                                   CONTROLLER_RECORDS_MAX);
+    struct refusal no = controller__charge_mutation(c, topic_name(t), topic_partition_count(t));
+    if (no.code != KE_NONE)
+        return no;
     record_list_add(records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id = topic_id(t);
     result->name = arena_dup_slice(c->arena, topic_name(t));
     result->topic_id = topic_id(t);
@@ -401,6 +409,7 @@ void controller_delete_topics(struct controller *c, const struct kp_delete_topic
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
     }
+    out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&mentions.ids);
     hmap_fini(&mentions.names);
 }

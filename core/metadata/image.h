@@ -299,6 +299,10 @@ int image_acl_each(const struct image *img, int (*visit)(const struct image_acl 
 const struct image_scram *image_scram(const struct image *img, int8_t mechanism, struct slice user);
 int image_scram_each(const struct image *img, int (*visit)(const struct image_scram *s, void *data),
                      void *data);
+// The quotas of one entity, whose parts are sorted by type; NULL if it has none.
+const struct image_quota *image_quota(const struct image *img, const struct image_quota_part *parts,
+                                      int32_t count);
+size_t image_quota_count(const struct image *img); // entities that have quotas
 int image_quota_each(const struct image *img, int (*visit)(const struct image_quota *q, void *data),
                      void *data);
 const struct image_token *image_token(const struct image *img, struct slice id);

@@ -247,6 +247,14 @@ static struct slice entity_text(const struct image_quota_part *parts, int32_t co
     return slice_of(out, (size_t)(at - out));
 }
 
+static size_t entity_size(const struct image_quota_part *parts, int32_t count)
+{
+    size_t size = 0;
+    for (int32_t i = 0; i < count; i++)
+        size += 2 * sizeof(uint32_t) + 1 + parts[i].type.len + parts[i].name.len;
+    return size;
+}
+
 static struct quota_object *quota_pack(struct slice entity, const struct image_quota_part *parts,
                                        int32_t parts_count, const struct image_quota_value *values,
                                        int32_t values_count)
@@ -289,13 +297,10 @@ int quota__apply(struct image *img, const struct kp_client_quota_record *r, stru
     if (err)
         return err;
     struct image_quota_part parts[QUOTA_PARTS_MAX];
-    size_t text = 0;
-    for (int32_t i = 0; i < r->entity_count; i++) {
+    for (int32_t i = 0; i < r->entity_count; i++)
         parts[i] = (struct image_quota_part){not_null(r->entity[i].entity_type), r->entity[i].entity_name};
-        text += 9 + parts[i].type.len + parts[i].name.len;
-    }
     qsort(parts, (size_t)r->entity_count, sizeof parts[0], compare_parts);
-    uint8_t *bytes = mem_alloc(text);
+    uint8_t *bytes = mem_alloc(entity_size(parts, r->entity_count));
     struct slice entity = entity_text(parts, r->entity_count, bytes);
     const struct quota_object *old = pmap_get(&img->quotas, &entity);
     int32_t count = old ? old->q.values_count : 0, out = 0;
@@ -319,6 +324,21 @@ int quota__apply(struct image *img, const struct kp_client_quota_record *r, stru
     mem_free(values);
     mem_free(bytes);
     return 0;
+}
+
+const struct image_quota *image_quota(const struct image *img, const struct image_quota_part *parts,
+                                      int32_t count)
+{
+    uint8_t *bytes = mem_alloc(entity_size(parts, count));
+    struct slice entity = entity_text(parts, count, bytes);
+    const struct quota_object *o = pmap_get(&img->quotas, &entity);
+    mem_free(bytes);
+    return o ? &o->q : NULL;
+}
+
+size_t image_quota_count(const struct image *img)
+{
+    return pmap_count(&img->quotas);
 }
 
 int image_quota_each(const struct image *img, int (*visit)(const struct image_quota *q, void *data),

@@ -11,6 +11,8 @@ security_lib = static_library('security', files(
     'oauth_source.c',
     'oauth_validator.c',
     'principal.c',
+    'quota.c',
+    'quota_usage.c',
     'sasl_client.c',
     'sasl_config.c',
     'sasl_server.c',

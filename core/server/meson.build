@@ -5,6 +5,7 @@ server_sources = files(
   'server_access.c',
   'server_broker.c',
   'server_controller.c',
+  'server_quotas.c',
   'server_sasl.c',
 )
 subdir('request')

@@ -163,6 +163,7 @@ static int open_listener(struct server *s, struct server_listener *l, struct err
                                   ? (uint32_t)s->config->connection_idle_ms
                                   : 0},
         .magic = controller ? QUORUM_MAGIC : 0,
+        .accept_delay = server_quotas_accept_delay,
         .accept = controller ? accept_controller : accept_broker,
         .accept_magic = controller ? accept_quorum : NULL,
         .data = l};
@@ -388,6 +389,7 @@ int server_start(struct server *s, struct errmsg *msg)
     for (uint32_t i = 0; i < s->listeners_count; i++) {
         struct server_listener *l = &s->listeners[i];
         prepare_listener(s, l, &s->config->listeners[i]);
+        server_quotas_add_listener(s, l);
         int err = open_listener(s, l, msg);
         if (err != 0)
             return err;
@@ -448,6 +450,8 @@ void server_free(struct server *s)
         request_loop_fini(&s->controller_requests);
     for (uint32_t i = 0; i < s->listeners_count; i++)
         mem_free(s->listeners[i].loops);
+    server_quotas_fini(&s->broker_quotas);
+    server_quotas_fini(&s->controller_quotas);
     mem_free(s->lifecycle_dirs);
     image_applier_free(s->applier);
     image_unref(s->published);

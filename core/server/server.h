@@ -9,6 +9,7 @@
 
 #include "core/base/node.h"
 #include "core/base/uuid.h"
+#include "core/server/request/ip_limits.h"
 
 struct image;
 struct log_sink;
@@ -31,6 +32,7 @@ struct server_opts {
         *log_dir_ids; // directory.id of each of config->log_dirs; copied; zero for one that cannot be read
     struct uuid metadata_dir_id; // directory.id of config->metadata_log_dir
     bool disk_replaced;          // this node's disk was replaced on purpose (static quorum)
+    host_lookup *lookup;         // resolves host names in connection limits; may be NULL
     void (*running)(void *data); // serving: unfenced, or, without a broker role, the quorum is up; may be
                                  // NULL; any thread
     void (*stopped)(void *data); // server_stop is over; any thread

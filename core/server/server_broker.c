@@ -219,6 +219,8 @@ static void on_applied(void *data, struct image *image, const struct image_delta
         learn_controllers(s, image);
     if (!s->published || delta->configs_count > 0 || delta->features_changed)
         report_cordoned(s);
+    if (!s->published || delta->configs_count > 0 || delta->quotas_changed)
+        server_quotas_update(s, image);
     if (!s->published)
         broker_start(&s->broker);
     image_unref(s->published);

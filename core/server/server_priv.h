@@ -30,6 +30,7 @@
 #include "core/server/link/replica_fetchers.h"
 #include "core/server/link/suspects.h"
 #include "core/server/server.h"
+#include "core/server/server_quotas.h"
 #include "storage/file_cache.h"
 #include "storage/vfs.h"
 
@@ -61,6 +62,7 @@ struct server {
     struct node_pool *pool_raft;                             // log of the quorum
     struct server_listener *listeners;                       // of config->listeners
     uint32_t listeners_count;                                // of them
+    struct server_quotas broker_quotas, controller_quotas;   // of their listeners
     atomic_bool broker_accepts;                              // unfenced for the first time
     atomic_bool controller_accepts;                          // the quorum runs
     struct image *tls_image;                                 // whose config the certificates have seen

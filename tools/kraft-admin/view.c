@@ -61,6 +61,8 @@ static void add_field(struct strbuf *b, const json_t *object, const char *field)
     case '/':
         if (*text == 's')
             strbuf_add_str(b, units_bytes(json_integer_value(value)).text);
+        else if (*text == 'e')
+            strbuf_printf(b, "%.15g", json_number_value(value));
         else if (json_number_value(value) < 0) // unknown
             strbuf_add_str(b, "-");
         else

@@ -178,6 +178,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .log_dir_ids = ids,
                             .metadata_dir_id = directory_id(p->dirs, c->metadata_log_dir),
                             .disk_replaced = p->options.disk_replaced,
+                            .lookup = net_lookup,
                             .running = on_running,
                             .stopped = on_stopped,
                             .restart = on_restart,

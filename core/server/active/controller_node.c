@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/replay.h"
 #include "core/server/request/limits.h"
+#include "core/server/request/quota_meter.h"
 
 static uint64_t random_next(void *data)
 {
@@ -331,7 +332,12 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
     c.image = cn->latest;
     c.next_offset = next_offset;
     c.client_id = op->rq ? op->rq->client_id : SLICE_NULL;
+    if (op->rq)
+        c.mutations = quota_meter_mutations(op->rq, op->mutations);
     op->type->decide(op, &c, records);
+    if (op->rq)
+        quota_meter_charge_mutations(op->rq, &c.mutations);
+    op->mutations = c.mutations.spent;
 }
 
 // An operation without records. One that must not be answered by a deposed leader waits for a batch that is

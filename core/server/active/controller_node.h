@@ -49,6 +49,7 @@ struct controller_op {
     struct request *rq;                    // request; NULL for an internal one
     struct arena *arena;                   // memory of in, out and records: the request's or its own
     const void *in;                        // decoded request
+    int64_t mutations;                     // charged to its quota when it was last decided
     void *out;                             // response to be filled
     bool committed;                        // set before `reply`: it was carried out (not failed)
     struct audit_line *audit;              // what its records change

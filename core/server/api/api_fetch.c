@@ -20,6 +20,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/api/fetch_op.h"
 #include "core/server/api/nearest_replica.h"
+#include "core/server/request/quota_meter.h"
 
 #define REPLICA_STATE_FROM 15 // version with ReplicaState
 #define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
@@ -46,7 +47,7 @@ static void unpark(struct fetch_op *op)
 // Gives everything back; the request is answered or abandoned by the caller afterwards.
 static void dispose(struct fetch_op *op)
 {
-    fetch_slots_end(op, !request_gone(op->rq));
+    fetch_slots_end(op, !request_gone(op->rq) && !op->withheld);
     fetch_session_end(op->broker->sessions, op->session, now_of(op));
     op->session = NULL;
 }
@@ -259,10 +260,17 @@ static void handle(struct request *rq)
     if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
         op->max_bytes = b->settings.fetch_max_bytes;
     }
+    op->metered = op->replica < 0 && quota_meter_limits_fetch(rq);
+    if (op->metered) {
+        op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
+    }
     op->min_bytes = in->min_bytes < op->max_bytes ? in->min_bytes : op->max_bytes;
     if (!slice_is_null(in->cluster_id) && !slice_equal_str(in->cluster_id, b->settings.cluster_id)) {
         refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;
+    }
+    if (op->replica >= 0) {
+        quota_meter_exempt(rq);
     }
     mono_us now = node_now(rq->loop->loop);
     // Randomness is a system call: only a session that is begun needs an id.

@@ -209,6 +209,7 @@ static void created(struct request *rq, const int16_t *errors, unsigned count)
             errors[i] == KE_NONE || errors[i] == KE_TOPIC_ALREADY_EXISTS || errors[i] == KE_REQUEST_TIMED_OUT;
         to->error_code = there ? KE_UNKNOWN_TOPIC_OR_PARTITION : errors[i];
     }
+    op->out.throttle_time_ms = rq->throttle_ms;
     const struct image *image = op->image;
     REQUEST_REPLY(rq, metadata_response, &op->out);
     image_unref(image);

@@ -20,6 +20,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/api/leader_hints.h"
 #include "core/server/partition/preload.h"
+#include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
 
 #define TOPIC_IDS_FROM 13  // version with topic ids instead of names
@@ -444,6 +445,9 @@ static void handle(struct request *rq)
     struct produce_op *op = arena_zalloc(&rq->arena, sizeof *op);
     op->rq = op->preload.rq = rq;
     op->acks = in->acks;
+    if (in->acks == 0) {
+        quota_meter_exempt(rq);
+    }
     commit_init(&op->commit, rq->loop->data->data, in->acks, in->timeout_ms, committed);
     op->commit.appended = appended;
     op->parts = arena_zalloc(&rq->arena, (size_t)parts * sizeof *op->parts);

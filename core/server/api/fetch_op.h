@@ -45,6 +45,8 @@ struct fetch_op {
     bool committed;                 // isolation read_committed
     bool any_replica;               // a consumer that may read from followers (version 11 on)
     bool may_redirect;              // a consumer that may be sent to a replica in its rack
+    bool metered;                   // a consumer with a byte quota
+    bool withheld;                  // the quota made the response empty
     broker_id replica;              // follower that asks; -1 a consumer
     broker_epoch replica_epoch;     // its epoch
     int64_t max_bytes;              // for the whole answer

@@ -6,9 +6,11 @@
 #include "core/server/api/cluster_view.h"
 #include "core/server/api/fetch_op.h"
 #include "core/server/api/leader_hints.h"
+#include "core/server/request/quota_meter.h"
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define HINTS_FROM 16                   // version with leader hints
+#define PARTITION_BYTES 42              // what quotas count for the fields of a partition
 
 typedef struct kp_fetch_response_partition_data partition_answer;
 
@@ -115,18 +117,34 @@ static void add_endpoints(struct request *rq, const struct leader_hints *hints, 
     }
 }
 
+static void charge_quota(struct fetch_op *op)
+{
+    int64_t bytes = (int64_t)op->slots_count * PARTITION_BYTES;
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        bytes += fetch_slot_has_records(&op->slots[i]) ? (int64_t)op->slots[i].read.range.len : 0;
+    }
+    op->withheld = !quota_meter_charge_fetch(op->rq, bytes);
+}
+
 void fetch_reply(struct fetch_op *op)
 {
     struct request *rq = op->rq;
     struct kp_fetch_response out;
     struct leader_hints hints = {NULL, 0, 0};
+    if (op->metered) {
+        charge_quota(op);
+    }
     kp_fetch_response_init(&out);
     out.throttle_time_ms = rq->throttle_ms;
     out.session_id = op->session->id;
+    if (op->withheld && !op->incremental) { // clients do not start a session from an empty response
+        fetch_session_close(op->broker->sessions, op->session->id);
+        out.session_id = 0;
+    }
     out.responses = arena_alloc(&rq->arena, (size_t)op->slots_count * sizeof *out.responses);
     partition_answer *answers = arena_alloc(&rq->arena, (size_t)op->slots_count * sizeof *answers);
     const struct fetch_item *last = NULL;
-    for (int32_t i = 0; i < op->slots_count; i++) {
+    for (int32_t i = 0; i < op->slots_count && !op->withheld; i++) {
         struct fetch_slot *s = &op->slots[i];
         if (!to_tell(op, s)) {
             continue;

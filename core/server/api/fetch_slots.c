@@ -213,7 +213,8 @@ void fetch_slots_end(struct fetch_op *op, bool answered)
     for (int32_t i = 0; i < op->slots_count; i++) {
         struct fetch_slot *s = &op->slots[i];
         if (!answered || !is_settled(s)) {
-            list_add_tail(fetch_slot_has_records(s) ? &served : &op->session->pending, &s->item->link);
+            list_add_tail(answered && fetch_slot_has_records(s) ? &served : &op->session->pending,
+                          &s->item->link);
         }
         s->item->slot = -1;
         release_read(s);

@@ -16,7 +16,7 @@
 #include "core/server/link/internal_topics.h"
 #include "core/server/link/outbound.h"
 
-#define CREATE_VERSION 7        // of the CreateTopics request that we make
+#define CREATE_VERSION 5        // the last version of CreateTopics that a mutation quota never refuses
 #define CREATE_TIMEOUT_MS 30000 // what it says to the controller
 
 struct auto_creation {

@@ -9,6 +9,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/protocol/codec_table.h"
 #include "core/protocol/gen/envelope_request.h"
 #include "core/protocol/gen/envelope_response.h"
 #include "core/protocol/gen/errors.h"
@@ -17,6 +18,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_applier.h"
 #include "core/server/link/controller_channel.h"
+#include "core/server/link/outbound.h"
 #include "core/server/request/limits.h"
 
 struct forwarder {
@@ -35,6 +37,7 @@ struct forwarded {
     struct request *rq;             // on its own loop
     struct slice envelope;          // encoded body of the Envelope
     const struct own_request *own;  // if set, `envelope` is the body of this request instead
+    int16_t api, version;           // of the request inside; -1 if it has no header
     int16_t error;                  // outcome
     uint8_t *answer;                // header and body; may be NULL
     size_t answer_len;              // bytes of it
@@ -62,10 +65,34 @@ void forwarder_free(struct forwarder *fw)
 }
 
 // ---- back on the client's loop --------------------------------------------------------------------------
+static bool starts_with_throttle_time(int16_t api, int16_t version)
+{
+    const struct kp_message_type *t = kp_message_of_api(api, KP_RESPONSE);
+    if (!t || !kp_message_has_version(t, version))
+        return false;
+    const struct kp_program *program = &t->programs[t->by_version[version - t->min_version]];
+    return program->plain > 0 &&
+           strcmp(kp_names + t->fields[t->ops[program->first].field].name, "throttleTimeMs") == 0;
+}
+
+// The client waits for the longer of the broker's and the controller's throttle times.
+static void merge_throttle_time(struct forwarded *f, struct slice answer)
+{
+    struct slice body;
+    if (!f->answer || f->own || !starts_with_throttle_time(f->api, f->version) ||
+        outbound_response_body(answer, f->api, f->version, &body) != 0 || body.len < 4)
+        return;
+    int32_t ms = (int32_t)bytes_load_be32(body.data);
+    if (ms > f->rq->throttle_ms)
+        f->rq->throttle_ms = ms;
+    bytes_store_be32(f->answer + (body.data - answer.data), (uint32_t)f->rq->throttle_ms);
+}
+
 static void come_back(struct node_task *t)
 {
     struct forwarded *f = (struct forwarded *)(void *)((char *)t - offsetof(struct forwarded, hop));
     struct slice answer = f->answer ? slice_of(f->answer, f->answer_len) : SLICE_NULL;
+    merge_throttle_time(f, answer);
     f->done(f->rq, f->error, answer, f->data);
     mem_free(f->answer);
     mem_free(f);
@@ -169,6 +196,8 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
     f->envelope = slice_of(f->bytes, size);
     f->fw = fw;
     f->rq = rq;
+    f->api = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data) : -1);
+    f->version = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data + 2) : -1);
     f->done = done;
     f->data = data;
     // The controller closes the line on a frame that is too long. All that waits would be sent again, this

@@ -265,7 +265,7 @@ static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us
     free_session(unused);
 }
 
-static void close_session(struct fetch_sessions *c, int32_t id)
+void fetch_session_close(struct fetch_sessions *c, int32_t id)
 {
     mutex_lock(&c->lock);
     struct fetch_session *s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id);
@@ -309,7 +309,7 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
         return resume(c, in, by_id, out);
     }
     if (in->session_id != 0) {
-        close_session(c, in->session_id);
+        fetch_session_close(c, in->session_id);
     }
     struct fetch_session *s = mem_alloc(sizeof *s);
     *s = (struct fetch_session){.by_id = by_id,

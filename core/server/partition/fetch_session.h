@@ -73,6 +73,8 @@ void fetch_sessions_destroy(struct fetch_sessions *c); // NULL allowed
 int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_request *in, int16_t version,
                             bool privileged, mono_us now, uint64_t random, struct fetch_session **out,
                             bool *incremental);
+// Removes a session from the cache. One that is in use lives until its fetch ends.
+void fetch_session_close(struct fetch_sessions *c, int32_t id);
 // The fetch is over. A session that is in no slot is freed.
 void fetch_session_end(struct fetch_sessions *c, struct fetch_session *s, mono_us now);
 int32_t fetch_sessions_count(struct fetch_sessions *c);      // in slots

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'admission.c',
   'error_map.c',
+  'ip_limits.c',
   'login.c',
+  'quota_meter.c',
   'request.c',
 )

@@ -12,6 +12,7 @@
 #include "core/config/endpoint.h"
 #include "core/metadata/image.h"
 #include "core/server/request/login.h"
+#include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
 
 static struct request *take(struct request_loop *l)
@@ -354,7 +355,11 @@ static int start(struct request *rq, struct slice frame)
     if (rq->listener->guard != NULL) {
         handle = rq->listener->guard(rq, handle);
     }
-    handle(rq);
+    if (rq->listener->controller || rq->suspended) { // a restarted request has been charged
+        handle(rq);
+    } else {
+        quota_meter_run(rq, handle);
+    }
     return 0;
 }
 
@@ -432,6 +437,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     }
     c->last = rq;
     c->unanswered++;
+    atomic_store_explicit(&c->ticket.last_used, node_now(c->loop->loop), memory_order_relaxed);
     c->current = rq;
     int err = start(rq, rq->frame);
     if (err != 0) {
@@ -446,7 +452,8 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     }
     if (c->current != NULL) { // not answered yet
         c->current = NULL;
-        if (rq->suspended || ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
+        if (rq->suspended || rq->throttle_ms > 0 ||
+            ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
             rq->paused = true;
             node_conn_pause(conn);
         }
@@ -489,6 +496,8 @@ static void closed_cb(struct node_conn *conn, int reason)
     struct request_conn *c = node_conn_data(conn);
     MUST(c->magic == REQUEST_CONN_MAGIC);
     node_timer_stop(node_conn_loop(conn), &c->throttle);
+    quota_meter_free(c->meter);
+    admission_leave(&c->ticket);
     struct request *rq = c->first;
     c->first = c->last = NULL;
     c->conn = NULL;
@@ -579,6 +588,9 @@ int request_accept(struct node_conn *conn, void *data)
     rope_init(&c->out);
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &request_conn_ops);
+    if (l->admission != NULL) {
+        admission_enter(l->admission, &c->ticket, conn, c->host);
+    }
     return 0;
 }
 

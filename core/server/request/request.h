@@ -80,6 +80,8 @@ struct request_listener {
     const char *cluster_id;                  // 22 characters
     struct tls_provider *tls;                // the node's certificates; NULL if no listener has TLS
     node_id node_id;                         // this node
+    struct quota_ledger *quotas;             // usage of client quotas
+    struct admission_listener *admission;    // connection limits; may be NULL
     int16_t kraft_version; // of the quorum: 0 static voters, 1 dynamic; shown among the finalized features
     // Controller listener: the committed image to answer from, borrowed for this turn; NULL = none yet. NULL
     // on broker listeners.

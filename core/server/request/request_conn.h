@@ -4,6 +4,7 @@
 #ifndef KRAFT_SERVER_REQUEST_CONN_H
 #define KRAFT_SERVER_REQUEST_CONN_H
 
+#include "core/server/request/admission.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/request.h"
 
@@ -22,6 +23,8 @@ struct request_conn {
     struct rope out;                         // replies of this turn
     struct request_conn *next_dirty;         // list of the loop
     struct node_timer throttle;              // ends a throttled client's pause
+    struct quota_meter *meter;               // NULL while the cluster has no quotas
+    struct admission_ticket ticket;          // counts towards the connection limits
     struct request_watch *watches;           // told when the connection is gone
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
     bool has_spoken;                         // a frame has arrived, so the TLS handshake is over

@@ -7,3 +7,5 @@ test('security/scram', executable('test_security_scram', 'test_scram.c', depende
   suite: 'quick')
 test('security/sasl', executable('test_security_sasl', 'test_sasl.c', dependencies: [security_dep, cmocka_dep]),
   suite: 'quick')
+test('security/quota', executable('test_security_quota', 'test_quota.c', dependencies: [security_dep, cmocka_dep, jansson_dep]),
+  suite: 'quick')
