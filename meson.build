@@ -24,7 +24,7 @@ if get_option('fuzzing') # every room tells the fuzzer where it has been
 endif
 
 threads_dep = dependency('threads')
-raft_dep = dependency('raft', version: '>= 0.22.1',
+raft_dep = dependency('raft', version: '>= 0.22.1', static: get_option('static_raft'),
   not_found_message: 'libraft 0.22.1 or later is needed (older ones lose committed entries). Debian 13: apt install libraft-dev; Debian 12: it is in bookworm-backports. deploy/setup.sh installs it.')
 uv_dep = dependency('libuv', version: '>= 1.44')
 lz4_dep = dependency('liblz4')
@@ -48,6 +48,7 @@ subdir('raft')
 subdir('core/server')
 subdir('net')
 subdir('tools')
+subdir('deploy')
 if get_option('tests')
   subdir('tests')
 endif

@@ -12,7 +12,10 @@ COPY net net
 COPY raft raft
 COPY storage storage
 COPY tools tools
-RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --destdir /image
+COPY deploy/meson.build deploy/
+COPY deploy/config deploy/config
+COPY deploy/systemd deploy/systemd
+RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --tags runtime --destdir /image
 # Many health checks use `nc -z`, which Debian's BusyBox lacks.
 RUN apt-get install -y --no-install-recommends netcat-openbsd
 COPY deploy/image deploy/image

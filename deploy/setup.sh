@@ -1,15 +1,15 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Installs what Kraft needs on Debian 12 or 13: `setup.sh build` to build and run it, `setup.sh test` for the tests as well,
-# and `setup.sh extended` for the optional client tests too.
+# and `setup.sh extended` for the optional client tests too. `setup.sh package` is for building the Debian package.
 # Safe to run again: what is there already is left alone. Needs root, or sudo.
 set -eu
 
 say() { printf '%s\n' "setup: $*"; }
 die() { printf '%s\n' "setup: $*" >&2; exit 1; }
 
-[ $# -eq 1 ] || die "usage: setup.sh build|test|extended"
-case $1 in build | test | extended) ;; *) die "usage: setup.sh build|test|extended" ;; esac
+[ $# -eq 1 ] || die "usage: setup.sh build|package|test|extended"
+case $1 in build | package | test | extended) ;; *) die "usage: setup.sh build|package|test|extended" ;; esac
 
 [ -r /etc/os-release ] || die "this script knows Debian 12 and 13; elsewhere install the packages that docs/contributing.md lists"
 # shellcheck disable=SC1091
@@ -22,7 +22,9 @@ esac
 
 packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps libcjose-dev libcurl4-openssl-dev
   libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
-if [ "$1" != build ]; then
+if [ "$1" = package ]; then
+    packages="$packages debhelper"
+elif [ "$1" != build ]; then
     packages="$packages clang clang-tidy libclang-rt-dev kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
       nftables openssl util-linux faketime"
     command -v go >/dev/null 2>&1 || packages="$packages golang-go"

@@ -2,14 +2,14 @@
 # The programs, each in its folder; declared here so that they lie side by side in the build folder.
 subdir('lint')
 
-cli_lib = static_library('cli', files('cli/args.c', 'cli/config_providers.c', 'cli/help.c', 'cli/load_config.c'),
+cli_lib = static_library('cli', files('cli/args.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c', 'cli/load_config.c', 'cli/man_page.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [config_dep, base_dep])
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: [config_dep, base_dep])
 
-executable('kraft-dump',
+kraft_dump = executable('kraft-dump',
   files('kraft-dump/decode.c', 'kraft-dump/file.c', 'kraft-dump/indexes.c', 'kraft-dump/log.c', 'kraft-dump/main.c',
         'kraft-dump/metadata.c', 'kraft-dump/segment.c', 'kraft-dump/wire.c'),
   include_directories: root_inc,
@@ -25,7 +25,7 @@ kclient_lib = static_library('kclient',
 kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: root_inc,
   dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
 
-executable('kraft-admin',
+kraft_admin = executable('kraft-admin',
   files(
     'kraft-admin/acls.c',
     'kraft-admin/acls_explain.c',
@@ -75,7 +75,7 @@ executable('kraft-admin',
   install: true)
 
 kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c'),
+  files('kraft-server/health.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c', 'kraft-server/systemd.c'),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -7,9 +7,12 @@ root=$1 here=$(dirname "$0")
 mkdir -p "$root"/{usr/lib,usr/lib64,etc/kafka/secrets,mnt/shared/config,opt/kafka/bin,opt/bitnami,var/lib/dpkg/status.d}
 for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 
+# The programs name the libraries that they load with dlopen as strings, like those that they link.
+mapfile -t libraries < <(strings "$root"/usr/bin/kraft-* | grep -xE 'lib[a-z0-9-]+\.so\.[0-9]+' | sort -u | sed "s|^|/lib/$(gcc -print-multiarch)/|")
+
 # Each file comes with its package's licence and version, which vulnerability scanners read.
 shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent)
-for file in "${shell[@]}" $(ldd "${shell[@]}" "$root"/usr/bin/kraft-* | grep -o '/[^ ]*\.so[^ ]*' | sort -u); do
+for file in "${shell[@]}" "${libraries[@]}" $(ldd "${shell[@]}" "${libraries[@]}" "$root"/usr/bin/kraft-* | grep -o '/[^ ]*\.so[^ :]*' | sort -u); do
     install -D "$file" "$root$file"
     real=$(realpath "$file")
     package=$({ dpkg -S "$real" 2>/dev/null || dpkg -S "${real#/usr}"; } | tail -1 | cut -d: -f1)
@@ -18,6 +21,9 @@ for file in "${shell[@]}" $(ldd "${shell[@]}" "$root"/usr/bin/kraft-* | grep -o 
 done
 for applet in $(busybox --list); do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
 cp -r /usr/share/common-licenses "$root/usr/share/"
+install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
+mkdir -p "$root/usr/lib/ssl" && cp -d /usr/lib/ssl/{cert.pem,certs} "$root/usr/lib/ssl/"
+cp -r --parents /usr/lib/*/ossl-modules "$root" # the ciphers of older PKCS12 files
 cp -L /etc/os-release "$root/etc/"
 install -D -m 644 LICENSE "$root/usr/share/doc/kraft/copyright"
 

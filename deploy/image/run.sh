@@ -60,6 +60,18 @@ collect_settings() {
     done
 }
 
+# The pods of a StatefulSet differ only in the number at the end of their host name.
+apply_pod_ordinal() {
+    [ -n "${NODE_ID_OFFSET:-}" ] || return 0
+    local ordinal=${HOSTNAME%%.*} advertised
+    ordinal=${ordinal##*-} advertised=$(get advertised.listeners)
+    [[ $NODE_ID_OFFSET-$ordinal =~ ^[0-9]+-[0-9]+$ ]] || die "NODE_ID_OFFSET must be a number, and the host name ($HOSTNAME) must end in -NUMBER"
+    default node.id $((10#$NODE_ID_OFFSET + 10#$ordinal))
+    [[ $advertised == *"{ordinal}"* ]] || return 0
+    [ -z "${KAFKA_ADVERTISED_LISTENERS:-}${KRAFT_ADVERTISED_LISTENERS:-}" ] || die "{ordinal} works only in server.properties and KAFKA_CFG_* variables"
+    sed -i "s/{ordinal}/$ordinal/g" "$config"
+}
+
 default_to_single_node() {
     ! has process.roles && ! has node.id && ! has broker.id && ! has listeners || return 0
     put process.roles broker,controller
@@ -147,6 +159,7 @@ quorum_option() {
 }
 
 collect_settings "$@"
+apply_pod_ordinal
 default_to_single_node
 drop_broker_address_of_controller
 default_listeners

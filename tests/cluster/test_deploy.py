@@ -60,6 +60,13 @@ def test_arguments_count_as_variables(cluster):
     assert '5L6g3nShT-eMCtK--X86sw' in kraft.admin(node.address, 'cluster').stdout
 
 
+def test_a_pod_takes_its_id_and_address_from_its_ordinal(cluster):
+    node = cluster.add(102)
+    settings = variables(node, 'KAFKA_CFG_') | {'KAFKA_CFG_NODE_ID': '', 'KAFKA_CFG_ADVERTISED_LISTENERS': f'PLAINTEXT://127.0.0.{{ordinal}}:{node.port}'}
+    start_like_a_container(node, HOSTNAME='kraft-broker-2.kraft-broker', NODE_ID_OFFSET='100', **settings)
+    assert b'127.0.0.2' in kraft.call(node.port, 3, 1, bytes(4))
+
+
 def test_a_second_controller_joins_instead_of_starting_its_own_cluster(cluster):
     first = cluster.add(1)
     second = cluster.add(2, bootstrap=first.bootstrap)

@@ -8,6 +8,7 @@ import subprocess
 import confluent_kafka
 import pytest
 
+import kafka
 import kraft
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
@@ -35,7 +36,8 @@ class Compose:
 def image():
     if not shutil.which('docker') or subprocess.run(['docker', 'compose', 'ls'], capture_output=True).returncode != 0:
         pytest.skip('needs a running Docker engine and docker compose')
-    subprocess.run(['docker', 'build', '-q', '-t', 'kraft', '-f', os.path.join(DEPLOY, 'Dockerfile'), kraft.TOP], check=True)
+    if not os.environ.get('KRAFT_REUSE_IMAGE'):
+        subprocess.run(['docker', 'build', '-q', '-t', 'kraft', '-f', os.path.join(DEPLOY, 'Dockerfile'), kraft.TOP], check=True)
 
 
 @pytest.fixture
@@ -91,6 +93,14 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
     compose('down')
     compose.up()
     assert consume('after-restart', len(values)) == values
+
+
+def test_testcontainers_starts_the_image_and_passes_a_record(image):
+    project = os.path.join(os.path.dirname(__file__), 'testcontainers')
+    jars = kafka.fetch(project, os.path.join(kraft.BUILD, 'testcontainers-lib'))
+    offline = {'TESTCONTAINERS_RYUK_DISABLED': 'true', 'TESTCONTAINERS_CHECKS_DISABLE': 'true', 'TESTCONTAINERS_HOST_OVERRIDE': kraft.HOST}
+    output = subprocess.check_output(kafka.command(os.path.join(project, 'RoundTrip.java'), jars=jars), env=os.environ | offline, text=True)
+    assert 'received hello' in output
 
 
 def foreign(prefix, **more):

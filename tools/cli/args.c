@@ -176,6 +176,14 @@ static int without_command(const struct args *a, bool scanned, bool help)
 static int parse(struct args *a, int argc, char **argv)
 {
     const struct args_program *program = a->program;
+    if (argc == 2 && strcmp(argv[1], "--help=man") == 0) {
+        help_print_man_page(stdout, program);
+        return 0;
+    }
+    if (argc == 2 && strcmp(argv[1], "--help=bash") == 0) {
+        help_print_completion(stdout, program);
+        return 0;
+    }
     bool scanned = scan(a, argc, argv), has_commands = program->commands[0] != NULL;
     bool help = has_commands && a->words_count > 0 && strcmp(a->words[0], "help") == 0;
     drop_words(a, help);

@@ -27,6 +27,7 @@
 #include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
 #include "tools/kraft-server/options.h"
+#include "tools/kraft-server/systemd.h"
 
 #define FLUSH_MS 1000       // what is queued for clients gets this long at the end
 #define OPEN_FILES_MAX 8192 // descriptors of partitions kept open without being in use
@@ -119,6 +120,10 @@ static void on_running(void *data)
 {
     struct program *p = data;
     log_info(&p->loggers.sink, "server", "serving", "node=%d", p->config->id);
+    if (p->config->is_broker) // Testcontainers and many scripts wait for one of these two messages of Kafka
+        log_info(&p->loggers.sink, "server", "Transitioning from RECOVERY to RUNNING: Kafka Server started",
+                 "%s", "");
+    systemd_notify("READY=1\nSTATUS=Serving");
 }
 
 static void on_stopped(void *data)
@@ -184,8 +189,10 @@ static int create(struct program *p, struct errmsg *msg)
                             .restart = on_restart,
                             .data = p};
     hmap_set_secret(node_random_u64(p->node));
+    systemd_notify("STATUS=Recovering logs");
     err = server_create(&o, &p->server, msg);
     mem_free(ids);
+    systemd_notify("STATUS=Waiting for the controller quorum");
     return err == 0 ? server_start(p->server, msg) : err;
 }
 
@@ -212,6 +219,7 @@ static int run(struct program *p)
     int sig = node_run_until_signal(p->node);
     log_info(&p->loggers.sink, "server", "stopping", "signal=%d", sig);
     certificates_stop(p->tls);
+    systemd_notify(sig == 0 ? "STATUS=Restarting" : "STOPPING=1\nSTATUS=Shutting down");
     server_stop(p->server);
     p->restart = sig == 0;
     while (node_run_until_signal(p->node) == 0 && !atomic_exchange(&p->stopped, false))
@@ -250,6 +258,7 @@ int main(int argc, char **argv)
     }
     if (p->options.health)
         return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
+    systemd_check_directories(p->config);
     if (check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
     listener_names_await(p->config, &p->loggers.sink);

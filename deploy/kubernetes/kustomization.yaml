@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+# Three controllers and three brokers: kubectl apply -k deploy/kubernetes. See docs/install.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+images:
+  - {name: kraft, newName: kraft, newTag: latest} # the image in your registry
+resources: [controllers.yaml, brokers.yaml]
+patches:
+  - {path: common.yaml, target: {kind: StatefulSet}}
+configMapGenerator: # its name includes a hash, so a change restarts the pods
+  - {name: kraft, files: [server.properties]}

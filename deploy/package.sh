@@ -1,0 +1,27 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Builds the Debian package for this system in build-deb/. It installs the build dependencies if they are missing.
+set -eu
+[ $# -eq 0 ] || { echo "usage: deploy/package.sh" >&2; exit 2; }
+cd "$(dirname "$0")/.."
+deploy/setup.sh package
+
+# The commit's time makes a later build of the same release an upgrade.
+stamp=$(git log -1 --format=%ct 2>/dev/null || date +%s)
+# shellcheck disable=SC1091
+. /etc/os-release
+version=$(sed -n "s/^  version: '\(.*\)',\$/\1/p" meson.build)+$(date -u -d "@$stamp" +%Y%m%d.%H%M%S)~deb$VERSION_ID
+
+rm -rf build-deb/source build-deb/kraft*
+mkdir -p build-deb/source
+cp -r deploy/debian build-deb/source/
+cd build-deb/source
+cat >debian/changelog <<END
+kraft-server ($version) $VERSION_CODENAME; urgency=medium
+
+  * Built from source. See docs/upgrading.md before upgrading a cluster.
+
+ -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -u -R -d "@$stamp")
+END
+dpkg-buildpackage --build=binary --no-sign
+echo "Install it with: apt install $(realpath ../kraft-server_*.deb)"

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an installation relies on: systemd notifications, man pages and bash completion."""
+import os
+import re
+import socket
+import subprocess
+
+import pytest
+
+import kraft
+
+
+def output(program, *args):
+    return subprocess.check_output([kraft.tool(program), *args], text=True)
+
+
+@pytest.mark.parametrize('abstract', [False, True])
+def test_systemd_is_notified_when_the_node_serves_and_stops(cluster, abstract):
+    path = os.path.join(cluster.root, 'notify')
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind('\0' * abstract + path)
+        systemd.settimeout(30)
+        node = cluster.add(1, env={'NOTIFY_SOCKET': '@' * abstract + path})
+        node.format(cluster.cluster_id, '--standalone')
+        node.start(wait=False)
+        while (message := systemd.recv(200)).startswith(b'STATUS='):
+            pass
+        assert message.startswith(b'READY=1\n') and kraft.call(node.port, 18, 0, b'', timeout=30)
+        node.stop()
+        assert systemd.recv(200).startswith(b'STOPPING=1\n')
+    assert 'Transitioning from RECOVERY to RUNNING' in node.log_tail(200)
+
+
+@pytest.mark.parametrize('command', ['kraft-server', 'kraft-format format', 'kraft-dump log', 'kraft-admin topics create'])
+def test_the_man_page_has_every_option_of_the_help(command):
+    page = output(command.split()[0], '--help=man')
+    options = re.findall(r'^  (?:-\w, )?(--[\w-]+)', output(*command.split(), '--help'), re.M)
+    assert len(options) > 2 and all('\\fB' + option.replace('-', '\\-') in page for option in options)
+    assert set(re.findall(r"^[.'](\S*)", page, re.M)) <= {'TH', 'SH', 'SS', 'TP', 'PP', 'B', 'BR', 'EX', 'EE', 'RS', 'RE', 'nh', 'ad'}
+
+
+@pytest.mark.parametrize('line,expected', [
+    ('kraft-admin quo', 'quorum quotas'),
+    ('kraft-admin --timeout 5 quotas ', 'list remove set'),
+    ('kraft-admin topics create --topic list --part', '--partitions'),
+    ('kraft-admin topics list --boot', '--bootstrap-server'),
+    ('kraft-admin topics list --output ', 'json table'),
+    ('kraft-admin --output = j', 'json'),
+    ('kraft-admin $(exit]) ] * quotas l', 'list'),
+    ('kraft-format --stand', '--standalone'),
+    ('kraft-format --config ', ''),
+    ('kraft-server --check', '--check-config'),
+    ('kraft-server ', ''),
+])
+def test_bash_completion(line, expected):
+    words = line.split(' ')
+    script = output(words[0], '--help=bash') + 'COMP_WORDS=("$0" "$@") COMP_CWORD=$#; "_${0/-/_}"; echo "${COMPREPLY[@]}"'
+    done = subprocess.run(['bash', '-c', script, *words], capture_output=True, text=True, check=True)
+    assert sorted(set(done.stdout.split())) == expected.split() and not done.stderr
