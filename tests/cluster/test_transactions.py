@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import random
+import struct
 import subprocess
 import sys
 
@@ -76,6 +77,28 @@ def test_fenced_and_confused_producers_append_nothing(cluster, version):
     new.id += 1
     assert new.produce('t', 'x') == txn_wire.INVALID_ID_MAPPING
     assert (read(node, 't'), read(node, 't', 'read_uncommitted')) == ([], ['old'])
+
+
+def test_a_request_cannot_carry_batches_of_two_producers(cluster):
+    node = start_single(cluster)
+    p, q = Producer([node], version=1), Producer([node], 'other', version=1)
+    assert (p.add('t', 0), p.add('t', 1)) == (0, 0)
+    batches = [struct.pack('>i', i) + wire.data(wire.batch(attributes=0x10, producer=(who.id, 0, 0))) for i, who in enumerate([q, p])]
+    with wire.Client(node.port) as client:
+        client.send(wire.PRODUCE, 7, wire.string('tx') + struct.pack('>hi', -1, 30000) + wire.array([wire.string('t') + wire.array(batches)]))
+        assert client.produced() == [(txn_wire.INVALID_ID_MAPPING, -1)] * 2
+
+
+def test_the_largest_timestamp_is_withheld_while_its_transaction_is_open(cluster):
+    def offset_of_largest(isolation):
+        body = struct.pack('>xibb2sbiiq3x', -1, isolation, 2, b'\2t', 2, 0, -1, -3)
+        assert p.call(wire.LIST_OFFSETS, 7, body, 13) == 0
+        return p.rest.take('8xq')
+
+    node = start_single(cluster)
+    replicated.Brokers([node]).produce('t', wire.batch())
+    p = Producer([node])
+    assert (p.send('t', 'a'), offset_of_largest(0), offset_of_largest(1)) == (0, 1, -1)
 
 
 def test_a_timeout_releases_readers_and_fences(cluster):

@@ -125,9 +125,13 @@ static void run_search(const struct list_op *op, const struct search *s)
     a->error_code = check(op, p, s->current_epoch);
     if (a->error_code == KE_NONE) {
         int16_t unknown_end = view_end(op, p, &end);
-        int err = s->timestamp == TIME_MAX_TIMESTAMP
-                      ? plog_find_max_timestamp(p->log, end, &found, NULL)
-                      : plog_find_timestamp_from(p->log, s->timestamp, s->from, end, &found, NULL);
+        int err =
+            s->timestamp == TIME_MAX_TIMESTAMP
+                ? plog_find_max_timestamp(p->log, op->consumer ? p->state.high_watermark : end, &found, NULL)
+                : plog_find_timestamp_from(p->log, s->timestamp, s->from, end, &found, NULL);
+        if (found.offset >= end) { // the largest timestamp is not stable yet
+            found = (struct plog_timestamp){.offset = -1, .timestamp = -1, .epoch = -1};
+        }
         // Below the known end the answer is sure; else it is as unknown as the end.
         a->error_code = err != 0 ? (int16_t)error_map(err) : found.offset < 0 ? unknown_end : KE_NONE;
     }

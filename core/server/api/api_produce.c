@@ -391,10 +391,35 @@ static void refuse_unverified(struct produce_op *op, const struct produce_part *
     }
 }
 
+static bool has_several_producers(const struct produce_op *op)
+{
+    const uint8_t *first = NULL;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        const uint8_t *batch = op->parts[i].records.data;
+        if (!is_transactional(op->parts[i].records)) {
+            continue;
+        }
+        first = first != NULL ? first : batch;
+        if (batch_producer_id(batch) != batch_producer_id(first) ||
+            batch_producer_epoch(batch) != batch_producer_epoch(first)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // True: the coordinator has to be asked first, and the handler will run again.
 static bool defer_for_verification(struct produce_op *op, struct slice transactional_id)
 {
     struct request *rq = op->rq;
+    if (has_several_producers(op)) {
+        for (int32_t i = 0; i < op->parts_count; i++) {
+            refuse(op->parts[i].answer, KE_INVALID_PRODUCER_ID_MAPPING);
+            op->parts[i].answer->error_message =
+                SLICE_LIT("All transactional batches of a request must have the same producer id and epoch.");
+        }
+        return false;
+    }
     const struct produce_op *first_run = rq->state;
     op->verification = first_run != NULL ? first_run->verification
                                          : txn_verify_begin(rq, transactional_id,

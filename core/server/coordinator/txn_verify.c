@@ -69,8 +69,6 @@ static int16_t answer_for(const struct txn_partition *asked)
 int16_t txn_verify_partition(struct txn_verification *v, struct partition *p,
                              const struct producer_batch *batch, producer_guard *guard)
 {
-    if (v->producer.transactional_id.len == 0)
-        return KE_INVALID_REQUEST;
     if (batch->producer_id < 0)
         return KE_INVALID_PRODUCER_ID_MAPPING;
     int16_t error = take_guard(v, p, batch, guard);
@@ -80,9 +78,8 @@ int16_t txn_verify_partition(struct txn_verification *v, struct partition *p,
         *guard = PRODUCER_GUARD_WAIVED;
         return KE_NONE;
     }
-    if (v->partitions.count > 0 &&
-        (batch->producer_id != v->producer.id || batch->producer_epoch != v->producer.epoch))
-        return KE_INVALID_PRODUCER_ID_MAPPING; // a request has one producer
+    if (v->producer.transactional_id.len == 0)
+        return KE_INVALID_REQUEST;
     struct slice topic = topic_name(image_topic(request_image(v->rq), p->topic_id));
     if (v->asked) {
         const struct txn_partition *asked = txn_partitions_find(v->partitions, topic, p->index);

@@ -18,8 +18,9 @@ extern const struct broker_api txn_verify_api;
 // In the request's arena. With `bumps_epoch` the partitions are added to the transaction, not only checked.
 struct txn_verification *txn_verify_begin(struct request *rq, struct slice transactional_id, bool bumps_epoch,
                                           int32_t partitions_max);
-// Of `batch` only the producer and the base sequence count. Returns an error, or KE_NONE with the guard for
-// the append. All failures to get the coordinator's answer are COORDINATOR_NOT_AVAILABLE.
+// Of `batch` only the producer, the same in all calls, and the base sequence count. Returns an error, or
+// KE_NONE with the guard for the append. All failures to get the coordinator's answer are
+// COORDINATOR_NOT_AVAILABLE.
 int16_t txn_verify_partition(struct txn_verification *v, struct partition *p,
                              const struct producer_batch *batch, producer_guard *guard);
 bool txn_verify_defer(struct txn_verification *v);
