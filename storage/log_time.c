@@ -69,7 +69,8 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
             continue;
         }
         time_ms least = w->largest ? later(out->timestamp) : w->timestamp;
-        if (!batch_is_control(b) && batch_max_timestamp(b) >= least && batch_last_offset(b) >= w->from) {
+        bool counts = w->largest || !batch_is_control(b); // as in Kafka, a marker can have the largest time
+        if (counts && batch_max_timestamp(b) >= least && batch_last_offset(b) >= w->from) {
             bool here;
             rc = batch_scan_whole(&scan, &b, &size);
             if (rc == 0)
@@ -142,7 +143,7 @@ int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_o
 
 // Makes `out` better by what segment `i` has. The batches before the last index entry with a smaller time are
 // all older than the largest; where the bound or the log start lies inside this segment the largest may not
-// count, so read all of it. Neither does a transaction marker's time, which the index knows as well.
+// count, so read all of it. So too if no record has the time that the index promises.
 static int look_for_largest(struct partition_log *log, unsigned i, const struct wanted *w,
                             struct plog_timestamp *out, struct errmsg *msg)
 {

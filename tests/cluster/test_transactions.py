@@ -101,6 +101,17 @@ def test_the_largest_timestamp_is_withheld_while_its_transaction_is_open(cluster
     assert (p.send('t', 'a'), offset_of_largest(0), offset_of_largest(1)) == (0, 1, -1)
 
 
+def test_a_commit_wakes_a_fetch_that_waits_for_more_bytes_than_the_marker_has(cluster):
+    node = start_single(cluster)
+    p = Producer([node])
+    assert [p.send('t', 'a') for _ in range(10)] == [0] * 10
+    with wire.Client(node.port) as client:
+        topics = wire.array([wire.string('t') + struct.pack('>iiiqqi', 1, 0, -1, 0, -1, 1 << 20)])
+        client.send(wire.FETCH, 11, struct.pack('>iiiibii', -1, 600000, 500, 1 << 20, 1, 0, -1) + topics + bytes(6))
+        assert (read(node, 't'), p.end()) == ([], 0)
+        assert len(client.fetched()[2][0][3]) > 500
+
+
 def test_a_timeout_releases_readers_and_fences(cluster):
     node = start_single(cluster)
     slow, quick = Producer([node], timeout_ms=300), Producer([node], 'other')

@@ -20,6 +20,7 @@ struct stretch {
     log_offset next;                           // offset of the next batch
     time_ms now;                               // wall clock
     size_t written;                            // bytes written by all stretches
+    bool has_marker;                           // it may release any number of bytes to committed reads
     int16_t failed;                            // KE_NONE, or why nothing more is written
     int err;                                   // the same as ERR_ code
 };
@@ -144,6 +145,7 @@ static void add(struct stretch *s, struct append_entry *e)
     e->epoch = s->p->state.epoch;
     s->entries[s->count] = e;
     s->bytes[s->count] = slice_of(e->batch, e->size);
+    s->has_marker |= e->marker != NULL;
     s->count++;
 }
 
@@ -167,6 +169,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
     s.count = 0;
     s.now = now;
     s.written = 0;
+    s.has_marker = false;
     s.failed = KE_NONE;
     s.err = 0;
     mutex_lock(&p->lock);
@@ -199,7 +202,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
         if (s.written > 0) {
             log_offset end = plog_end_offset(p->log);
             if (partition_state_appended(&p->state, end, now)) {
-                partition_high_watermark_moved_locked(p, s.written, wl);
+                partition_high_watermark_moved_locked(p, s.has_marker ? 0 : s.written, wl);
             }
             partition_wake_watches_locked(p, s.written, false, wl);
         }

@@ -186,7 +186,7 @@ static void look_up_time(struct lm_life *f, int k)
     struct plog_timestamp is = {-1, -1, -1}, got;
     for (unsigned i = first; i < b->in_count && b->in[i]->base < bound; i++) {
         const struct lm_batch *x = b->in[i];
-        for (int n = 0; n < x->count && !x->control; n++) {
+        for (int n = 0; n < x->count && (largest || !x->control); n++) {
             bool better = largest ? x->times[n] > is.timestamp : is.offset < 0 && x->times[n] >= at;
             if (better && x->base + n >= b->start && x->base + n < bound)
                 is = (struct plog_timestamp){x->base + n, x->times[n], x->epoch};
