@@ -17,6 +17,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/header.h"
 #include "core/record/builder.h"
+#include "core/server/coordinator/txn_service.h"
 #include "core/server/partition/data_plane.h"
 #include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
@@ -173,6 +174,7 @@ static void start_broker(void *data)
     broker_publish(&f->broker, f->image, &delta);
     arena_fini(&arena);
     image_unref(empty);
+    txn_service_create(&f->broker);
     broker_start(&f->broker);
     f->loops[0] = &f->broker.loops[0].requests;
     f->listener = (struct request_listener){.name = "PLAINTEXT",
@@ -207,6 +209,7 @@ static void finish_broker(void *data)
 static void stop_upkeep(void *data)
 {
     struct fixture *f = data;
+    txn_service_stop(&f->broker);
     broker_stop(&f->broker);
 }
 
