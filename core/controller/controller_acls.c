@@ -60,8 +60,9 @@ static struct refusal validate(struct controller *c, const struct image_acl *acl
     if (!memchr(acl->host.data, '/', acl->host.len))
         return NO_REFUSAL;
     if (image_metadata_version(c->image) < METADATA_VERSION_CIDR)
-        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
-                                  "CIDR hosts need metadata.version 4.4-IV1 or later.");
+        return controller__refuse(
+            c, KE_UNSUPPORTED_VERSION,
+            "CIDR hosts need metadata.version 4.4-IV1 or later. Upgrade that feature first.");
     if (!acl_host_is_address_or_block(acl->host))
         return controller__refuse(c, KE_INVALID_REQUEST, "Invalid CIDR notation. Write it like 10.0.0.0/8.");
     return NO_REFUSAL;

@@ -7,7 +7,7 @@
 #include "core/security/acl.h"
 #include "core/security/context.h"
 
-#define AUTHORIZER_LOG_LIMITS 16 // principals are spread over them, so that one cannot drown out all others
+#define AUTHORIZER_LOG_LIMITS 251 // principals are spread over them, so that one cannot drown out all others
 
 struct node;
 

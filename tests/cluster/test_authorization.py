@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What users with few or no rights can do: every served API, real clients, and the quorum's connections."""
+import base64
+import os
+import struct
+import subprocess
+from pathlib import Path
+
+import guarded
+import kraft
+import pytest
+import quorum
+import wire
+
+# Every API that is not listed here must answer a user without rights with an authorization error.
+OPEN = {'ApiVersions', 'SaslHandshake', 'SaslAuthenticate'}
+OPEN_ON_BROKERS = {'DescribeCluster'}
+FILTERED = {'ListGroups': 'groups', 'ListTransactions': 'transactionStates'}
+QUORUM_MAGIC, HELLO, REFUSED = b'\xf0KRF', 1, 3
+
+
+@pytest.fixture(scope='module')
+def node():
+    with kraft.Cluster() as cluster:
+        node = guarded.Node(cluster, ['nobody', 'peer', 'operator', 'remote'])
+        node.topic_id = node.create_topic('secret')
+        node.create_group('secret', 'secret')
+        node.create_transactional_id('secret')
+        yield node
+        node.server.stop()
+
+
+def log_of(server):
+    return Path(server.log_path).read_text()
+
+
+def is_refused(api, version, answer):
+    if api == 'DescribeLogDirs' and version < 3:  # has no error code
+        return answer['results'] == []
+    return set(guarded.error_codes(answer)) & guarded.DENIALS
+
+
+@pytest.mark.parametrize('listener', ['broker', 'controller'])
+def test_every_served_api_refuses_a_user_without_rights(node, listener):
+    samples = {'string': 'secret', 'uuid': node.topic_id, 'acks': 1, 'resourceType': 2, 'replicaId': -1,
+               'records': base64.b64encode(wire.batch()).decode(), 'protocolType': 'consumer', 'protocolName': 'range'}
+    served = node.served(listener)
+    assert {'CreateTopics', 'AlterMovePlan'} <= served.keys()
+    changes, unchecked = log_of(node.server).count(' audit: '), []
+    with node.connect('nobody', listener) as connection:
+        for api in sorted(served.keys() - OPEN - (OPEN_ON_BROKERS if listener == 'broker' else set())):
+            for version in served[api]:
+                given = {'topics': [{'topicId': guarded.ZEROS['uuid']}]} if api == 'Metadata' else {}
+                answer = connection.ask(api, version, {} if api in FILTERED else guarded.complete(api, version, given, samples))
+                if api in FILTERED:
+                    assert node.succeed(api, version, {})[FILTERED[api]] and not answer[FILTERED[api]]
+                elif not is_refused(api, version, answer):
+                    unchecked.append((api, version, answer))
+    assert not unchecked
+    assert log_of(node.server).count(' audit: ') == changes
+
+
+def test_lists_of_all_topics_hide_those_without_rights(node):
+    with node.connect('nobody') as connection:
+        assert connection.ask('Metadata', 12, {'topics': None})['topics'] == []
+        assert connection.ask('DescribeTopicPartitions', 0, {})['topics'] == []
+
+
+def test_a_forwarded_request_is_judged_by_the_clients_principal_and_address(node):
+    node.allow('operator', 'create', '--topic', 'ops.', '--pattern', 'prefixed', '--host', '127.0.0.1')
+    node.allow('remote', 'create', '--topic', 'ops.', '--pattern', 'prefixed', '--host', '192.0.2.1')
+    request = {'topics': [{'name': name, 'numPartitions': 1, 'replicationFactor': 1} for name in ('ops.a', 'other')]}
+    for user, expected in ('remote', [29, 29]), ('operator', [0, 29]):
+        with node.connect(user) as connection:
+            topics = connection.ask('CreateTopics', 7, request)['topics']
+        assert [t['errorCode'] for t in topics] == expected and not topics[0]['configs']
+    assert 'audit: topic created by=User:operator from=127.0.0.1 topic=ops.a' in log_of(node.server)
+
+
+def test_a_producer_and_the_clusters_first_consumer_need_only_the_usual_rights(cluster):
+    node = guarded.Node(cluster, ['alice'])
+    node.create_topic('orders')
+
+    def kcat(*args):
+        login = ['-Xsecurity.protocol=SASL_PLAINTEXT', '-Xsasl.mechanism=PLAIN', '-Xsasl.username=alice', '-Xsasl.password=password']
+        return subprocess.run(['kcat', '-b', f'{kraft.HOST}:{node.ports["broker"]}', *login, *args], input='one\n',
+                              capture_output=True, text=True, timeout=60, check=False)
+    node.allow('alice', 'read', '--topic', 'orders', '--group', 'billing')
+    assert 'Topic authorization failed' in kcat('-P', '-t', 'orders').stderr
+    node.allow('alice', 'write', '--topic', 'orders')
+    assert kcat('-P', '-t', 'orders', '-Xenable.idempotence=true').returncode == 0
+    assert kcat('-G', 'billing', '-Xauto.offset.reset=earliest', '-e', 'orders').stdout == 'one\n'
+
+
+def reaches_the_quorum(connection):
+    """Opens a Raft connection for another cluster, which the quorum's own handshake would answer with a refusal."""
+    hello = struct.pack('>BH', HELLO, 1) + wire.string('another-cluster') + struct.pack('>i16sQQB', 9, os.urandom(16), 9, 0, 1)
+    with connection:
+        connection.socket.sendall(QUORUM_MAGIC + wire.data(hello))
+        try:
+            return kraft.receive(connection.socket, 5)[4] == REFUSED
+        except OSError as error:
+            assert not isinstance(error, TimeoutError)
+            return False
+
+
+def test_raft_messages_need_a_login_and_cluster_action(node):
+    node.allow('peer', 'alter', '--cluster')
+    assert not reaches_the_quorum(node.connect(None, 'controller'))
+    assert not reaches_the_quorum(node.connect('peer', 'controller'))
+    node.allow('peer', 'cluster-action', '--cluster')
+    assert reaches_the_quorum(node.connect('peer', 'controller'))
+
+
+def secured_quorum(cluster, logins):
+    """Three controllers and a broker that log in to the controllers under the given names. Only `node` is a super user there."""
+    controllers, brokers = quorum.build(cluster)
+    for server, login in zip(controllers + brokers, logins, strict=True):
+        server.extra = {**guarded.AUTHORIZER, 'super.users': 'User:node', 'sasl.enabled.mechanisms': 'PLAIN',
+                        'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
+                        'sasl.mechanism.controller.protocol': 'PLAIN', 'allow.everyone.if.no.acl.found': 'true',
+                        'listener.name.controller.plain.sasl.jaas.config': guarded.jaas({*logins, 'nobody'}, login)}
+        server.write_config()
+    return controllers, brokers[0]
+
+
+def describe_acls(server, user):
+    """The error code, or None if the controller closes the connection."""
+    with guarded.Connection(server.controller_port, user) as connection:
+        try:
+            return connection.ask('DescribeAcls', 3, {'resourceTypeFilter': 1, 'operation': 1, 'permissionType': 1})['errorCode']
+        except OSError:
+            return None
+
+
+def test_a_controller_serves_only_super_users_until_it_has_caught_up(cluster):
+    (first, second, _), _ = secured_quorum(cluster, ['node'] * 4)
+    first.start()
+    assert describe_acls(first, 'nobody') is None
+    assert describe_acls(first, 'node') is not None
+    second.start()
+    kraft.wait_for('loaded ACLs', lambda: describe_acls(first, 'nobody') == describe_acls(second, 'nobody') == 0)
+
+
+def test_a_voter_that_loses_cluster_action_cannot_lead(cluster):
+    controllers, broker = secured_quorum(cluster, ['node', 'node', 'voter', 'broker'])
+    for server in [*controllers, broker]:
+        server.start()
+
+    def voter_leads_after_transfer():
+        kraft.admin(broker.address, 'quorum', 'transfer', '--to', '3', check=False)
+        return quorum.wait_leader(broker, 30) == 3
+    kraft.wait_for('the third voter as leader', voter_leads_after_transfer, 60)
+    # The cluster's first ACLs close it to the voter. The broker goes on without being a super user.
+    guarded.acls(broker, 'add', '--cluster', '--principal', 'User:broker', '--principal', 'User:ANONYMOUS',
+                 '--operation', 'cluster-action', '--operation', 'describe')
+    kraft.wait_for('another leader', lambda: quorum.wait_leader(broker, 30) != 3, 60)
+    kraft.wait_for('the denial', lambda: 'User:voter is Denied operation = CLUSTER_ACTION' in log_of(controllers[0]))
