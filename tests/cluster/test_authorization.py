@@ -45,7 +45,8 @@ def test_every_served_api_refuses_a_user_without_rights(node, listener):
     samples = {'string': 'secret', 'uuid': node.topic_id, 'acks': 1, 'resourceType': 2, 'replicaId': -1,
                'records': base64.b64encode(wire.batch()).decode(), 'protocolType': 'consumer', 'protocolName': 'range'}
     served = node.served(listener)
-    assert {'CreateTopics', 'AlterMovePlan'} <= served.keys()
+    table = Path(kraft.TOP, 'core/server/api/api_list.h').read_text()
+    assert len(node.served('broker') | node.served('controller')) == table.count('\nAPI(')
     changes, unchecked = log_of(node.server).count(' audit: '), []
     with node.connect('nobody', listener) as connection:
         for api in sorted(served.keys() - OPEN - (OPEN_ON_BROKERS if listener == 'broker' else set())):
@@ -75,6 +76,24 @@ def test_a_forwarded_request_is_judged_by_the_clients_principal_and_address(node
             topics = connection.ask('CreateTopics', 7, request)['topics']
         assert [t['errorCode'] for t in topics] == expected and not topics[0]['configs']
     assert 'audit: topic created by=User:operator from=127.0.0.1 topic=ops.a' in log_of(node.server)
+
+
+def test_audit_lines_of_brokers_credentials_and_quotas(node):
+    node.create_group('old group', 'secret')
+    node.succeed('OffsetDelete', 0, {'groupId': 'old group', 'topics': [{'name': 'secret', 'partitions': [{}]}]})
+    node.succeed('DeleteGroups', 2, {'groupsNames': ['old group']})
+    node.succeed('DeleteRecords', 2, {'topics': [{'name': 'secret', 'partitions': [{}]}], 'timeoutMs': 10000})
+    node.succeed('WriteTxnMarkers', 1, {'markers': [{'producerId': 77, 'topics': [{'name': 'secret', 'partitionIndexes': [0]}]}]})
+    key = base64.b64encode(b'k' * 32).decode()
+    node.succeed('AlterUserScramCredentials', 0,
+                 {'upsertions': [{'name': 'bob', 'mechanism': 1, 'iterations': 4096, 'salt': key, 'saltedPassword': key}]})
+    node.succeed('AlterClientQuotas', 1, {'entries': [{'entity': [{'entityType': 'user', 'entityName': 'bob'}],
+                                                       'ops': [{'key': 'producer_byte_rate', 'value': 1000.0}]}]})
+    log = log_of(node.server).replace(' by=User:ANONYMOUS from=127.0.0.1', ':')
+    for line in ('offsets deleted: group="old group" topic=secret partitions=1', 'group deleted: group="old group"',
+                 'records deleted: topic=secret partition=0 before=0', 'transaction marker requested: result=abort producer=77 topic=secret',
+                 'credential set: user=bob mechanism=SCRAM-SHA-256', 'quota set: user=bob key=producer_byte_rate value=1000'):
+        assert f' audit: {line}\n' in log
 
 
 def test_a_producer_and_the_clusters_first_consumer_need_only_the_usual_rights(cluster):

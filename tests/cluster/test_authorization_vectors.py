@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replays requests that users with at most one ACL sent to Apache Kafka, and compares what is denied and hidden."""
+import base64
 import collections
 import json
 import os
@@ -9,6 +10,7 @@ from pathlib import Path
 import guarded
 import kraft
 import pytest
+import wire
 
 VECTORS = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'vectors'
 pytestmark = [pytest.mark.extended, pytest.mark.skipif(not VECTORS.is_dir(), reason=f'{VECTORS} is missing; set KRAFT_SHARED')]
@@ -78,6 +80,9 @@ def test_denied(cluster):
     for row in replay.rows('denied'):
         if row['api'] == 'ApiVersions':
             continue
+        if row['api'] == 'Produce' and row['request']['transactionalId']:  # the recording leaves out the batches
+            batch = wire.batch(attributes=0x10, producer=(99999, 0, 0))
+            row['request']['topicData'][0]['partitionData'][0]['records'] = base64.b64encode(batch).decode()
         ours, kafkas = outline(replay.send(row['user'], row)), outline({'errorCode': 31} if row.get('silent') else row.get('answer'))
         compared += 1
         if ours != kafkas:
@@ -97,14 +102,16 @@ def test_rights(cluster):
     users = {right: f'user{i}' for i, right in enumerate(rights)}
     replay = Replay(cluster, {**{user: right for right, user in users.items()}, 'none': 'READ TOPIC unrelated'})
     compared, different = 0, []
-    for row in replay.rows('rights'):
-        items_without = count_items(replay.send('none', row))
-        for right in [None, *(r for r in rights if r not in row['with']), *row['with']]:  # those that change something go last
+    items_without = {}
+    last = ['DELETE GROUP *', 'DELETE TOPIC orders', 'DELETE CLUSTER kafka-cluster']  # they destroy what the others look at
+    for right in [None, *(r for r in rights if r not in last), *last]:
+        for i, row in enumerate(replay.rows('rights')):
             answer, expected = replay.send(users.get(right, 'none'), row), row['with'].get(right, row['without'])
             ours = dict(collections.Counter(code for code in guarded.error_codes(answer) if code in guarded.DENIALS))
             kafkas = {int(code): n for code, n in expected.get('codes', {}).items() if int(code) in guarded.DENIALS}
             if row['api'] in LISTS:
-                ours['sees more'], kafkas['sees more'] = count_items(answer) > items_without, expected['items'] > row['without']['items']
+                ours['sees more'] = count_items(answer) > items_without.setdefault(i, count_items(answer))
+                kafkas['sees more'] = expected['items'] > row['without']['items']
             compared += 1
             if ours != kafkas:
                 different.append(f'{right} {row["api"]} {row["version"]}: {ours} != {kafkas}')

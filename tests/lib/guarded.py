@@ -111,16 +111,16 @@ class Node:
             'sasl.enabled.mechanisms': 'PLAIN', 'listener.name.users.plain.sasl.jaas.config': jaas(users),
             'listener.name.peers.plain.sasl.jaas.config': jaas(users), 'group.initial.rebalance.delay.ms': 0,
             'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1})
-        self.cluster_id = cluster.cluster_id
 
     def connect(self, user, listener='broker'):
         return Connection(self.ports[listener], user)
 
     def served(self, listener):
         """The versions of each API that the listener advertises."""
-        by_key = {api.key: api for api in APIS.values()}
-        return {by_key[key].name: range(max(low, by_key[key].versions[0]), high + 1)
-                for key, low, high in kraft.api_versions(self.ports[listener])}
+        with self.connect(None, listener) as connection:  # Kraft's own APIs are listed only to its tools
+            listed = connection.ask('ApiVersions', 3, {'clientSoftwareName': 'kraft-tools', 'clientSoftwareVersion': '1'})['apiKeys']
+        return {api.name: range(max(row['minVersion'], api.versions[0]), row['maxVersion'] + 1)
+                for row in listed for api in APIS.values() if api.key == row['apiKey']}
 
     def succeed(self, api, version, body):
         """Repeats a super user's request until it has no error."""
@@ -143,6 +143,5 @@ class Node:
         self.succeed('OffsetCommit', 8, {'groupId': group, 'topics': [{'name': t, 'partitions': [{}]} for t in topics]})
 
     def create_transactional_id(self, name):
-        if 'EndTxn' in self.served('broker'):
-            self.succeed('FindCoordinator', 3, {'key': name, 'keyType': 1})
-            self.succeed('InitProducerId', 4, {'transactionalId': name, 'transactionTimeoutMs': 60000})
+        self.succeed('FindCoordinator', 3, {'key': name, 'keyType': 1})
+        self.succeed('InitProducerId', 4, {'transactionalId': name, 'transactionTimeoutMs': 60000})

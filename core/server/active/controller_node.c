@@ -70,6 +70,7 @@ void controller_node_handle(struct request *rq, const struct controller_op_type 
     op->in = in;
     op->out = arena_zalloc(&rq->arena, out_size);
     op->node = rq->listener->controller_node;
+    (void)request_keep_context(rq); // for the audit line
     controller_node_submit(rq->listener->controller_node, op);
 }
 

@@ -6,7 +6,6 @@
 #include "core/security/authorizer.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/link/forward.h"
-#include "core/shard/shard.h"
 
 static const struct access {
     enum { NEEDS_CLUSTER_RIGHT, CHECKS_EACH_RESOURCE, NEEDS_NOTHING } kind;
@@ -49,11 +48,9 @@ static void attach_acls(struct request *rq)
     const struct image *acls = l->controller ? controller_node_acls(l->controller_node) : request_image(rq);
     image_unref(rq->acls); // of a request that is restarted
     rq->acls = acls ? image_ref(acls) : NULL;
-    struct request_context *ctx = arena_alloc(&rq->arena, sizeof *ctx);
-    *ctx = shard_copy_context(rq->ctx, &rq->arena);
+    struct request_context *ctx = request_keep_context(rq);
     ctx->api_name = kp_apis[KP_API_SLOT(rq->api_key)].name;
     authorizer_attach(l->authorizer, acls, ctx);
-    rq->ctx = ctx;
 }
 
 request_handler *access_guard(struct request *rq, request_handler *handler)

@@ -54,6 +54,7 @@ static void handle(struct request *rq)
     struct kp_delete_groups_request *in = x->in;
     if (!request_has_room(rq, (size_t)in->groups_names_count, 4 * sizeof(struct hmap_slot)))
         return;
+    (void)request_keep_context(rq); // for the audit line
     drop_repeats(in);
     struct coordinator_item *items =
         group_api_items(rq, in->groups_names, in->groups_names_count, ACL_DELETE,

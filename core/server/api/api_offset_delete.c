@@ -54,6 +54,7 @@ static void handle(struct request *rq)
         for (int32_t j = 0; j < t->partitions_count; j++)
             t->partitions[j].partition_index = in->topics[i].partitions[j].partition_index;
     }
+    (void)request_keep_context(rq); // for the audit line
     group_api_submit(rq, &op, in->group_id, ACL_DELETE, group_api_check_id(in->group_id));
 }
 

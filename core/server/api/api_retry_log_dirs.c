@@ -96,6 +96,7 @@ static void handle(struct request *rq)
                         .rq = rq,
                         .broker = request_broker(rq),
                         .validate_only = in->validate_only};
+    (void)request_keep_context(rq); // for the audit line
     node_pool_run(r->broker->pool_long, &r->job);
 }
 

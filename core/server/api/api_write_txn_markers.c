@@ -2,6 +2,7 @@
 // WriteTxnMarkers: a coordinator ends transactions in our partitions, or an operator aborts a hanging one.
 #include "core/protocol/gen/write_txn_markers_request.h"
 #include "core/protocol/gen/write_txn_markers_response.h"
+#include "core/security/audit.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/coordinator/txn_markers.h"
@@ -79,6 +80,22 @@ static struct marker_write write_of(struct arena *arena, const asked_marker *ask
     return w;
 }
 
+// An operator's abort differs from a coordinator's markers only in the sender's client id and rights.
+static void audit(struct request *rq, const struct kp_write_txn_markers_request *in)
+{
+    struct slice prefix = SLICE_LIT("broker-");
+    if (rq->client_id.len > prefix.len && memcmp(rq->client_id.data, prefix.data, prefix.len) == 0 &&
+        authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return;
+    for (int32_t i = 0; i < in->markers_count; i++) {
+        const asked_marker *m = &in->markers[i];
+        for (int32_t k = 0; k < m->topics_count; k++)
+            audit_change(rq->loop->log, rq->ctx, "transaction marker requested",
+                         "result=%s producer=%lld topic=%s", m->transaction_result ? "commit" : "abort",
+                         (long long)m->producer_id, AUDIT_TEXT(m->topics[k].name));
+    }
+}
+
 static void handle(struct request *rq)
 {
     const struct kp_write_txn_markers_request *in = REQUEST_DECODE(rq, write_txn_markers_request);
@@ -91,6 +108,8 @@ static void handle(struct request *rq)
         return;
     bool allowed = authorize_quiet(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
                    authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    if (allowed)
+        audit(rq, in);
     struct writes *all =
         arena_alloc(&rq->arena, sizeof *all + (size_t)in->markers_count * sizeof *all->items);
     *all = (struct writes){.in = in, .outstanding = allowed ? in->markers_count : 0};

@@ -14,6 +14,7 @@
 #include "core/server/request/login.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
+#include "core/shard/shard.h"
 
 static struct request *take(struct request_loop *l)
 {
@@ -465,6 +466,14 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     return 0;
 }
 
+struct request_context *request_keep_context(struct request *rq)
+{
+    struct request_context *own = arena_alloc(&rq->arena, sizeof *own);
+    *own = shard_copy_context(rq->ctx, &rq->arena);
+    rq->ctx = own;
+    return own;
+}
+
 // Who asked, for requests that outlive their connection.
 static const struct request_context gone_context = {.principal_type = {(const uint8_t *)"User", 4},
                                                     .principal_name = {(const uint8_t *)"ANONYMOUS", 9},
@@ -505,7 +514,7 @@ static void closed_cb(struct node_conn *conn, int reason)
         struct request *next = rq->next;
         rq->conn = NULL;
         rq->next = NULL;
-        if (rq->ctx == &c->ctx) { // with an authorizer it has its own
+        if (rq->ctx == &c->ctx) { // see request_keep_context
             rq->ctx = &gone_context;
         }
         if (rq->answered) {
@@ -602,12 +611,8 @@ int request_embedded(struct request_loop *loop, const struct request_listener *l
 {
     struct request *rq = take(loop);
     rq->listener = listener;
-    struct request_context *mine = arena_dup(&rq->arena, ctx, sizeof *ctx);
-    mine->principal_type = arena_dup_slice(&rq->arena, ctx->principal_type);
-    mine->principal_name = arena_dup_slice(&rq->arena, ctx->principal_name);
-    mine->client_host = arena_dup_slice(&rq->arena, ctx->client_host);
-    mine->listener_name = arena_dup_slice(&rq->arena, ctx->listener_name);
-    rq->ctx = mine;
+    rq->ctx = ctx;
+    (void)request_keep_context(rq);
     rq->frame = arena_dup_slice(&rq->arena, bytes);
     rq->embedded_cb = cb;
     rq->embedded_data = data;

@@ -185,6 +185,9 @@ bool request_has_room(struct request *rq, size_t count, size_t each);
 struct rope *request_reply_begin(struct request *rq);
 void request_reply_end(struct request *rq, int err);
 
+// Makes rq->ctx a copy that outlives the connection. Otherwise it turns anonymous when the connection closes.
+struct request_context *request_keep_context(struct request *rq);
+
 // Image to answer from in this turn, on either listener; NULL while there is none.
 const struct image *request_image(const struct request *rq);
 
