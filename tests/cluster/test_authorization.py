@@ -34,15 +34,17 @@ def log_of(server):
     return Path(server.log_path).read_text()
 
 
-def is_refused(api, version, answer):
+def is_refused(listener, api, version, answer):
     if api == 'DescribeLogDirs' and version < 3:  # has no error code
         return answer['results'] == []
+    if (listener, api) == ('controller', 'Fetch') and version < 7:  # likewise
+        return answer['responses'] == []
     return set(guarded.error_codes(answer)) & guarded.DENIALS
 
 
 @pytest.mark.parametrize('listener', ['broker', 'controller'])
 def test_every_served_api_refuses_a_user_without_rights(node, listener):
-    samples = {'string': 'secret', 'uuid': node.topic_id, 'acks': 1, 'resourceType': 2, 'replicaId': -1,
+    samples = {'string': 'secret', 'uuid': node.topic_id, 'acks': 1, 'resourceType': 2, 'replicaId': -1, 'forgottenTopicsData': [],
                'records': base64.b64encode(wire.batch()).decode(), 'protocolType': 'consumer', 'protocolName': 'range'}
     served = node.served(listener)
     table = Path(kraft.TOP, 'core/server/api/api_list.h').read_text()
@@ -55,7 +57,7 @@ def test_every_served_api_refuses_a_user_without_rights(node, listener):
                 answer = connection.ask(api, version, {} if api in FILTERED else guarded.complete(api, version, given, samples))
                 if api in FILTERED:
                     assert node.succeed(api, version, {})[FILTERED[api]] and not answer[FILTERED[api]]
-                elif not is_refused(api, version, answer):
+                elif not is_refused(listener, api, version, answer):
                     unchecked.append((api, version, answer))
     assert not unchecked
     assert log_of(node.server).count(' audit: ') == changes

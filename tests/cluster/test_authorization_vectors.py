@@ -103,9 +103,9 @@ def test_rights(cluster):
     replay = Replay(cluster, {**{user: right for right, user in users.items()}, 'none': 'READ TOPIC unrelated'})
     compared, different = 0, []
     items_without = {}
-    last = ['DELETE GROUP *', 'DELETE TOPIC orders', 'DELETE CLUSTER kafka-cluster']  # they destroy what the others look at
-    for right in [None, *(r for r in rights if r not in last), *last]:
-        for i, row in enumerate(replay.rows('rights')):
+    last = ['DELETE TOPIC orders', 'DELETE CLUSTER kafka-cluster']  # they delete the topics that the others look at
+    for phase in [None, *(r for r in rights if r not in last and r != 'DELETE GROUP *')], ['DELETE GROUP *'], last:
+        for i, row, right in ((i, row, right) for i, row in enumerate(replay.rows('rights')) for right in phase):
             answer, expected = replay.send(users.get(right, 'none'), row), row['with'].get(right, row['without'])
             ours = dict(collections.Counter(code for code in guarded.error_codes(answer) if code in guarded.DENIALS))
             kafkas = {int(code): n for code, n in expected.get('codes', {}).items() if int(code) in guarded.DENIALS}
