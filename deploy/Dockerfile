@@ -24,10 +24,11 @@ RUN deploy/image/assemble.sh /image
 FROM scratch
 COPY --from=build /image /
 ENV PATH=/usr/bin:/opt/kafka/bin \
+    DEFAULT_HTTP_LISTENER=0.0.0.0:9404 \
     KRAFT_HEALTH_PROPERTIES=/dev/shm/kraft-server.properties \
     KRAFT_BOOTSTRAP_SERVER=localhost:9092
 USER 1000
 VOLUME /var/lib/kafka/data
-EXPOSE 9092
+EXPOSE 9092 9404
 HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s CMD ["kraft-server", "--health"]
 CMD ["/etc/kafka/docker/run"]

@@ -4,6 +4,7 @@
 #   from this machine       localhost:9092
 #   from other containers   kafka-1:19092
 #   from other machines     start with KRAFT_HOST=<this machine's IP address>, then use that address and port 9092
+#   console and metrics     http://localhost:9404
 #
 # Topics get three replicas, and acks=all needs two of them. `down` keeps the data; `down -v` deletes it.
 
@@ -25,6 +26,7 @@ x-cluster: &cluster
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
   KRAFT_BOOTSTRAP_SERVER: kafka-1:19092,kafka-2:19092,kafka-3:19092 # for kraft-admin inside the containers
 
 x-controller: &controller
@@ -44,6 +46,7 @@ services:
     <<: *node
     build: {context: .., dockerfile: deploy/Dockerfile} # builds the image for all services
     hostname: controller-1
+    ports: ["127.0.0.1:9414:9404"]
     volumes: ["controller-1:/var/lib/kafka/data"]
     environment:
       <<: *controller
@@ -52,6 +55,7 @@ services:
   controller-2:
     <<: *node
     hostname: controller-2
+    ports: ["127.0.0.1:9415:9404"]
     volumes: ["controller-2:/var/lib/kafka/data"]
     environment:
       <<: *controller
@@ -60,6 +64,7 @@ services:
   controller-3:
     <<: *node
     hostname: controller-3
+    ports: ["127.0.0.1:9416:9404"]
     volumes: ["controller-3:/var/lib/kafka/data"]
     environment:
       <<: *controller
@@ -67,7 +72,7 @@ services:
 
   kafka-1:
     <<: *node
-    ports: ["${KRAFT_HOST:-127.0.0.1}:9092:9092"]
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9092:9092", "127.0.0.1:9404:9404"]
     volumes: ["kafka-1:/var/lib/kafka/data"]
     environment:
       <<: *broker
@@ -76,7 +81,7 @@ services:
 
   kafka-2:
     <<: *node
-    ports: ["${KRAFT_HOST:-127.0.0.1}:9093:9092"]
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9093:9092", "127.0.0.1:9405:9404"]
     volumes: ["kafka-2:/var/lib/kafka/data"]
     environment:
       <<: *broker
@@ -85,7 +90,7 @@ services:
 
   kafka-3:
     <<: *node
-    ports: ["${KRAFT_HOST:-127.0.0.1}:9094:9092"]
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9094:9092", "127.0.0.1:9406:9404"]
     volumes: ["kafka-3:/var/lib/kafka/data"]
     environment:
       <<: *broker
@@ -96,7 +101,7 @@ services:
   kafka-4:
     <<: *node
     profiles: [spare]
-    ports: ["${KRAFT_HOST:-127.0.0.1}:9095:9092"]
+    ports: ["${KRAFT_HOST:-127.0.0.1}:9095:9092", "127.0.0.1:9407:9404"]
     volumes: ["kafka-4:/var/lib/kafka/data"]
     environment:
       <<: *broker

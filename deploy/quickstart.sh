@@ -61,6 +61,14 @@ running() { # running DIR: the pid of that node, if it runs
     [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = kraft-server ] && alive "$pid" && printf '%s' "$pid"
 }
 
+in_use() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
+
+http_port=9403
+next_http_port() { # the next free one that is no client or controller port of these nodes
+    http_port=$((http_port + 1))
+    if ((http_port >= port && http_port < port + 2 * nodes)) || in_use "$http_port"; then next_http_port; fi
+}
+
 write_config() { # write_config ID
     local own n voters=
     own=$(client_port "$1")
@@ -73,6 +81,7 @@ listeners=PLAINTEXT://127.0.0.1:$own,CONTROLLER://127.0.0.1:$((own + 1))
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
 log.dirs=$(node_dir "$1")/logs
+http.listener=127.0.0.1:$http_port
 EOF
     if [ "$nodes" -eq 1 ]; then
         echo "controller.quorum.bootstrap.servers=${voters#1@}"
@@ -86,6 +95,7 @@ start_node() { # start_node ID
     dir=$(node_dir "$1")
     [ "$nodes" -eq 1 ] || options=()
     mkdir -p "$dir"
+    next_http_port
     write_config "$1" >"$dir/server.properties"
     if [ ! -f "$dir/logs/meta.properties" ]; then
         "$bin/kraft-format" format "${options[@]}" --cluster-id "$cluster_id" --config "$dir/server.properties" >/dev/null
@@ -147,7 +157,7 @@ for n in $(seq "$nodes"); do # what exists already decides the cluster id and th
 done
 for n in "${stopped[@]}"; do
     for p in "$(client_port "$n")" $(($(client_port "$n") + 1)); do
-        if (exec 3<>"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then
+        if in_use "$p"; then
             die "port $p is in use; choose another one with --port, or end an earlier quickstart with --stop"
         fi
     done
@@ -169,9 +179,11 @@ grep -v '^ *$' "$data/received.txt" | head -5 | sed 's/^/   | /'
 say "   ..."
 sed '$a\' "$file" | cmp -s - "$data/received.txt" || die "what came back differs from $file; compare it with $data/received.txt"
 say "   all $lines lines came back equal."
+console=$(sed -n 's/^http\.listener=//p' "$(node_dir 1)/server.properties")
 cat <<EOF
 
-Kraft runs on $at with its data and logs in $data. What next:
+Kraft runs on $at with its data and logs in $data.
+${console:+Its console is at http://$console. }What next:
 
   export PATH=$(printf %q "$bin"):\$PATH KRAFT_BOOTSTRAP_SERVER=$at
   kraft-admin brokers list

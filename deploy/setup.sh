@@ -20,7 +20,7 @@ bookworm | trixie) ;;
 *) die "this script knows Debian 12 (bookworm) and 13 (trixie), this is '$suite'; install the packages that docs/contributing.md lists" ;;
 esac
 
-packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps libcjose-dev libcurl4-openssl-dev
+packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps libmicrohttpd-dev libcjose-dev libcurl4-openssl-dev
   libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
 if [ "$1" = package ]; then
     packages="$packages debhelper"
@@ -33,6 +33,7 @@ fi
 if [ "$1" = extended ] && ! command -v npm >/dev/null 2>&1; then
     packages="$packages nodejs npm"
 fi
+[ "$1" != extended ] || packages="$packages prometheus chromium-driver"
 
 missing=
 for p in $packages; do

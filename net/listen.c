@@ -244,13 +244,12 @@ static struct node_listener *listener_start(struct node *n, const struct node_li
     return l;
 }
 
-int node_listen(struct node *n, const struct node_listen_opts *o, struct node_listener **out,
-                struct errmsg *msg)
+int listener_bind(struct node *n, const struct node_listen_opts *o, int fds[NET_ADDRESSES_MAX],
+                  int *fds_count, struct errmsg *msg)
 {
-    MUST(o->loops_count > 0 && o->accept && (!o->magic || o->accept_magic));
     const char *host = o->host ? o->host : "";
     struct addresses found;
-    int fds[NET_ADDRESSES_MAX], count;
+    int count;
     if (!host[0] || strcmp(host, "0.0.0.0") == 0) { // both families, as in Java
         fds[0] = open_any(n, o->port, o->backlog);
         count = fds[0] < 0 ? fds[0] : 1;
@@ -269,10 +268,20 @@ int node_listen(struct node *n, const struct node_listen_opts *o, struct node_li
                        o->port);
     if (count < 0)
         return err_set(msg, ERR_IO, "cannot listen on %s:%u: %s", host, o->port, strerror(-count));
+    *fds_count = count;
+    return 0;
+}
+
+int node_listen(struct node *n, const struct node_listen_opts *o, struct node_listener **out,
+                struct errmsg *msg)
+{
+    MUST(o->loops_count > 0 && o->accept && (!o->magic || o->accept_magic));
+    int fds[NET_ADDRESSES_MAX], count = 0;
+    int err = listener_bind(n, o, fds, &count, msg);
     *out = NULL;
     for (int i = 0; i < count; i++)
-        *out = listener_start(n, o, host, fds[i], *out);
-    return 0;
+        *out = listener_start(n, o, o->host ? o->host : "", fds[i], *out);
+    return err;
 }
 
 uint16_t node_listener_port(const struct node_listener *l)

@@ -11,6 +11,7 @@ net_lib = static_library('net', files(
     'conn_read.c',
     'conn_write.c',
     'dial.c',
+    'http_server.c',
     'listen.c',
     'loop.c',
     'node.c',
@@ -19,5 +20,5 @@ net_lib = static_library('net', files(
     'transport_plain.c',
     'transport_tls.c',
     'wheel.c',
-  ), include_directories: root_inc, implicit_include_directories: false, dependencies: [tls_dep, base_dep, uv_dep, threads_dep])
-net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc, dependencies: [tls_dep, base_dep, uv_dep, threads_dep])
+  ), include_directories: root_inc, implicit_include_directories: false, dependencies: [library_dep, tls_dep, base_dep, uv_dep, threads_dep])
+net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc, dependencies: [library_dep, tls_dep, base_dep, uv_dep, threads_dep])

@@ -270,6 +270,9 @@ void conn_flush(struct node_conn *c);       // writes what the socket takes
 void conn_queue_flush(struct node_conn *c); // ... at the end of the turn
 
 // ---- listen.c, dial.c
+// Opens a listening socket for each address of o->host. Errors: those of node_listen.
+int listener_bind(struct node *n, const struct node_listen_opts *o, int fds[NET_ADDRESSES_MAX],
+                  int *fds_count, struct errmsg *msg);
 void listener_free(struct node_listener *l); // main thread, after the loops
 void dial_cancel_all(struct node_loop *l);
 

@@ -134,6 +134,16 @@ log_offset quorum_log_end(const struct quorum *q);   // offset after the last ba
 bool quorum_endpoint_of(const struct quorum *q, node_id id,
                         struct quorum_endpoint *out); // false: no such voter
 
+struct quorum_traffic {
+    uint64_t bytes_in, bytes_out, messages_in, messages_out;
+};
+struct quorum_activity {
+    const char *role; // in Kafka's terms: leader, follower, candidate, voted, unattached or observer
+    node_id vote;     // in the current term; -1 none
+    struct quorum_traffic traffic; // with the other members
+};
+struct quorum_activity quorum_activity(const struct quorum *q);
+
 // ---- proposing
 // ----------------------------------------------------------------------------------------------- Answer of a
 // proposal: err 0 = committed and applied (the image that holds it was published before); ERR_CANCELED =

@@ -230,6 +230,7 @@ struct quorum {
     bool voters_changed;       // on_voters is due
     log_offset high_watermark; // never goes back
 
+    struct quorum_traffic traffic;
     struct transport transport;
     uint64_t free_bytes; // of the disk, as of the last tick
 

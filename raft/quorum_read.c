@@ -34,6 +34,24 @@ node_id quorum_leader(const struct quorum *q)
     return s ? s->voter.id : p ? p->node_id : -1;
 }
 
+static const char *role_name(const struct quorum *q)
+{
+    const struct voter_set *set = quorum__voters(q);
+    const struct quorum_server *self = set ? voter_set_find(set, q->self) : NULL;
+    if (q->seen_state == RAFT_LEADER || q->seen_state == RAFT_CANDIDATE)
+        return q->seen_state == RAFT_LEADER ? "leader" : "candidate";
+    if (!self || self->role != RAFT_VOTER)
+        return "observer";
+    if (q->seen_leader)
+        return "follower";
+    return q->state.voted >= 0 ? "voted" : "unattached";
+}
+
+struct quorum_activity quorum_activity(const struct quorum *q)
+{
+    return (struct quorum_activity){role_name(q), q->state.voted, q->traffic};
+}
+
 leader_epoch quorum_term(const struct quorum *q)
 {
     return (leader_epoch)q->seen_term;

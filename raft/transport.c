@@ -182,8 +182,11 @@ void transport_close_link(struct link *l)
 
 void transport_send_link(struct link *l, struct rope *frame)
 {
-    if (!l->closing)
+    if (!l->closing) {
+        l->q->traffic.bytes_out += frame->len;
+        l->q->traffic.messages_out++;
         node_conn_send(l->conn, frame);
+    }
     rope_clear(frame);
 }
 
@@ -367,6 +370,8 @@ static int link_frame(struct node_conn *c, uint8_t *data, size_t len)
         return 0;
     if (len < 1)
         return ERR_MALFORMED;
+    l->q->traffic.bytes_in += sizeof(int32_t) + len;
+    l->q->traffic.messages_in++;
     enum wire_kind kind = (enum wire_kind)data[0];
     struct slice body = slice_of(data + 1, len - 1);
     if (kind == WIRE_REFUSED)

@@ -64,8 +64,10 @@ static int effective(const struct loggers *l, const char *component)
 static void filter(struct log_sink *sink, const struct log_line *line)
 {
     struct loggers *l = (struct loggers *)sink;
-    if (line->level <= levels[effective(l, line->component)].passes)
+    if (line->level <= levels[effective(l, line->component)].passes) {
+        l->lines[line->level]++;
         l->output->write(l->output, line);
+    }
 }
 
 void loggers_init(struct loggers *l, struct log_sink *output)

@@ -22,10 +22,11 @@ enum logger_level {
 };
 
 struct loggers {
-    struct log_sink sink;            // what the node logs to; must come first
-    struct log_sink *output;         // receives the lines that pass
-    struct mutex mutex;              // serializes changes
-    _Atomic int levels[LOGGERS_MAX]; // enum logger_level
+    struct log_sink sink;                       // what the node logs to; must come first
+    struct log_sink *output;                    // receives the lines that pass
+    struct mutex mutex;                         // serializes changes
+    _Atomic int levels[LOGGERS_MAX];            // enum logger_level
+    _Atomic int64_t lines[LOG_LEVEL_DEBUG + 1]; // written so far
 };
 
 void loggers_init(struct loggers *l, struct log_sink *output); // the root starts at the output's level

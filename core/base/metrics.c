@@ -96,6 +96,15 @@ void metric_record(struct metric_set *s, unsigned index, uint64_t value)
         ;
 }
 
+void metric_record_owned(struct metric_histogram *h, uint64_t value, uint64_t times)
+{
+    metric_add_owned(&h->count, times);
+    metric_add_owned(&h->sum, value * times);
+    metric_add_owned(&h->buckets[bucket_of(value)], times);
+    if (value > atomic_load_explicit(&h->max, memory_order_relaxed))
+        atomic_store_explicit(&h->max, value, memory_order_relaxed);
+}
+
 uint64_t metric_quantile(const struct metric_histogram *h, double q)
 {
     uint64_t total = 0, seen = 0;

@@ -29,7 +29,7 @@ struct metric_histogram {
     _Atomic uint64_t count;                             // numbers seen
     _Atomic uint64_t sum;                               // their sum
     _Atomic uint64_t max;                               // the greatest
-    _Atomic uint32_t buckets[METRIC_HISTOGRAM_BUCKETS]; // numbers in each
+    _Atomic uint64_t buckets[METRIC_HISTOGRAM_BUCKETS]; // numbers in each
 };
 
 union metric_value {
@@ -75,6 +75,13 @@ static inline int64_t metric_get(const struct metric_set *s, unsigned index)
 }
 void metric_record(struct metric_set *s, unsigned index,
                    uint64_t value); // into a histogram; memory at the first number
+
+// For values that one thread at a time writes: these need no locked instruction.
+static inline void metric_add_owned(_Atomic uint64_t *value, uint64_t n)
+{
+    atomic_store_explicit(value, atomic_load_explicit(value, memory_order_relaxed) + n, memory_order_relaxed);
+}
+void metric_record_owned(struct metric_histogram *h, uint64_t value, uint64_t times);
 
 uint64_t metric_bucket_limit(unsigned bucket); // greatest number that falls into a bucket
 uint64_t metric_quantile(const struct metric_histogram *h,

@@ -7,6 +7,7 @@
 #define KRAFT_BASE_MUTEX_H
 
 #include <pthread.h>
+#include "core/base/types.h"
 
 struct mutex {
     pthread_mutex_t m;
@@ -22,6 +23,15 @@ static inline void mutex_fini(struct mutex *m)
 static inline void mutex_lock(struct mutex *m)
 {
     (void)pthread_mutex_lock(&m->m);
+}
+static inline bool mutex_try_lock(struct mutex *m)
+{
+    return pthread_mutex_trylock(&m->m) == 0;
+}
+static inline bool mutex_lock_until(struct mutex *m, time_ms deadline) // false: not locked
+{
+    return pthread_mutex_timedlock(&m->m, &(struct timespec){deadline / 1000, deadline % 1000 * 1000000}) ==
+           0;
 }
 static inline void mutex_unlock(struct mutex *m)
 {

@@ -97,6 +97,11 @@ bool config_list_next(struct slice *list, struct slice *out)
     return true;
 }
 
+bool text_equal_fold(struct slice text, const char *word)
+{
+    return text.data && text.len == strlen(word) && strncasecmp((const char *)text.data, word, text.len) == 0;
+}
+
 bool config_list_has(struct slice list, const char *element)
 {
     struct slice one;

@@ -14,6 +14,7 @@ struct slice config_trim(struct slice text);
 // Takes the next element off a list "a, b,c"; elements are trimmed, empty ones at the end are skipped. False
 // at the end.
 bool config_list_next(struct slice *list, struct slice *out);
+bool text_equal_fold(struct slice text, const char *word); // ignores ASCII case
 bool config_list_has(struct slice list, const char *element);
 
 // Judges a value: type, range, allowed words. 0 or ERR_INVALID with a sentence that names key, value and what

@@ -478,6 +478,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     rc = rc ? rc : config__make_listeners(c, msg);
     rc = rc ? rc : make_quorum(c, msg);
     rc = rc ? rc : make_authorizer(c, msg);
+    rc = rc ? rc : config__make_http(c, msg);
     if (rc == 0) {
         make_rest(c);
         rc = check_times(c, msg);

@@ -5,6 +5,7 @@
 
 #include "core/config/endpoint.h"
 #include "core/config/values.h"
+#include "core/config/http_config.h"
 
 struct server_config {
     struct config_values values; // all that was given, for DescribeConfigs
@@ -97,6 +98,8 @@ struct server_config {
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms
     int64_t file_delete_delay_ms;         // log.segment.delete.delay.ms
     uint32_t recovery_threads;            // num.recovery.threads.per.data.dir
+
+    struct http_config http; // the HTTP listener
 
     // replication
     int32_t replica_lag_time_ms_max;          // replica.lag.time.max.ms

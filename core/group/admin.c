@@ -8,7 +8,7 @@
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
 
-static const char *state_name(struct group *g)
+const char *group_state_name(struct group *g)
 {
     if (group_is_empty(g))
         return "Empty";
@@ -38,7 +38,7 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
         struct group *g = slot->value;
-        const char *state = state_name(g);
+        const char *state = group_state_name(g);
         const char *type = g->consumer ? "consumer" : "classic";
         if (!passes(in->states_filter, in->states_filter_count, state) ||
             !passes(in->types_filter, in->types_filter_count, type))
@@ -69,7 +69,7 @@ int16_t group_describe_classic(struct shard *s, struct shard_call *call,
     struct group *g = group_find(s, out->group_id);
     if (!g || g->consumer)
         return not_found(call, out->group_id, g ? "is not a classic group" : "not found");
-    out->group_state = slice_str(state_name(g));
+    out->group_state = slice_str(group_state_name(g));
     struct classic_group *c = g->classic;
     if (!c)
         return KE_NONE;
@@ -152,7 +152,7 @@ int16_t group_describe_consumer(struct shard *s, struct shard_call *call,
     if (!g || !g->consumer)
         return not_found(call, out->group_id, g ? "is not a consumer group" : "not found");
     struct consumer_group *c = g->consumer;
-    out->group_state = slice_str(state_name(g));
+    out->group_state = slice_str(group_state_name(g));
     out->group_epoch = c->epoch;
     out->assignment_epoch = c->target_epoch;
     out->assignor_name = slice_str(consumer_assignor(c)->name);

@@ -25,6 +25,7 @@ group_sources = files(
   'roster.c',
   'settings.c',
   'state.c',
+  'summary.c',
 )
 group_deps = [shard_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)

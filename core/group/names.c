@@ -3,7 +3,6 @@
 #include "core/group/names.h"
 
 #include <stdlib.h>
-#include <strings.h>
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
@@ -23,11 +22,6 @@ bool text_set(struct slice *text, struct slice value)
     if (!slice_is_null(value))
         *text = value.len > 0 ? slice_of(mem_dup(value.data, value.len), value.len) : SLICE_LIT("");
     return true;
-}
-
-bool text_equal_fold(struct slice text, const char *word)
-{
-    return text.data && text.len == strlen(word) && strncasecmp((const char *)text.data, word, text.len) == 0;
 }
 
 static int compare_names(const void *a, const void *b)

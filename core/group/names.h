@@ -8,7 +8,6 @@
 // Replaces an owned, nullable string with a copy of `value`. Returns whether it changed.
 bool text_set(struct slice *text, struct slice value);
 void text_free(struct slice *text);
-bool text_equal_fold(struct slice text, const char *word); // ignores ASCII case
 
 // Sorted, without duplicates, in one allocation. Zeroed, it is empty.
 struct name_set {

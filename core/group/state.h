@@ -56,6 +56,7 @@ static inline struct consumer_settings group_consumer_settings(const struct grou
 struct group *group_find(struct shard *s, struct slice id);
 struct group *group_find_or_add(struct shard *s, struct slice id);
 void group_free(struct group *g);
+const char *group_state_name(struct group *g);
 bool group_is_empty(const struct group *g); // has no members
 // Writes the tombstones of the group's membership and frees it. The offsets stay.
 void group_delete_membership(struct group *g);

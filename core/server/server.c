@@ -233,6 +233,7 @@ static void fill_broker(struct server *s)
     b->ops_data = s;
     b->pool_short = s->pool_short;
     b->pool_long = s->pool_long;
+    b->disk_stats = s->opts.disk_stats;
     b->settings = (struct broker_settings){.config = &c->values,
                                            .id = c->id,
                                            .cluster_id = s->cluster_id,

@@ -38,6 +38,8 @@ struct server_opts {
     void (*stopped)(void *data); // server_stop is over; any thread
     void (*restart)(void *data); // asks the owner to stop the server and create it again; may be NULL
     void *data;                  // first argument
+
+    struct disk_stats *disk_stats; // for each of config->log_dirs; may be NULL
 };
 
 int server_create(const struct server_opts *opts, struct server **out, struct errmsg *msg);

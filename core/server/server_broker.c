@@ -184,7 +184,7 @@ static void react_to_image(struct server *s, const struct image *image)
         broker_lifecycle_hurry(s->lifecycle);
 }
 
-static void learn_controllers(struct server *s, const struct image *image)
+void server_teach_controllers(struct controller_channel *channel, const struct image *image)
 {
     for (const struct image_controller *c = image_controller_next(image, NULL); c;
          c = image_controller_next(image, c)) {
@@ -193,12 +193,17 @@ static void learn_controllers(struct server *s, const struct image *image)
             continue;
         memcpy(e.host, c->endpoints[0].host.data, c->endpoints[0].host.len);
         e.port = c->endpoints[0].port;
-        controller_channel_learn(s->heartbeats, &e);
-        controller_channel_learn(s->forwards, &e);
-        controller_channel_learn(s->isr_changes, &e);
-        if (s->metadata)
-            controller_channel_learn(s->metadata, &e);
+        controller_channel_learn(channel, &e);
     }
+}
+
+static void learn_controllers(struct server *s, const struct image *image)
+{
+    server_teach_controllers(s->heartbeats, image);
+    server_teach_controllers(s->forwards, image);
+    server_teach_controllers(s->isr_changes, image);
+    if (s->metadata)
+        server_teach_controllers(s->metadata, image);
 }
 
 static void report_cordoned(struct server *s)

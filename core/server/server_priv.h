@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The assembly's state; private to server*.c.
+// The assembly's state; private to server*.c, except that core/monitor reads it.
 //
 // Threads: fields of the broker half belong to the broker loop, those of the controller half to the
 // controller loop; what is set before the loops begin to work is constant afterwards; atomics and the mailbox
@@ -155,6 +155,7 @@ void server_broker_follow(struct server *s, node_id active);     // on the broke
 void server_broker_image(struct server *s, struct image *image); // on the broker loop
 const struct broker_ops *server_broker_ops(void);
 broker_epoch server_previous_epoch(struct server *s); // of the last clean stop; -1 none
+void server_teach_controllers(struct controller_channel *channel, const struct image *image);
 // `found`: see controller_channel.h; its data is the server.
 struct controller_channel *server_open_channel(struct server *s, struct node_loop *loop, const char *name,
                                                uint32_t answer_ms, void (*found)(void *data, node_id active));

@@ -163,6 +163,7 @@ apply_pod_ordinal
 default_to_single_node
 drop_broker_address_of_controller
 default_listeners
+[ -z "${DEFAULT_HTTP_LISTENER:-}" ] || default http.listener "$DEFAULT_HTTP_LISTENER"
 has log.dir || default log.dirs "$(mounted_data_directory)"
 data_directories | while read -r dir; do check_directory "$dir"; done
 

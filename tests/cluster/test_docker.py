@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The image and the compose files on a real Docker engine. They use ports 9092 to 9095 of this machine."""
+"""The image and the compose files on a real Docker engine. They use ports 9092 to 9095 and 9404 to 9416 of this machine."""
 import json
 import os
 import shutil

@@ -4,34 +4,12 @@
 // A risk blocks if waiting can remove it. One that exists even in a healthy cluster (a single replica, a
 // single controller) is only reported, unless --strict is given; otherwise such a cluster could never be
 // restarted.
+#include "core/controller/restart_risk.h"
 #include "tools/kraft-admin/brokers.h"
 #include "tools/kraft-admin/inventory.h"
 #include "tools/kraft-admin/quorum.h"
 
-#define PARTITIONS_LISTED 128 // of each risk in JSON
-#define PARTITIONS_PRINTED 8  // and in text
-
-enum risk {
-    RISK_OFFLINE,
-    RISK_UNDER_MIN_ISR,
-    RISK_UNDER_MARGIN,
-    RISK_SINGLE_REPLICA,
-    RISK_NO_SPARE_REPLICA,
-    RISK_NONE
-};
-
-static const struct {
-    const char *name, *effect;
-    bool avoidable;
-} risks[RISK_NONE] = {
-    [RISK_OFFLINE] = {"offline", "would go offline: no other replica is in sync", true},
-    [RISK_UNDER_MIN_ISR] = {"under_min_isr", "would be below min.insync.replicas and reject acks=all", true},
-    [RISK_UNDER_MARGIN] = {"under_margin", "would have fewer spare in-sync replicas than --margin", true},
-    [RISK_SINGLE_REPLICA] = {"single_replica", "will be offline meanwhile: there is only one replica", false},
-    [RISK_NO_SPARE_REPLICA] = {"no_spare_replica",
-                               "will reject acks=all meanwhile: min.insync.replicas needs every replica",
-                               false},
-};
+#define PARTITIONS_PRINTED 8 // of each risk in text
 
 struct verdict {
     broker_id node;  // to be stopped
@@ -41,16 +19,11 @@ struct verdict {
     json_t *reasons; // found so far
 };
 
-static enum risk risk_of(const struct verdict *v, const struct inventory_partition *p)
+static enum restart_risk risk_of(const struct verdict *v, const struct inventory_partition *p)
 {
-    int32_t left = p->info->isr_count - 1, min_isr = inventory_min_isr(p);
     if (p->info->leader < 0 || !broker_list_has(BROKER_LIST(p->info, isr), v->node))
         return RISK_NONE;
-    if (left == 0)
-        return p->info->replicas_count == 1 ? RISK_SINGLE_REPLICA : RISK_OFFLINE;
-    if (left < min_isr)
-        return p->info->isr_count == p->info->replicas_count ? RISK_NO_SPARE_REPLICA : RISK_UNDER_MIN_ISR;
-    return left < min_isr + v->margin ? RISK_UNDER_MARGIN : RISK_NONE;
+    return restart_risk_of(p->info->replicas_count, p->info->isr_count, inventory_min_isr(p), v->margin);
 }
 
 static json_t *add_reason(struct verdict *v, const char *risk, bool avoidable, const char *message)
@@ -62,14 +35,15 @@ static json_t *add_reason(struct verdict *v, const char *risk, bool avoidable, c
     return reason;
 }
 
-static void check_partitions(struct admin *a, struct verdict *v, const struct inventory *inv, enum risk risk)
+static void check_partitions(struct admin *a, struct verdict *v, const struct inventory *inv,
+                             enum restart_risk risk)
 {
     json_t *names = json_array();
     const char *examples = "";
     int count = 0;
     for (const struct inventory_partition *p = inv->partitions; p < inv->partitions + inv->partitions_count;
          p++) {
-        if (risk_of(v, p) != risk || ++count > PARTITIONS_LISTED)
+        if (risk_of(v, p) != risk || ++count > RISK_PARTITIONS_LISTED)
             continue;
         const char *name =
             arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(p->topic->name), p->info->partition_index);
@@ -80,9 +54,10 @@ static void check_partitions(struct admin *a, struct verdict *v, const struct in
     }
     if (count > 0) {
         const char *message = arena_printf(&a->arena, "%d partition%s %s (%s)", count, count == 1 ? "" : "s",
-                                           risks[risk].effect, examples);
-        json_object_update_new(add_reason(v, risks[risk].name, risks[risk].avoidable, message),
-                               json_pack("{s:i, s:O}", "count", count, "partitions", names));
+                                           restart_risks[risk].effect, examples);
+        json_object_update_new(
+            add_reason(v, restart_risks[risk].name, restart_risks[risk].avoidable, message),
+            json_pack("{s:i, s:O}", "count", count, "partitions", names));
     }
     json_decref(names);
 }
@@ -129,7 +104,7 @@ int brokers_can_restart(struct admin *a)
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
-    for (enum risk risk = 0; risk < RISK_NONE; risk++)
+    for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
     (void)admin_print(a,
                       json_pack("{s:i, s:b, s:O, s:o}", "broker", v.node, "can_restart", !v.blocked,

@@ -23,6 +23,7 @@
 #include "storage/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/health.h"
+#include "tools/kraft-server/http.h"
 #include "tools/kraft-server/join.h"
 #include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
@@ -48,6 +49,7 @@ struct program {
     struct tls_provider *tls;     // certificates; NULL without TLS
     struct node *node;            // the world
     struct server *server;        // the assembly
+    struct http http;             // metrics, probes and console
     struct node_task reopen;      // of SIGHUP
     atomic_bool stopped;          // the server has stopped its work
     bool restart;                 // it asked to be started again
@@ -155,7 +157,8 @@ static int create(struct program *p, struct errmsg *msg)
     unsigned files = net_descriptors_max() / FILES_SHARE;
     files = files < OPEN_FILES_MAX ? files : OPEN_FILES_MAX;
     struct net_options net = {
-        .descriptors_kept = files + OTHER_FILES,
+        .descriptors_kept = files + OTHER_FILES + (c->http.host ? HTTP_FILES : 0),
+        .metrics = http_init(&p->http),
         .log = &p->loggers.sink,
         .frame_memory_bytes = c->frame_memory_bytes,
         .user_timeout_ms = LINK_DEAD_MS,
@@ -166,6 +169,8 @@ static int create(struct program *p, struct errmsg *msg)
         err = node_create(&net, &p->node, msg);
     if (err == 0)
         err = meta_dirs_complete(vfs_posix(), p->dirs, c->id, make_id, p->node, msg);
+    if (err == 0)
+        err = http_start(&p->http, p->node, c, &p->loggers, msg);
     if (err != 0)
         return err;
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);
@@ -184,6 +189,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .metadata_dir_id = directory_id(p->dirs, c->metadata_log_dir),
                             .disk_replaced = p->options.disk_replaced,
                             .lookup = net_lookup,
+                            .disk_stats = monitor_disk_stats(p->http.monitor),
                             .running = on_running,
                             .stopped = on_stopped,
                             .restart = on_restart,
@@ -205,12 +211,14 @@ static int run(struct program *p)
              p->config->is_controller ? "controller" : "", p->dirs->cluster_id);
     if (create(p, &msg) != 0) {
         log_error(&p->loggers.sink, "server", "cannot start", "reason=%s", msg.text);
+        http_stop(&p->http);
         if (p->server) { // what was opened is closed in order, so that the next start finds a clean stop
             node_shutdown(p->node, 0);
             server_free(p->server);
         }
         return fail(EXIT_FAILED, &msg);
     }
+    monitor_attach(p->http.monitor, p->server);
     mem_free(p->dirs);
     p->dirs = NULL;
     certificates_watch(p->tls, server_signal_loop(p->server));
@@ -224,9 +232,11 @@ static int run(struct program *p)
     p->restart = sig == 0;
     while (node_run_until_signal(p->node) == 0 && !atomic_exchange(&p->stopped, false))
         continue; // a restart was asked for meanwhile
+    http_stop(&p->http);
     node_shutdown(p->node, FLUSH_MS);
     server_free(p->server);
     certificates_free(p->tls);
+    http_fini(&p->http);
     log_info(&p->loggers.sink, "server", "stopped", "node=%d", p->config->id);
     return EXIT_OK;
 }

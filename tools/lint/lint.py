@@ -40,6 +40,7 @@ ROOMS = {
 # Each folder of core/server includes only those before it; the assembly at its top includes them all.
 SERVER = core('server/request', 'server/partition', 'server/link', 'server/active', 'server/coordinator', 'server/api', 'server')
 ROOMS.update((room, (['raft', 'storage'] + core(*ALL_CORE) + SERVER[:i], [])) for i, room in enumerate(SERVER))
+ROOMS['core/monitor'] = (['raft', 'storage'] + core(*ALL_CORE) + SERVER, ['jansson.h'])
 # one file's further right, with its reason
 EXTRA = {}
 

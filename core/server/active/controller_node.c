@@ -57,6 +57,7 @@ void controller_node_submit(struct controller_node *cn, struct controller_op *op
         op_fail(op, KE_NOT_CONTROLLER);
         return;
     }
+    op->submitted = node_now(cn->opts.loop);
     list_add_tail(&cn->queue, &op->link);
 }
 
@@ -192,6 +193,7 @@ static struct controller_batch *batch_create(struct controller_node *cn)
 {
     struct controller_batch *b = mem_zalloc(sizeof *b);
     b->node = cn;
+    b->created = node_now(cn->opts.loop);
     b->before = image_ref(cn->latest);
     b->base_offset = quorum_next_offset(cn->quorum);
     arena_init(&b->arena);
@@ -220,6 +222,8 @@ static void batch_done(void *data, int err, log_offset base_offset)
     list_remove(&b->link);
     cn->outstanding_bytes -= b->bytes;
     controller_audit_write(&b->ops, err == 0);
+    if (cn->stats && err == 0)
+        metric_record_owned(&cn->stats->commit_time, node_now(cn->opts.loop) - b->created, 1);
     if (b->confirms)
         cn->confirming = false;
     if (err == 0)
@@ -335,10 +339,20 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
     c.client_id = op->rq ? op->rq->client_id : SLICE_NULL;
     if (op->rq)
         c.mutations = quota_meter_mutations(op->rq, op->mutations);
+    mono_us began = cn->stats ? node_clock(cn->opts.node) : 0;
     op->type->decide(op, &c, records);
     if (op->rq)
         quota_meter_charge_mutations(op->rq, &c.mutations);
     op->mutations = c.mutations.spent;
+    if (cn->stats && op->submitted) {
+        metric_record_owned(&cn->stats->queue_time, began - op->submitted, 1);
+        metric_record_owned(&cn->stats->decide_time, node_clock(cn->opts.node) - began, 1);
+    }
+}
+
+void controller_node_count_in(struct controller_node *cn, struct controller_stats *stats)
+{
+    cn->stats = stats;
 }
 
 // An operation without records. One that must not be answered by a deposed leader waits for a batch that is

@@ -54,6 +54,7 @@ struct controller_op {
     bool committed;                        // set before `reply`: it was carried out (not failed)
     struct audit_line *audit;              // what its records change
     uint32_t audit_count;                  // lines
+    mono_us submitted;                     // for the metrics; 0 unknown
 };
 
 // One who fetches the metadata log without a vote (DescribeQuorum).
@@ -104,6 +105,8 @@ void controller_node_handle(struct request *rq, const struct controller_op_type 
 
 // Fills a decider's context on the committed image, for what does not go through the queue.
 void controller_node_context(struct controller_node *cn, struct arena *arena, struct controller *out);
+struct controller_stats;
+void controller_node_count_in(struct controller_node *cn, struct controller_stats *stats);
 struct quorum *controller_node_quorum(struct controller_node *cn);
 struct image *
 controller_node_image(struct controller_node *cn); // newest committed image; borrowed for this turn

@@ -81,9 +81,21 @@ static void resign(struct controller_node *cn)
              quorum_term(cn->quorum));
 }
 
+static void time_election(struct controller_stats *stats, node_id leader, mono_us now)
+{
+    if (leader < 0 && !stats->leaderless_since) {
+        stats->leaderless_since = now;
+    } else if (leader >= 0 && stats->leaderless_since) {
+        metric_record_owned(&stats->election_time, now - stats->leaderless_since, 1);
+        stats->leaderless_since = 0;
+    }
+}
+
 static void leadership_hook(void *data, bool active, node_id leader, leader_epoch term)
 {
     struct controller_node *cn = data;
+    if (cn->stats)
+        time_election(cn->stats, leader, node_now(cn->opts.loop));
     if (leader >= 0 && cn->opts.on_leader)
         cn->opts.on_leader(cn->opts.data, leader);
     if (!active) {

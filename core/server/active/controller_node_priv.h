@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_CONTROLLER_NODE_PRIV_H
 
 #include "core/server/active/controller_node.h"
+#include "core/server/active/controller_stats.h"
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
@@ -30,6 +31,7 @@ struct controller_batch {
     uint32_t count, cap;          // records, room
     size_t bytes;                 // about what it takes
     log_offset base_offset;       // of the first record
+    mono_us created;              // for the metrics
 };
 
 struct controller_node {
@@ -60,6 +62,7 @@ struct controller_node {
     struct broker_presence *presence;    // connections to the brokers; NULL once stopping
     struct node_timer gone_timer;        // looks at refused brokers again
     struct list waiters;                 // parked fetches
+    struct controller_stats *stats;      // NULL: nothing is counted
     log_offset high_watermark;           // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use

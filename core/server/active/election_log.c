@@ -34,6 +34,8 @@ void controller_node_log_elections(struct controller_node *cn, const struct imag
             continue;
         const struct kp_partition_change_record *r = &records->items[i].body.partition_change;
         const char *warning = warning_for(cn->latest, after, r);
+        if (warning && r->leader >= 0 && cn->stats)
+            metric_add_owned(&cn->stats->unclean_elections, 1);
         if (!warning || count++ >= LINES_MAX)
             continue;
         const struct image_topic *t = image_topic(after, r->topic_id);

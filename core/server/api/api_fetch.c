@@ -253,6 +253,7 @@ static void handle(struct request *rq)
         op->denied = true;
         op->replica = -1; // it must not get a follower's privileged session either
     }
+    rq->times.follower = op->replica >= 0;
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
     op->may_redirect = op->any_replica && nearest_replica_applies(b, in->rack_id);

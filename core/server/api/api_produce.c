@@ -22,6 +22,7 @@
 #include "core/server/partition/preload.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
+#include "core/server/partition/traffic.h"
 
 #define TOPIC_IDS_FROM 13  // version with topic ids instead of names
 #define EPOCH_BUMP_FROM 12 // version that implies transaction version 2
@@ -134,6 +135,9 @@ static void answer(struct produce_op *op)
         }
     }
     op->parts_count = 0;
+    if (rq->loop->stats != NULL) {
+        traffic_count_produce(rq, &op->out);
+    }
     if (op->acks == 0) {
         if (has_error(&op->out)) {
             request_close(rq);
@@ -244,6 +248,7 @@ static bool take_part(struct produce_op *op, struct produce_part *part)
     validate_produce((uint8_t *)(uintptr_t)records.data, records.len, &rules, plane->codecs, v);
     topic_rules_unref(topic);
     if (v->verdict != VALIDATE_OK) {
+        traffic_add(p, TRAFFIC_BYTES_REJECTED, (int64_t)records.len);
         bool one = records.len >= BATCH_HEADER_BYTES && batch_magic(records.data) == BATCH_MAGIC &&
                    batch_size(records.data) == records.len; // else the request itself is at fault
         refuse_batch(part->answer, (int16_t)error_map_validate(v->verdict), one ? log_start : -1);

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
 #include "core/server/request/login.h"
+#include "core/server/request/request_stats.h"
 
 #define FEATURES_FROM 3      // version with features
 #define FEATURES_MIN0_FROM 4 // version that may carry a lowest level of 0
@@ -126,6 +127,7 @@ static void handle(struct request *rq)
     out.error_code = judge(rq, in);
     if (out.error_code == KE_NONE) {
         login_note_versions(rq);
+        request_stats_connect(rq->conn, in->client_software_name, in->client_software_version);
         list_apis(rq, &out, false, slice_equal_str(in->client_software_name, "kraft-tools"));
         if (rq->version >= FEATURES_FROM) {
             list_features(rq, &out);

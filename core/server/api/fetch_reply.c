@@ -7,6 +7,8 @@
 #include "core/server/api/fetch_op.h"
 #include "core/server/api/leader_hints.h"
 #include "core/server/request/quota_meter.h"
+#include "core/server/partition/traffic.h"
+#include "core/server/request/request_stats.h"
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define HINTS_FROM 16                   // version with leader hints
@@ -75,6 +77,13 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
     }
     if (r->error == KE_NONE && fetch_slot_has_records(s)) {
         take_bytes(rq, r, a);
+        traffic_add(s->item->partition, op->replica >= 0 ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
+                    (int64_t)r->range.len);
+    }
+    if (rq->loop->stats != NULL) {
+        request_stats_error(rq, a->error_code);
+        traffic_add(s->item->partition, TRAFFIC_FETCHES, 1);
+        traffic_add(s->item->partition, TRAFFIC_FAILED_FETCHES, a->error_code != KE_NONE);
     }
 }
 

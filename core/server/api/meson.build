@@ -26,6 +26,7 @@ server_sources += files(
   'api_delete_records.c',
   'api_delete_topics.c',
   'api_describe_acls.c',
+  'api_describe_broker_stats.c',
   'api_describe_client_quotas.c',
   'api_describe_cluster.c',
   'api_describe_configs.c',

@@ -84,6 +84,17 @@ struct host *coordinator_find_host(struct coordinator_loop *l, partition_id inde
     return h && h->partition ? h : NULL;
 }
 
+struct node_loop *coordinator_loop_of(const struct coordinator *c, partition_id index)
+{
+    return c->loops[(unsigned)index % c->broker->loops_count].data->requests.loop;
+}
+
+struct shard *coordinator_peek(struct coordinator *c, partition_id index)
+{
+    struct host *h = coordinator_find_host(&c->loops[(unsigned)index % c->broker->loops_count], index);
+    return h ? h->shard : NULL;
+}
+
 static void follow_cb(struct node_task *t)
 {
     struct coordinator_loop *l = LIST_ENTRY(t, struct coordinator_loop, follow);

@@ -31,6 +31,10 @@ void coordinator_run_job(struct coordinator *c, struct node_job *job); // on the
 // Partitions of the coordinator's topic as the request sees them; 0 if it does not exist yet.
 int32_t coordinator_partitions(const struct coordinator *c, const struct request *rq);
 
+struct node_loop *coordinator_loop_of(const struct coordinator *c, partition_id index);
+// On that loop: the shard, for reading. It may have uncommitted changes. NULL if it is not loaded here.
+struct shard *coordinator_peek(struct coordinator *c, partition_id index);
+
 // One key of a request, such as a group.
 struct coordinator_item {
     partition_id partition; // of the coordinator's topic

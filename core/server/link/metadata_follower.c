@@ -38,6 +38,11 @@ static void apply_error(struct metadata_follower *mf, log_offset offset, const c
               why);
 }
 
+uint64_t metadata_follower_errors(const struct metadata_follower *mf)
+{
+    return mf->apply_errors;
+}
+
 static void replay_batch(struct metadata_follower *mf, struct image_builder *b, const uint8_t *batch,
                          struct arena *arena)
 {

@@ -53,6 +53,7 @@ struct metadata_follower_opts {
 // that cannot be kept aside).
 int metadata_follower_start(const struct metadata_follower_opts *opts, struct metadata_follower **out,
                             struct errmsg *msg);
+uint64_t metadata_follower_errors(const struct metadata_follower *mf); // records that did not replay
 // Stops fetching (its channel must be open still), closes the log. Blocks on the disk. Frees.
 int metadata_follower_stop(struct metadata_follower *mf, struct errmsg *msg);
 

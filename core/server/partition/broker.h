@@ -125,6 +125,10 @@ struct broker {
     _Atomic broker_epoch epoch;   // of our registration; -1 before. Written by the lifecycle, read anywhere
     struct node_task upkeep_task; // starts upkeep on the first data loop
     struct node_task stop_task;   // stops it; both can be posted at the same time
+
+    struct disk_stats *disk_stats; // for each log directory; may be NULL
+    struct node_pool *pool_stats;  // of DescribeBrokerStats; created on first use, under `image_lock`
+    atomic_int stats_collections;  // such requests in progress
 };
 #define BROKER_MAGIC 0x42524f4bu
 

@@ -12,9 +12,10 @@
 #define TOPIC_IDS_FROM 13 // fetch version that asks by topic id
 
 struct fetch_sessions {
-    struct mutex lock; // guards all that follows, and `in_use` and `closed` of the sessions
-    int32_t slots;     // most sessions
-    struct hmap by_id; // id -> session
+    struct mutex lock;         // guards all that follows, and `in_use` and `closed` of the sessions
+    int32_t slots;             // most sessions
+    struct hmap by_id;         // id -> session
+    _Atomic int64_t evictions; // for lack of slots
 };
 
 struct fetch_sessions *fetch_sessions_create(int32_t slots)
@@ -83,6 +84,11 @@ int32_t fetch_sessions_count(struct fetch_sessions *c)
     int32_t n = (int32_t)hmap_count(&c->by_id);
     mutex_unlock(&c->lock);
     return n;
+}
+
+int64_t fetch_sessions_evictions(const struct fetch_sessions *c)
+{
+    return c->evictions;
 }
 
 int32_t fetch_sessions_busy(struct fetch_sessions *c)
@@ -250,6 +256,7 @@ static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us
     s->size = hmap_count(&s->by_key);
     mutex_lock(&c->lock);
     struct fetch_session *victim = is_full(c) ? find_victim(c, s, now) : NULL;
+    c->evictions += victim != NULL;
     struct fetch_session *unused = victim != NULL ? evict(c, victim) : NULL;
     if (!is_full(c)) {
         int32_t id = (int32_t)(random & INT32_MAX);

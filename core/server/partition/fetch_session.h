@@ -80,5 +80,6 @@ void fetch_session_end(struct fetch_sessions *c, struct fetch_session *s, mono_u
 int32_t fetch_sessions_count(struct fetch_sessions *c);      // in slots
 int64_t fetch_sessions_partitions(struct fetch_sessions *c); // that these remember, all together
 int32_t fetch_sessions_busy(struct fetch_sessions *c);       // of them, with a fetch under way
+int64_t fetch_sessions_evictions(const struct fetch_sessions *c);
 
 #endif

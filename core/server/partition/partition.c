@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/traffic.h"
 
 struct partition *partition_new(struct replica_manager *m, struct uuid topic_id, partition_id index,
                                 broker_id self, struct partition_log *log, struct topic_rules *rules)
@@ -18,6 +19,7 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     mutex_init(&p->lock);
     mutex_init(&p->io_lock);
     p->manager = m;
+    p->traffic = m != NULL ? traffic_acquire(replica_manager_traffic(m), topic_id) : NULL;
     p->topic_id = topic_id;
     p->index = index;
     p->log = log;
@@ -54,6 +56,7 @@ void partition_unref(struct partition *p)
         plog_drop(p->log);
     }
     topic_rules_unref(p->rules);
+    traffic_release(p->traffic);
     partition_state_fini(&p->state);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
@@ -332,8 +335,15 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     mutex_lock(&p->lock);
     log_offset before = p->state.high_watermark;
     bool leads_on = p->state.role == REPLICA_LEADER && a->epoch - 1 == p->state.epoch;
+    int32_t isr_before = p->state.isr_count;
+    bool shrinking = p->state.isr_change == ISR_SHRINKING;
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->others_in_elr = a->others_in_elr;
+    if (p->state.role == REPLICA_LEADER && isr_before > 0) {
+        traffic_add(p, TRAFFIC_ISR_EXPANDS, p->state.isr_count - isr_before);
+        traffic_add(p, shrinking ? TRAFFIC_ISR_SHRINKS : TRAFFIC_ISR_REMOVALS,
+                    isr_before - p->state.isr_count);
+    }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
     }

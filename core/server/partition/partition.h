@@ -41,14 +41,16 @@ struct partition {
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
-    struct topic_rules *rules;    // one reference
-    struct partition_state state; // role, ISR, offsets
-    struct log_tail tail;         // as leader: uncommitted batches
-    struct list watches;          // partition_watch: parked fetches
-    struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
-    struct list flushes;          // partition_ack: appends that wait for the disk, by offset
-    struct list_node flush_link;  // in the flusher's list of partitions
-    struct log_move *move;        // to another log directory; NULL none. Owned by the log mover
+    struct topic_rules *rules;     // one reference
+    struct partition_state state;  // role, ISR, offsets
+    struct log_tail tail;          // as leader: uncommitted batches
+    struct list watches;           // partition_watch: parked fetches
+    struct list acks;              // partition_ack: appends that wait for the high watermark, by offset
+    struct list flushes;           // partition_ack: appends that wait for the disk, by offset
+    struct list_node flush_link;   // in the flusher's list of partitions
+    struct log_move *move;         // to another log directory; NULL none. Owned by the log mover
+    struct topic_traffic *traffic; // one reference; constant; NULL without a manager
+    int64_t follower_lag;          // offsets below the leader's high watermark after the last fetch
 };
 #define PARTITION_MAGIC 0x50415254u
 

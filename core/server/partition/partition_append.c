@@ -9,6 +9,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/traffic.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
 
@@ -54,6 +55,7 @@ static void write_out(struct stretch *s)
             s->written += s->entries[i]->size;
             s->entries[i]->flush_due = result.flush_due;
         }
+        traffic_add(p, TRAFFIC_APPENDS, s->count);
         if (p->manager != NULL && (p->state.others_count > 0 || p->tail.len > 0)) {
             log_tail_append(&p->tail, &p->manager->tails, s->bytes, s->count);
         }
@@ -201,6 +203,8 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
         write_out(&s);
         if (s.written > 0) {
             log_offset end = plog_end_offset(p->log);
+            traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
+            traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
             if (partition_state_appended(&p->state, end, now)) {
                 partition_high_watermark_moved_locked(p, s.has_marker ? 0 : s.written, wl);
             }

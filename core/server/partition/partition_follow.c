@@ -5,6 +5,7 @@
 
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/traffic.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)
@@ -60,6 +61,8 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
     if (s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark))
         p->lost_end = 0;
+    traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);
+    p->follower_lag = a->high_watermark > s->log_end ? a->high_watermark - s->log_end : 0;
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
     if (start > s->log_start && plog_advance_start(p->log, start, NULL) == 0) {
         (void)partition_state_log_start(s, start);

@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/disk_stats.h"
 
 #define SYNC_ALL_FROM                                                                                        \
     8 // as many dirty logs in one directory are cheaper to sync with one call for the file system
@@ -52,6 +53,13 @@ static bool is_offline(const struct partition *p)
     return p->log != NULL && log_dir_is_offline(plog_dir(p->log));
 }
 
+static void run_flush(struct partition *p, struct plog_flush *f)
+{
+    mono_us began = disk_stats_sync_begin(p->manager->broker);
+    (void)plog_flush_run(f, NULL);
+    disk_stats_sync_end(p->manager->broker, p->dir, began);
+}
+
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 {
     struct plog_flush f;
@@ -62,7 +70,7 @@ int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
     int err = !begun && is_offline(p) ? ERR_OFFLINE : 0;
     mutex_unlock(&p->lock);
     if (begun) {
-        (void)plog_flush_run(&f, NULL);
+        run_flush(p, &f);
         mutex_lock(&p->lock);
         err = plog_flush_end(&f, NULL);
         clean = p->log != NULL ? plog_recovery_point(p->log) : -1;
@@ -93,7 +101,11 @@ static void flush_together(struct replica_manager *m, struct flushing *all, unsi
         if (!replica_manager_dir_is_online(m, d)) {
             continue;
         }
+        mono_us began = disk_stats_sync_begin(m->broker);
         int err = log_dir_sync_all(m->dirs[d].dir, NULL);
+        if (err == 0) {
+            disk_stats_sync_end(m->broker, m->dirs[d].dir, began);
+        }
         for (unsigned i = 0; i < count; i++) {
             struct partition *p = all[i].p;
             if (!all[i].begun || plog_dir(all[i].f.log) != m->dirs[d].dir) {
@@ -102,7 +114,7 @@ static void flush_together(struct replica_manager *m, struct flushing *all, unsi
             if (err == 0) {
                 plog_flush_synced(&all[i].f);
             } else {
-                (void)plog_flush_run(&all[i].f, NULL);
+                run_flush(p, &all[i].f);
             }
             mutex_lock(&p->lock);
             int result = plog_flush_end(&all[i].f, NULL);

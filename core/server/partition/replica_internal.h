@@ -98,6 +98,7 @@ struct replica_manager {
 
     struct throttle throttles[THROTTLE_KINDS]; // of replication and moves
     struct log_mover *mover;                   // moves between log directories
+    struct traffic *traffic;                   // counters per topic
 };
 
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
 
@@ -13,6 +14,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
     m->broker = b;
+    m->traffic = traffic_create();
     m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
     mutex_init(&m->lock);
     mutex_init(&m->flush_lock);
@@ -99,6 +101,11 @@ void replica_manager_each(struct replica_manager *m, void (*each)(void *data, st
         partition_unref(all[i]);
     }
     mem_free(all);
+}
+
+struct traffic *replica_manager_traffic(const struct replica_manager *m)
+{
+    return m->traffic;
 }
 
 struct log_mover *replica_manager_mover(const struct replica_manager *m)
@@ -191,6 +198,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_fini(&m->throttles[i]);
     }
+    traffic_free(m->traffic);
     file_cache_free(m->files);
     mem_free(m);
     return first_error;

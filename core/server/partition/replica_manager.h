@@ -57,6 +57,7 @@ const char *replica_manager_dir_path(const struct replica_manager *m, unsigned i
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path);     // its index; -1 none
 
 struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind);
+struct traffic *replica_manager_traffic(const struct replica_manager *m);
 struct log_mover *replica_manager_mover(const struct replica_manager *m);
 
 #endif

@@ -4,6 +4,7 @@
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log_future.h"
+#include "core/server/partition/disk_stats.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum, not to us
 
@@ -75,7 +76,9 @@ static int open_entry(void *data, const struct log_dir_entry *e)
                                   .report = &report};
     struct partition_log *log = NULL;
     struct errmsg why = {""};
+    struct log_extent extent = disk_stats_extent(m->broker, o->dir, e->name);
     int err = plog_open(m->dirs[o->dir].dir, &args, &log, &why);
+    disk_stats_recovered(m->broker, o->dir, extent);
     log_config_unref(config);
     if (err != 0) {
         log_error(m->broker->log, "log", "log cannot be opened", "log=%s reason=%s", e->name, why.text);
@@ -134,6 +137,9 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     const struct broker_settings *s = &m->broker->settings;
     m->dirs_count = s->log_dirs_count;
     m->dirs = mem_calloc(m->dirs_count, sizeof *m->dirs);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        disk_stats_plan_recovery(m->broker, i);
+    }
     unsigned online = 0;
     int first_error = 0;
     for (unsigned i = 0; i < m->dirs_count; i++) {

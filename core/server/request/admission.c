@@ -43,6 +43,7 @@ struct admission {
     struct admission_listener *listeners;
     struct node_pool *lookups; // created for the first host name
     struct log_limit log_limit;
+    _Atomic int64_t refused[2]; // by max.connections.per.ip, and by rate
 
     struct mutex
         lock; // guards the rest, the listeners' scopes, the peers, and the tickets' pointers and links
@@ -346,11 +347,17 @@ void admission_enter(struct admission_listener *l, struct admission_ticket *t, s
     mutex_unlock(&a->lock);
     if (admitted)
         return;
+    a->refused[throttle_ms > 0]++;
     warn(a, "connection refused", "", throttle_ms > 0 ? "connection_creation_rate" : "max.connections.per.ip",
          host);
     node_conn_pause(conn);
     t->delay.fire = delay_over;
     node_timer_start(node_conn_loop(conn), &t->delay, (uint64_t)throttle_ms);
+}
+
+int64_t admission_refused(const struct admission *a, bool by_rate)
+{
+    return a ? a->refused[by_rate] : 0;
 }
 
 void admission_leave(struct admission_ticket *t)

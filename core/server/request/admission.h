@@ -47,5 +47,7 @@ uint32_t admission_delay(struct admission_listener *l, unsigned pending);
 void admission_enter(struct admission_listener *l, struct admission_ticket *t, struct node_conn *conn,
                      const char *host);
 void admission_leave(struct admission_ticket *t);
+// Connections closed by the rate or the count limit of their address. Any thread; accepts NULL.
+int64_t admission_refused(const struct admission *a, bool by_rate);
 
 #endif

@@ -6,4 +6,5 @@ server_sources += files(
   'login.c',
   'quota_meter.c',
   'request.c',
+  'request_stats.c',
 )

@@ -15,6 +15,7 @@
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
 #include "core/shard/shard.h"
+#include "core/server/request/request_stats.h"
 
 static struct request *take(struct request_loop *l)
 {
@@ -38,6 +39,9 @@ static void release(struct request *rq)
 {
     MUST(rq->magic == REQUEST_MAGIC);
     struct request_loop *l = rq->loop;
+    if (rq->times.began != 0) {
+        request_stats_end(rq);
+    }
     rq->magic = 0;
     if (rq->acls != NULL) {
         image_unref(rq->acls);
@@ -144,6 +148,8 @@ static void finish(struct request *rq)
     rq->answered = true;
     if (c->first == rq) {
         drain(c);
+    } else if (rq->times.began != 0) {
+        rq->times.queued = node_now(rq->loop->loop);
     }
 }
 
@@ -151,6 +157,9 @@ static void flush_dirty(struct node_hook *h)
 {
     struct request_loop *l =
         (struct request_loop *)(void *)((char *)h - offsetof(struct request_loop, turn_end));
+    if (l->stats != NULL) {
+        request_stats_flush(l);
+    }
     while (l->dirty != NULL) {
         struct request_conn *c = l->dirty;
         l->dirty = c->next_dirty;
@@ -337,6 +346,9 @@ static request_handler *find_handler(struct request *rq)
         rq->unsupported_version = true; // the client does not know yet what we speak: tell it
         rq->version = 0;
     }
+    if (rq->loop->stats != NULL && !rq->suspended) {
+        request_stats_begin(rq);
+    }
     return handle;
 }
 
@@ -507,6 +519,7 @@ static void closed_cb(struct node_conn *conn, int reason)
     node_timer_stop(node_conn_loop(conn), &c->throttle);
     quota_meter_free(c->meter);
     admission_leave(&c->ticket);
+    request_stats_disconnect(c);
     struct request *rq = c->first;
     c->first = c->last = NULL;
     c->conn = NULL;
@@ -595,6 +608,7 @@ int request_accept(struct node_conn *conn, void *data)
         login_open(c);
     }
     rope_init(&c->out);
+    request_stats_connect(c, SLICE_NULL, SLICE_NULL);
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &request_conn_ops);
     if (l->admission != NULL) {

@@ -100,6 +100,8 @@ struct request_loop {
     unsigned free_count;        // number of them
     struct request_conn *dirty; // connections with replies to send at the end of the turn
 
+    struct request_stats *stats; // set by the monitor; NULL: nothing is counted
+
     // Set by the broker on its data loops; NULL on the controller's loop.
     const struct image *const *image;                // the image of this turn
     void (*flush_appends)(struct broker_loop *data); // writes the appends collected in this turn
@@ -117,6 +119,13 @@ int request_accept(struct node_conn *c, void *data);
 void request_hand_on(struct node_conn *c);
 // Who is behind an accepted connection; valid until request_hand_on. NULL if it has yet to log in.
 const struct request_context *request_conn_context(struct node_conn *c);
+
+// For request_stats.h.
+struct request_times {
+    mono_us began;  // 0: the request is not counted
+    mono_us queued; // since when its response waits for earlier ones; 0: it does not
+    bool follower;  // a replica's fetch
+};
 
 struct request {
     uint32_t magic;                // REQUEST_MAGIC while in use
@@ -138,6 +147,7 @@ struct request {
     void (*cancel)(struct request *rq); // the connection is gone; see above. Set by the handler, may be NULL
     // If the handler sets it, the connection is not paused, and it is called when the next request arrives.
     void (*interrupt)(struct request *rq);
+    struct request_times times;
 
     struct request_conn *conn; // connection; NULL once it is gone, and for embedded requests
     struct request *next;      // next younger request of the connection, or the pool's list
@@ -177,7 +187,14 @@ bool request_has_room(struct request *rq, size_t count, size_t each);
 // Encodes the message as the reply and finishes the request.
 //   REQUEST_REPLY(rq, metadata_response, &out);
 #define REQUEST_REPLY(rq, message, out_message)                                                              \
-    request_reply_end((rq), kp_##message##_encode((out_message), request_reply_begin(rq), (rq)->version))
+    ({                                                                                                       \
+        const struct kp_##message *message_out = (out_message);                                              \
+        if ((rq)->loop->stats && (rq)->api_key != KP_API_PRODUCE)                                            \
+            request_count_errors((rq), &kp_##message##_type, message_out);                                   \
+        request_reply_end((rq), kp_##message##_encode(message_out, request_reply_begin(rq), (rq)->version)); \
+    })
+// Counts a response's error codes; needs rq->loop->stats. Produce has a faster way (traffic.h).
+void request_count_errors(struct request *rq, const struct kp_message_type *type, const void *response);
 
 // The same in two steps, for replies that are written by hand: the rope has length and header written; append
 // the body. Nothing else may be answered on this connection in between. `err` is the encoder's; not 0 closes

@@ -26,6 +26,7 @@ struct request_conn {
     struct quota_meter *meter;               // NULL while the cluster has no quotas
     struct admission_ticket ticket;          // counts towards the connection limits
     struct request_watch *watches;           // told when the connection is gone
+    struct client_software *software;        // where it is counted; may be NULL
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
     bool has_spoken;                         // a frame has arrived, so the TLS handshake is over
     bool dirty;                              // in the loop's list

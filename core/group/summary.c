@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copies groups into a DescribeBrokerStats response.
+#include "core/group/summary.h"
+
+#include "core/base/hash.h"
+#include "core/group/classic.h"
+#include "core/group/consumer.h"
+#include "core/group/offsets.h"
+
+#define NAME_BYTES_MAX 256 // ids can have 32 KiB, and a metric label is repeated for every partition
+
+typedef struct kp_describe_broker_stats_response_group group_row;
+
+// Bounded UTF-8 without NUL. A name that had to be changed ends in a hash, so different ids stay different.
+static struct slice printable(struct arena *arena, struct slice id)
+{
+    if (id.len == 0 || (id.len <= NAME_BYTES_MAX && slice_is_utf8(id) && !memchr(id.data, 0, id.len)))
+        return arena_dup_slice(arena, id);
+    struct slice start = slice_of(id.data, id.len < NAME_BYTES_MAX ? id.len : NAME_BYTES_MAX);
+    while (!slice_is_utf8(start))
+        start.len--;
+    return slice_str(arena_printf(arena, SLICE_FMT "...%016llx", SLICE_ARG(start),
+                                  (unsigned long long)hash_bytes(id.data, id.len)));
+}
+
+static void list_members(struct roster *roster, struct group_summary *s, group_row *row)
+{
+    row->size = roster_count(roster);
+    if (row->size > s->members_left)
+        return;
+    s->members_left -= row->size;
+    row->members = ARENA_ARRAY(s->arena, row->members, row->size);
+    LIST_FOR_EACH(it, &roster->members)
+    {
+        const struct member *m = LIST_ENTRY(it, struct member, link);
+        row->members[row->members_count++] = (struct kp_describe_broker_stats_response_member){
+            .name = printable(s->arena, m->id),
+            .client_id = printable(s->arena, m->client_id),
+            .client_host = printable(s->arena, m->client_host)};
+    }
+}
+
+// Lists all offsets of the group or none, so that sums over them are right.
+static void list_offsets(const struct group *g, struct group_summary *s, group_row *row)
+{
+    int32_t count = 0;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));)
+        count += ((const struct topic_offsets *)slot->value)->count;
+    row->partial = count > s->offsets_left;
+    if (row->partial) {
+        s->out->offsets_left_out += count;
+        return;
+    }
+    s->offsets_left -= count;
+    row->offsets = ARENA_ARRAY(s->arena, row->offsets, count);
+    at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *t = slot->value;
+        const struct image_topic *topic = image_topic_named(g->shard->image, t->name);
+        for (int32_t i = 0; topic && i < t->count; i++)
+            row->offsets[row->offsets_count++] =
+                (struct kp_describe_broker_stats_response_position){.topic_id = topic_id(topic),
+                                                                    .partition_index = t->items[i].partition,
+                                                                    .offset = t->items[i].offset};
+    }
+}
+
+static void reserve(struct group_summary *s, size_t more)
+{
+    size_t used = (size_t)s->out->groups_count;
+    if (used + more <= s->capacity)
+        return;
+    s->capacity = 2 * (used + more);
+    group_row *rows = arena_alloc(s->arena, s->capacity * sizeof *rows);
+    if (used > 0)
+        memcpy(rows, s->out->groups, used * sizeof *rows);
+    s->out->groups = rows;
+}
+
+void group_summarize(struct shard *s, struct group_summary *summary)
+{
+    const struct hmap *groups = &group_shard_of(s)->groups;
+    reserve(summary, hmap_count(groups));
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
+        struct group *g = slot->value;
+        group_row *row = &summary->out->groups[summary->out->groups_count++];
+        *row = (group_row){.name = printable(summary->arena, g->id),
+                           .state = slice_str(group_state_name(g)),
+                           .protocol = slice_str(g->consumer ? "consumer" : "classic")};
+        if (g->consumer || g->classic)
+            list_members(g->consumer ? &g->consumer->roster : &g->classic->roster, summary, row);
+        list_offsets(g, summary, row);
+    }
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists a shard's groups with their members and offsets, for monitoring.
+#ifndef KRAFT_GROUP_SUMMARY_H
+#define KRAFT_GROUP_SUMMARY_H
+
+#include "core/protocol/gen/describe_broker_stats_response.h"
+#include "core/shard/shard.h"
+
+struct group_summary {
+    struct kp_describe_broker_stats_response *out; // groups and offsets_left_out are filled
+    struct arena *arena;                           // holds them
+    size_t capacity;                               // of out->groups
+    int32_t offsets_left, members_left;            // how many more may be listed
+};
+
+void group_summarize(struct shard *s, struct group_summary *summary); // changes nothing in the shard
+
+#endif

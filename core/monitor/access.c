@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Who may use the listener: the Host check against DNS rebinding, and the console's token.
+#include <strings.h>
+
+#include "core/base/base64.h"
+#include "core/config/check.h"
+#include "core/monitor/monitor_priv.h"
+#include "core/monitor/reply.h"
+
+#define CREDENTIALS_BYTES_MAX (4 * HTTP_TOKEN_BYTES_MAX) // user name and token, in base64
+
+static bool same_name(struct slice a, struct slice b)
+{
+    return a.len > 0 && a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
+}
+
+// A foreign web page can point its own name at this listener, but it cannot forge the Host header.
+static bool host_is_ours(const struct server_config *c, const char *header)
+{
+    if (!header || header[0] == '[')
+        return true;
+    struct slice host = slice_of(header, strcspn(header, ":"));
+    bool ours = strspn(header, "0123456789.") == host.len || text_equal_fold(host, "localhost") ||
+                same_name(host, slice_str(c->http.host)) || same_name(host, c->controller_advertised.host);
+    for (uint32_t i = 0; i < c->advertised_count; i++)
+        ours = ours || same_name(host, c->advertised[i].host);
+    for (struct slice list = c->http.hosts, name; config_list_next(&list, &name);)
+        ours = ours || same_name(host, name);
+    return ours;
+}
+
+// The time depends only on the length of the guess.
+static bool same_secret(struct slice secret, struct slice guess)
+{
+    volatile size_t difference = secret.len ^ guess.len;
+    for (size_t i = 0; i < guess.len; i++)
+        difference |= guess.data[i] ^ secret.data[i % secret.len];
+    return difference == 0;
+}
+
+static bool has_token(struct slice token, const char *header)
+{
+    uint8_t decoded[BASE64_DECODED_BYTES(CREDENTIALS_BYTES_MAX)];
+    size_t len = 0;
+    if (!header || strlen(header) > CREDENTIALS_BYTES_MAX)
+        return false;
+    if (strncasecmp(header, "Bearer ", 7) == 0)
+        return same_secret(token, slice_str(header + 7));
+    if (strncasecmp(header, "Basic ", 6) != 0 ||
+        !base64_decode(BASE64_STANDARD, slice_str(header + 6), decoded, &len))
+        return false;
+    const uint8_t *colon = memchr(decoded, ':', len);
+    return colon && same_secret(token, slice_of(colon + 1, len - (size_t)(colon + 1 - decoded)));
+}
+
+bool access_check(const struct server_config *config, struct http_call *call, bool console)
+{
+    const struct http_config *c = &config->http;
+    if ((console || c->loopback) && !host_is_ours(config, call->host))
+        reply_text(call, 421,
+                   "This host name is not known. Use an IP address, or add the name to kraft.http.hosts.\n");
+    else if (console && c->console == CONSOLE_OFF)
+        reply_text(call, 403, "The console is turned off by kraft.http.console.\n");
+    else if (console && c->token.len > 0 && !has_token(c->token, call->authorization))
+        reply_text(call, 401, "Log in with any user name and kraft.http.token as the password.\n");
+    else if (console && c->token.len == 0 && c->console == CONSOLE_AUTO && !c->loopback)
+        reply_text(
+            call, 403,
+            "The console is locked because other machines may reach this listener. Set kraft.http.token, or "
+            "kraft.http.console=open (KRAFT_HTTP_TOKEN or KRAFT_HTTP_CONSOLE in a container).\n");
+    else
+        return true;
+    return false;
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster's problems in words, each with the table that shows it and the command to run next.
+#include "core/monitor/view.h"
+
+enum problem {
+    LOADING,
+    NO_CONTROLLER,
+    PARTITIONS_OFFLINE,
+    PARTITIONS_UNDER_MIN,
+    DISKS_OFFLINE,
+    DISKS_FULL,
+    BROKERS_DOWN,
+    BROKERS_SILENT,
+    VOTERS_BEHIND,
+    PARTITIONS_UNDER,
+    DISKS_LOW,
+    PROBLEMS
+};
+#define LAST_CRITICAL DISKS_FULL
+
+static const struct {
+    const char *one;  // may have %lld for a node's id
+    const char *many; // has %lld for the count
+    const char *table, *command;
+} problems[PROBLEMS] = {
+    [LOADING] = {"This node is loading its logs", NULL, "brokers", NULL},
+    [NO_CONTROLLER] = {"No active controller: this is the last known state", NULL, "quorum",
+                       "kraft-admin quorum describe"},
+    [PARTITIONS_OFFLINE] = {"1 partition is offline", "%lld partitions are offline", "partitions",
+                            "kraft-admin topics describe --unhealthy"},
+    [PARTITIONS_UNDER_MIN] = {"1 partition has too few in-sync replicas for acks=all",
+                              "%lld partitions have too few in-sync replicas for acks=all", "partitions",
+                              "kraft-admin topics describe --unhealthy"},
+    [DISKS_OFFLINE] = {"A disk of broker %lld has failed", "%lld disks have failed", "disks",
+                       "kraft-admin log-dirs"},
+    [DISKS_FULL] = {"A disk of broker %lld is full", "%lld disks are full", "disks", "kraft-admin log-dirs"},
+    [BROKERS_DOWN] = {"Broker %lld is down", "%lld brokers are down", "brokers", "kraft-admin brokers list"},
+    [BROKERS_SILENT] = {"Broker %lld does not answer", "%lld brokers do not answer", "brokers",
+                        "kraft-admin brokers list"},
+    [VOTERS_BEHIND] = {"Controller %lld is down or behind", "%lld controllers are down or behind", "quorum",
+                       "kraft-admin quorum describe"},
+    [PARTITIONS_UNDER] = {"1 partition is under-replicated", "%lld partitions are under-replicated",
+                          "partitions", "kraft-admin topics describe --unhealthy"},
+    [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
+                   "kraft-admin log-dirs"},
+};
+
+struct finding {
+    long long count, node;
+};
+
+static void note(struct finding *f, bool applies, node_id node)
+{
+    if (applies)
+        *f = (struct finding){f->count + 1, node};
+}
+
+static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
+{
+    const struct quorum_query *q = &v->round->quorum;
+    note(&found[v->monitor->server ? NO_CONTROLLER : LOADING], !q->state, -1);
+    for (int32_t i = 0; q->state && i < q->state->current_voters_count; i++) {
+        const quorum_replica *voter = &q->state->current_voters[i];
+        note(&found[VOTERS_BEHIND], voter->last_caught_up_timestamp < q->leader_time - VOTER_BEHIND_MS,
+             voter->replica_id);
+    }
+    for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
+        const struct report *r = round_report(v->round, b->id);
+        note(&found[BROKERS_DOWN], b->fenced, b->id);
+        note(&found[BROKERS_SILENT], view_is_unreachable(v, b), b->id);
+        for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
+            note(&found[DISKS_OFFLINE], r->stats.dirs[i].state == DISK_OFFLINE, b->id);
+            note(&found[DISKS_FULL], r->stats.dirs[i].state == DISK_FULL, b->id);
+            note(&found[DISKS_LOW], r->stats.dirs[i].state == DISK_LOW, b->id);
+        }
+    }
+}
+
+json_t *health_problems(const struct view *v)
+{
+    struct finding found[PROBLEMS] = {[PARTITIONS_OFFLINE].count = v->partitions[OFFLINE],
+                                      [PARTITIONS_UNDER_MIN].count = v->partitions[UNDER_MIN_ISR],
+                                      [PARTITIONS_UNDER].count = v->partitions[UNDER_REPLICATED]};
+    examine_nodes(v, found);
+    json_t *list = json_array();
+    for (int i = 0; i < PROBLEMS; i++) {
+        if (found[i].count == 0)
+            continue;
+        json_t *message = found[i].count == 1 ? json_sprintf(problems[i].one, found[i].node)
+                                              : json_sprintf(problems[i].many, found[i].count);
+        json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s?}", "severity",
+                                              i <= LAST_CRITICAL ? "critical" : "warning", "message", message,
+                                              "table", problems[i].table, "command", problems[i].command));
+    }
+    return list;
+}

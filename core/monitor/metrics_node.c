@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+// /metrics, and its part about the process, the disks and the state of the node.
+#include "core/base/chunk.h"
+#include "core/monitor/exposition.h"
+#include "core/monitor/reply.h"
+#include "core/monitor/restart_check.h"
+#include "core/security/tls_provider.h"
+#include "core/server/partition/replica_manager.h"
+
+static void write_process(struct exposition *e)
+{
+    static const char *const levels[] = {"error", "warn", "info", "debug"};
+    const struct monitor *m = e->monitor;
+    struct process_usage u = m->opts.process_usage();
+    struct chunk_stats buffers;
+    chunk_stats(&buffers);
+    exposition_family(e, "kraft_build_info", "The running version.");
+    exposition_sample(
+        e, exposition_label(e, LABEL(e, "version", KRAFT_VERSION), "commit", slice_str(build_commit)), 1);
+    exposition_single_real(e, "process_start_time_seconds", (double)m->started / 1000,
+                           "When the node started.");
+    exposition_single_real(e, "process_cpu_seconds_total", (double)u.cpu_us / SECOND_US,
+                           "User and system time.");
+    exposition_single(e, "process_resident_memory_bytes", u.resident_bytes, "Resident memory.");
+    exposition_single(e, "process_virtual_memory_bytes", u.virtual_bytes, "Virtual memory.");
+    exposition_single(e, "process_open_fds", u.open_files, "Open file descriptors.");
+    exposition_single(e, "process_max_fds", u.open_files_max, "Limit of file descriptors.");
+    exposition_single(e, "kafka_server_kafkaserver_linux_disk_read_bytes", u.read_bytes,
+                      "Bytes read from storage.");
+    exposition_single(e, "kafka_server_kafkaserver_linux_disk_write_bytes", u.written_bytes,
+                      "Bytes written to storage.");
+    exposition_family(e, "kraft_memory_bytes",
+                      "Resident memory for code and data, and the I/O buffers among the data.");
+    exposition_sample(e, LABEL(e, "use", "code"), u.resident_bytes - u.anonymous_bytes);
+    exposition_sample(e, LABEL(e, "use", "data"), u.anonymous_bytes);
+    exposition_sample(e, LABEL(e, "use", "buffers"), (int64_t)buffers.used_bytes);
+    exposition_family(e, "kraft_log_lines_total", "Lines written to the node's log.");
+    for (size_t i = 0; i < COUNT_OF(levels); i++)
+        exposition_sample(e, LABEL(e, "level", levels[i]), m->opts.loggers->lines[i]);
+}
+
+static void registered_cb(void *data, const struct metric_def *def, const char *labels, int64_t number,
+                          const struct metric_histogram *h)
+{
+    struct exposition *e = data;
+    const char *name = arena_printf(&e->arena, "kraft_%s", def->name);
+    if (def->kind == METRIC_HISTOGRAM)
+        return;
+    if (strcmp(def->name, "net_connections_refused_total") == 0) {
+        e->refused_for_descriptors = number;
+        return;
+    }
+    if (!slice_equal_str(e->name, name))
+        exposition_family(e, name, def->help);
+    exposition_sample(e, *labels ? slice_str(arena_printf(&e->arena, "{%s}", labels)) : NO_LABELS, number);
+}
+
+static void write_network(struct exposition *e)
+{
+    metrics_each(e->monitor->opts.registry, registered_cb, e);
+    exposition_family(e, "kraft_connections_refused_total",
+                      "Connections that were closed right after the accept.");
+    exposition_sample(e, LABEL(e, "reason", "descriptors"), e->refused_for_descriptors);
+    const struct server *s = e->monitor->server;
+    for (int by_rate = 0; s && by_rate < 2; by_rate++)
+        exposition_sample(e, LABEL(e, "reason", by_rate ? "ip_rate" : "ip_limit"),
+                          admission_refused(s->broker_quotas.admission, by_rate) +
+                              admission_refused(s->controller_quotas.admission, by_rate));
+}
+
+static void write_recovery(struct exposition *e)
+{
+    const struct monitor *m = e->monitor;
+    int64_t bytes = 0;
+    for (int segments = 0; segments < 2; segments++) {
+        exposition_family(e,
+                          segments ? "kafka_log_logmanager_remainingsegmentstorecover"
+                                   : "kafka_log_logmanager_remaininglogstorecover",
+                          "Left to check after an unclean stop.");
+        for (uint32_t i = 0; i < m->config->log_dirs_count; i++) {
+            struct slice dir = LABEL(e, "dir", m->config->log_dirs[i]);
+            int64_t left = segments ? m->disks[i].segments_left : m->disks[i].logs_left;
+            exposition_sample(e, segments ? exposition_number_label(e, dir, "threadnum", 0) : dir,
+                              m->server ? 0 : left);
+        }
+    }
+    for (uint32_t i = 0; !m->server && i < m->config->log_dirs_count; i++)
+        bytes += m->disks[i].bytes_left;
+    exposition_single(e, "kraft_recovery_remaining_bytes", bytes, "Size of the logs that are left to check.");
+    exposition_single(e, "kafka_server_kafkaserver_brokerstate", probe_broker_state(m),
+                      "1 starting, 2 recovery, 3 running, 6 controlled shutdown, 7 shutting down.");
+}
+
+static void write_disk_space(struct exposition *e, const stats_response *own)
+{
+    exposition_family(e, "kraft_disk_state",
+                      "0 fine, 1 less than a tenth is free, 2 refusing writes, 3 offline.");
+    for (int32_t i = 0; i < own->dirs_count; i++)
+        exposition_sample(e, exposition_label(e, NO_LABELS, "dir", own->dirs[i].path), own->dirs[i].state);
+    for (int total = 0; total < 2; total++) {
+        exposition_family(e, total ? "kraft_log_dir_total_bytes" : "kraft_log_dir_free_bytes",
+                          "Space on the directory's file system.");
+        for (const dir_stats *d = own->dirs; d < own->dirs + own->dirs_count; d++)
+            if (d->total_bytes >= 0)
+                exposition_sample(e, exposition_label(e, NO_LABELS, "dir", d->path),
+                                  total ? d->total_bytes : d->free_bytes);
+    }
+}
+
+static void write_disks(struct exposition *e)
+{
+    const struct monitor *m = e->monitor;
+    const struct replica_manager *replicas = m->broker->replicas;
+    const struct report *own = round_report(m->survey.latest, m->config->id);
+    struct durations all = {0};
+    int64_t offline = 0;
+    exposition_histogram_family(e, "kraft_fsync_duration_seconds", "Time to flush logs to disk.");
+    for (unsigned i = 0; i < replica_manager_dirs(replicas); i++) {
+        struct durations one = {0};
+        durations_add(&one, &m->disks[i].syncs);
+        durations_add(&all, &m->disks[i].syncs);
+        exposition_histogram(e, LABEL(e, "dir", replica_manager_dir_path(replicas, i)), &one, 1);
+        offline += !replica_manager_dir_is_online(replicas, i);
+    }
+    exposition_timer(e, "kafka_log_logflushstats_logflushrateandtimems", m->disks, &all,
+                     "Time to flush logs to disk.");
+    exposition_single(e, "kafka_log_logmanager_offlinelogdirectorycount", offline, "Failed log directories.");
+    if (own && own->answered)
+        write_disk_space(e, &own->stats);
+}
+
+static void write_restart_blockers(struct exposition *e)
+{
+    struct restart_blockers b = restart_check_estimate(e->monitor, e->monitor->config->id);
+    exposition_family(e, "kraft_restart_blockers",
+                      "Partitions (or 1 for the quorum) that keep this node from restarting safely.");
+    exposition_sample(e, LABEL(e, "risk", "quorum"), b.quorum);
+    for (int risk = RISK_OFFLINE; risk <= RISK_UNDER_MIN_ISR; risk++)
+        exposition_sample(e, LABEL(e, "risk", restart_risks[risk].name), b.partitions[risk]);
+}
+
+static void write_certificates(struct exposition *e, struct tls_provider *tls)
+{
+    struct tls_status s;
+    exposition_family(e, "kraft_tls_certificate_expiry_timestamp_seconds",
+                      "When the listener's certificate expires.");
+    for (unsigned i = 0; tls->status(tls, i, &s); i++)
+        if (s.expires > 0)
+            exposition_sample(e, LABEL(e, "listener", s.listener), s.expires / 1000);
+    exposition_family(e, "kraft_tls_reload_failed",
+                      "1 if the latest key store was refused and an older one is in use.");
+    for (unsigned i = 0; tls->status(tls, i, &s); i++)
+        exposition_sample(e, LABEL(e, "listener", s.listener), s.refused);
+}
+
+void metrics_serve(struct monitor *m, struct http_call *call)
+{
+    struct exposition e = {.monitor = m, .out = &call->body};
+    arena_init(&e.arena);
+    write_process(&e);
+    write_network(&e);
+    if (m->config->is_broker)
+        write_recovery(&e);
+    if (m->server) {
+        write_restart_blockers(&e);
+        metrics_requests(&e);
+        metrics_quorum(&e);
+        metrics_replicas(&e);
+    }
+    if (m->server && m->server->opts.tls)
+        write_certificates(&e, m->server->opts.tls);
+    if (m->broker) {
+        write_disks(&e);
+        metrics_groups(&e);
+    }
+    exposition_family(&e, "kraft_metrics_series_left_out",
+                      "Partitions and committed offsets that the kraft.metrics settings exclude.");
+    exposition_sample(&e, LABEL(&e, "kind", "partition"), e.partitions_left_out);
+    exposition_sample(&e, LABEL(&e, "kind", "group_offset"), e.offsets_left_out);
+    exposition_end(&e);
+    arena_fini(&e.arena);
+    call->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    reply_text(call, 200, "");
+}

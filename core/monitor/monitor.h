@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Answers the HTTP listener's requests: metrics, health probes, the console and its API.
+//
+// The monitor has a loop of its own, which never waits for a disk or a peer. It learns about the other loops
+// through loop_watch.h and about the other nodes through survey.h. The server does not depend on it.
+#ifndef KRAFT_MONITOR_MONITOR_H
+#define KRAFT_MONITOR_MONITOR_H
+
+#include "core/base/http_call.h"
+#include "core/base/loggers.h"
+#include "core/base/metrics.h"
+#include "core/config/server_config.h"
+#include "core/server/server.h"
+
+struct monitor;
+
+struct process_usage {
+    int64_t cpu_us;
+    int64_t resident_bytes, anonymous_bytes, virtual_bytes;
+    int64_t read_bytes, written_bytes; // from and to storage
+    int64_t open_files, open_files_max;
+};
+
+struct monitor_opts {
+    struct node *node;
+    const struct server_config *config;
+    struct loggers *loggers;
+    struct metrics *registry; // its counters and gauges are exported as kraft_NAME
+    struct process_usage (*process_usage)(void);
+    uint64_t (*thread_cpu_us)(void); // of the calling thread
+};
+
+int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct errmsg *msg);
+void monitor_handle(void *monitor, struct http_call *call); // any thread; always replies, within seconds
+
+// These accept NULL.
+struct disk_stats *monitor_disk_stats(struct monitor *m); // for server_opts
+void monitor_attach(struct monitor *m, struct server *s); // after server_start
+void monitor_stop(struct monitor *m);                     // before node_shutdown
+void monitor_free(struct monitor *m);                     // after server_free
+
+#endif

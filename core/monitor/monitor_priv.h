@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// The monitor's state and the entry points of its parts. All of it belongs to the monitor's loop.
+#ifndef KRAFT_MONITOR_MONITOR_PRIV_H
+#define KRAFT_MONITOR_MONITOR_PRIV_H
+
+#include "core/monitor/loop_watch.h"
+#include "core/monitor/monitor.h"
+#include "core/monitor/survey.h"
+#include "core/server/partition/disk_stats.h"
+#include "core/server/server_priv.h"
+
+#define SECOND_US 1000000ull
+#define COUNT_OF(array) (sizeof(array) / sizeof *(array))
+
+struct monitor {
+    struct monitor_opts opts;
+    const struct server_config *config;
+    struct node_loop *loop;
+    struct server *server; // NULL during recovery
+    struct broker *broker; // NULL then, and without the role
+    time_ms started;
+    bool stopped;
+    struct node_timer tick;
+
+    struct disk_stats *disks;   // for each log directory
+    struct loop_watch *watches; // the data loops, then the two below
+    unsigned watches_count;
+    struct loop_watch *broker_watch, *controller_watch; // NULL without the role
+    struct controller_stats controller_stats;
+
+    const struct image *image; // the newest; one reference
+    mono_us image_changed;
+    int32_t min_isr;        // of topics that do not set their own
+    log_offset committed;   // an offset that the quorum is known to have committed ...
+    mono_us committed_seen; // ... since then. It moves on when `image` reaches it
+
+    struct controller_channel *controllers;
+    struct survey survey;
+    struct view *view;          // cached for the console; may be NULL
+    struct list waiting;        // API calls that wait for a detailed survey
+    struct list restart_checks; // in progress
+
+    struct pattern *partition_topics; // kraft.metrics.partition.topics
+    struct hmap windows;              // see exposition_recent
+};
+
+extern const char build_commit[], console_page[], console_policy[];
+
+static inline mono_us monitor_now(const struct monitor *m)
+{
+    return node_now(m->loop);
+}
+
+// monitor.c
+void monitor_refresh_image(struct monitor *m);
+void monitor_surveyed(struct monitor *m); // a round has ended
+// The topic's min.insync.replicas, and what that demands of one partition.
+int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t);
+static inline int32_t required_isr(const struct image_partition *p, int32_t min_isr)
+{
+    return min_isr < p->replicas_count ? min_isr : p->replicas_count;
+}
+static inline bool is_under_replicated(const struct image_partition *p) // a move's new replicas do not count
+{
+    return p->isr_count < p->replicas_count - p->adding_count;
+}
+const char *monitor_address(const struct image_broker *b, struct arena *arena); // of its first listener
+
+// access.c: false if the call was refused and answered.
+bool access_check(const struct server_config *config, struct http_call *call, bool console);
+
+// probes.c. The values are those of Kafka's BrokerState.
+enum broker_state {
+    BROKER_STARTING = 1,
+    BROKER_RECOVERY = 2,
+    BROKER_RUNNING = 3,
+    BROKER_LEAVING = 6,
+    BROKER_STOPPING = 7
+};
+enum broker_state probe_broker_state(const struct monitor *m);
+
+// Each replies to the call, now or later.
+typedef void route_handler(struct monitor *m, struct http_call *call);
+route_handler probe_live, probe_startup, probe_ready, probe_strimzi_ready, probe_strimzi_state;
+route_handler restart_check_start, metrics_serve, overview_serve;
+
+#endif

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// /can-restart, with the rules and the JSON of `kraft-admin brokers can-restart`.
+//
+// The check polls the active controller until a majority of the voters has answered it since the request
+// arrived, and this node has applied what was committed then. So it never says yes from stale state.
+#include "core/monitor/restart_check.h"
+
+#include "core/base/mem.h"
+#include "core/monitor/reply.h"
+
+#define POLL_MS 50
+
+struct restart_check {
+    struct list_node link;
+    struct monitor *monitor;
+    struct http_call *call;
+    int64_t margin, strict;
+    struct arena arena;
+    struct quorum_query query;
+    struct node_timer poll;
+    mono_us deadline;     // 0 before the first answer, which also sets the next two
+    time_ms since;        // on the leader's clock
+    log_offset committed; // last committed offset
+    json_t *reasons;
+    bool blocked;
+};
+
+// `names` is NULL, or has an array for each risk.
+static void count_risks(const struct monitor *m, node_id node, int32_t margin, int64_t counts[RISK_NONE],
+                        json_t **names)
+{
+    const struct image_topic *topic = NULL;
+    int32_t min_isr = 1;
+    for (struct image_walk w = {0}; image_walk_next(m->image, IMAGE_SET_ISR, node, &w);) {
+        const struct image_partition *p = w.partition;
+        if (w.topic != topic && p->replicas_count > 1) {
+            topic = w.topic;
+            min_isr = monitor_min_isr(m, topic);
+        }
+        enum restart_risk risk =
+            restart_risk_of(p->replicas_count, p->isr_count, required_isr(p, min_isr), margin);
+        if (p->leader != LEADER_NONE && risk != RISK_NONE && ++counts[risk] <= RISK_PARTITIONS_LISTED &&
+            names)
+            json_array_append_new(names[risk],
+                                  json_sprintf(SLICE_FMT "-%d", SLICE_ARG(topic_name(w.topic)), w.index));
+    }
+}
+
+// A quorum without a spare voter cannot do better than to be complete now.
+static bool quorum_blocks(struct quorum_count q)
+{
+    return (q.voters == q.needed ? q.caught_up : q.others) < q.needed;
+}
+
+struct restart_blockers restart_check_estimate(const struct monitor *m, node_id node)
+{
+    const struct quorum_query *q = &m->survey.latest->quorum;
+    struct restart_blockers b = {0};
+    b.blocked = b.quorum =
+        !q->state || quorum_blocks(quorum_query_count(q->state, q->leader_time - VOTER_BEHIND_MS, node));
+    count_risks(m, node, 0, b.partitions, NULL);
+    for (int risk = 0; risk < RISK_NONE; risk++)
+        b.blocked = b.blocked || (b.partitions[risk] > 0 && restart_risks[risk].avoidable);
+    return b;
+}
+
+static json_t *add_reason(struct restart_check *c, const char *risk, bool avoidable, const char *message)
+{
+    bool blocking = avoidable || c->strict;
+    json_t *reason = json_pack("{s:s, s:b, s:s}", "risk", risk, "blocking", blocking, "message", message);
+    c->blocked = c->blocked || blocking;
+    json_array_append_new(c->reasons, reason);
+    return reason;
+}
+
+static void judge_partitions(struct restart_check *c)
+{
+    int64_t counts[RISK_NONE] = {0};
+    json_t *names[RISK_NONE];
+    for (int risk = 0; risk < RISK_NONE; risk++)
+        names[risk] = json_array();
+    count_risks(c->monitor, c->monitor->config->id, (int32_t)c->margin, counts, names);
+    for (int risk = 0; risk < RISK_NONE; risk++) {
+        const struct restart_risk_info *info = &restart_risks[risk];
+        json_int_t count = counts[risk];
+        const char *message = arena_printf(&c->arena, "%lld %s %s", count,
+                                           plural(count, "partition", "partitions"), info->effect);
+        if (count > 0)
+            json_object_update_new(add_reason(c, info->name, info->avoidable, message),
+                                   json_pack("{s:I, s:O}", "count", count, "partitions", names[risk]));
+        json_decref(names[risk]);
+    }
+}
+
+static json_t *judge_quorum(struct restart_check *c, struct quorum_count count)
+{
+    const quorum_report *state = c->query.state;
+    if (quorum_blocks(count))
+        (void)add_reason(c, "quorum", true,
+                         "the quorum would have no majority: other voters are down or behind");
+    else if (count.is_voter && count.voters == count.needed)
+        (void)add_reason(c, "no_spare_voter", false,
+                         "there will be no active controller meanwhile: the quorum needs every voter");
+    json_t *voters = json_array(), *caught_up = json_array();
+    for (int32_t i = 0; i < count.voters; i++) {
+        json_array_append_new(voters, json_integer(state->current_voters[i].replica_id));
+        if (state->current_voters[i].last_caught_up_timestamp >= c->since)
+            json_array_append_new(caught_up, json_integer(state->current_voters[i].replica_id));
+    }
+    return json_pack("{s:i, s:o, s:o, s:i}", "leader", state->leader_id, "voters", voters, "caught_up",
+                     caught_up, "needed", count.needed);
+}
+
+static void finish(struct restart_check *c, json_t *quorum)
+{
+    reply_json(c->call, c->blocked ? 409 : 200,
+               json_pack("{s:i, s:b, s:o, s:o?}", "broker", c->monitor->config->id, "can_restart",
+                         !c->blocked, "reasons", c->reasons, "quorum", quorum));
+    node_timer_stop(c->monitor->loop, &c->poll);
+    list_remove(&c->link);
+    arena_fini(&c->arena);
+    mem_free(c);
+}
+
+static void give_up(struct restart_check *c, const char *why)
+{
+    (void)add_reason(c, "unknown", true, why);
+    finish(c, NULL);
+}
+
+static void answered_cb(struct quorum_query *q)
+{
+    struct restart_check *c = LIST_ENTRY(q, struct restart_check, query);
+    struct monitor *m = c->monitor;
+    if (!q->state) {
+        give_up(c, "no active controller answers");
+        return;
+    }
+    if (!c->deadline) {
+        c->deadline = monitor_now(m) + VOTER_BEHIND_MS * 1000ull;
+        c->since = q->leader_time;
+        c->committed = q->state->high_watermark - 1;
+    }
+    monitor_refresh_image(m);
+    struct quorum_count count = quorum_query_count(q->state, c->since, m->config->id);
+    bool behind = image_offset(m->image) < c->committed;
+    if ((behind || quorum_blocks(count)) && monitor_now(m) < c->deadline) {
+        node_timer_start(m->loop, &c->poll, POLL_MS);
+    } else if (behind) {
+        give_up(c, "this node's metadata is behind the active controller");
+    } else {
+        json_t *quorum = judge_quorum(c, count);
+        judge_partitions(c);
+        finish(c, quorum);
+    }
+}
+
+static void poll_cb(struct node_timer *t)
+{
+    struct restart_check *c = LIST_ENTRY(t, struct restart_check, poll);
+    loop_watch_sample_all(c->monitor);
+    quorum_query_send(&c->query, c->monitor->controllers);
+}
+
+void restart_check_start(struct monitor *m, struct http_call *call)
+{
+    struct restart_check asked = {.monitor = m, .call = call, .poll.fire = poll_cb};
+    if (!reply_read_number(call, "margin", INT16_MAX, &asked.margin) ||
+        !reply_read_number(call, "strict", 1, &asked.strict))
+        return;
+    struct restart_check *c = mem_dup(&asked, sizeof asked);
+    arena_init(&c->arena);
+    c->query = (struct quorum_query){.arena = &c->arena, .done = answered_cb};
+    c->reasons = json_array();
+    list_add_tail(&m->restart_checks, &c->link);
+    if (m->server)
+        poll_cb(&c->poll);
+    else
+        give_up(c, "the node is still loading its logs");
+}
+
+void restart_check_cancel_all(struct monitor *m)
+{
+    for (struct list_node *n; (n = list_pop(&m->restart_checks));) {
+        struct restart_check *c = LIST_ENTRY(n, struct restart_check, link);
+        controller_channel_cancel(m->controllers, &c->query.request);
+        give_up(c, "the node is stopping");
+    }
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// The steps of a round, and the traffic history.
+#include <stdlib.h>
+
+#include "core/base/mem.h"
+#include "core/monitor/monitor_priv.h"
+
+#define FIRST_ROUND_MS 500
+#define QUIET_PAUSE_MS 5000
+#define WATCHED_PAUSE_MS 2000
+#define WATCHED_US (15 * SECOND_US) // after the last API request
+#define STEP_MS (QUORUM_QUERY_MS + 100)
+#define ROUND_BYTES_MAX (1024u << 20) // for decoding the reports
+
+static bool is_watched(const struct monitor *m)
+{
+    return monitor_now(m) < m->survey.watched_until || !list_is_empty(&m->waiting);
+}
+
+static void count_answer(struct monitor *m)
+{
+    if (--m->survey.outstanding == 0)
+        node_timer_start(m->loop, &m->survey.timer, 0);
+}
+
+static void quorum_cb(struct quorum_query *q)
+{
+    count_answer(LIST_ENTRY(q, struct round, quorum)->monitor);
+}
+
+static struct round *round_create(struct monitor *m)
+{
+    struct round *r = mem_alloc(sizeof *r);
+    *r = (struct round){
+        .monitor = m, .image = image_ref(m->image), .quorum = {.arena = &r->arena, .done = quorum_cb}};
+    arena_init(&r->arena);
+    r->arena.limit = ROUND_BYTES_MAX;
+    r->reports = mem_calloc((size_t)image_broker_count(r->image), sizeof *r->reports);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));) {
+        struct report *report = &r->reports[r->reports_count++];
+        *report = (struct report){.broker = b, .rates = {UNKNOWN, UNKNOWN, UNKNOWN}};
+        hmap_init(&report->topics, HMAP_UUID);
+    }
+    return r;
+}
+
+static void round_free(struct round *r)
+{
+    for (int32_t i = 0; i < r->reports_count; i++)
+        hmap_fini(&r->reports[i].topics);
+    image_unref(r->image);
+    arena_fini(&r->arena);
+    mem_free(r->reports);
+    mem_free(r);
+}
+
+static int compare_id(const void *id, const void *report)
+{
+    broker_id a = *(const broker_id *)id, b = ((const struct report *)report)->broker->id;
+    return (a > b) - (a < b);
+}
+
+struct report *round_report(const struct round *r, broker_id id)
+{
+    return bsearch(&id, r->reports, (size_t)r->reports_count, sizeof *r->reports, compare_id);
+}
+
+const struct report *round_baseline(const struct round *previous, const struct report *now)
+{
+    const struct report *before = round_report(previous, now->broker->id);
+    return now->answered && before && before->answered && before->broker->epoch == now->broker->epoch ? before
+                                                                                                      : NULL;
+}
+
+int64_t report_rate(const struct report *before, const struct report *now, int64_t growth)
+{
+    return growth > 0 ? (int64_t)((double)growth * SECOND_US / (double)(now->received - before->received + 1))
+                      : 0;
+}
+
+void survey_answered(struct monitor *m, broker_id id, struct slice body)
+{
+    struct round *r = m->survey.running;
+    struct report *report = round_report(r, id);
+    stats_response response;
+    struct kp_reader reader;
+    count_answer(m);
+    if (body.len == 0)
+        return;
+    kp_reader_init(&reader, arena_dup_slice(&r->arena, body), &r->arena, NULL);
+    if (kp_describe_broker_stats_response_decode(&response, &reader, 0) != 0 ||
+        response.error_code != KE_NONE || response.broker_id != id)
+        return;
+    if (m->survey.second_step) {
+        round_take_backlogs(report, &response);
+        return;
+    }
+    report->answered = true;
+    report->received = monitor_now(m);
+    report->stats = response;
+    for (int32_t i = 0; i < response.topics_count; i++)
+        (void)hmap_put_uuid(&report->topics, response.topics[i].topic_id, &response.topics[i]);
+}
+
+static void ask_for_reports(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    monitor_refresh_image(m);
+    struct round *r = s->running = round_create(m);
+    r->detailed = is_watched(m);
+    s->second_step = false;
+    s->outstanding = 1;
+    node_timer_start(m->loop, &s->timer, STEP_MS);
+    for (int32_t i = 0; (m->broker || r->detailed) && i < r->reports_count; i++) {
+        struct report *report = &r->reports[i];
+        bool local = report->broker->id == m->config->id;
+        stats_request request = {.summary = r->detailed || local,
+                                 .details = r->detailed,
+                                 .rows_limit = m->config->http.group_offsets_max};
+        report->asked = (local || !report->broker->fenced) && survey_peer_ask(m, report->broker, &request);
+        s->outstanding += report->asked;
+    }
+    server_teach_controllers(m->controllers, r->image);
+    quorum_query_send(&r->quorum, m->controllers);
+}
+
+static void ask_for_backlogs(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    struct round *r = s->running;
+    s->second_step = true;
+    s->outstanding = 0;
+    round_list_offsets(r);
+    for (struct report *leader = r->reports; leader < r->reports + r->reports_count; leader++) {
+        stats_request request = round_backlog_request(r, leader);
+        s->outstanding += leader->answered && leader->offsets && survey_peer_ask(m, leader->broker, &request);
+    }
+    node_timer_start(m->loop, &s->timer, s->outstanding > 0 ? STEP_MS : 0);
+}
+
+static void record_traffic(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    struct traffic_point point = {0};
+    for (struct report *now = s->latest->reports; now < s->latest->reports + s->latest->reports_count;
+         now++) {
+        const struct report *before = round_baseline(s->previous, now);
+        if (!before)
+            continue;
+        now->rates = before->rates;
+        if (now->received - before->received < SECOND_US) // a round ahead of its time would give a spike
+            continue;
+        now->rates =
+            (struct rates){report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
+                           report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),
+                           report_rate(before, now, now->stats.records_in - before->stats.records_in)};
+        point.time = node_wall(m->opts.node);
+        point.rates.bytes_in += now->rates.bytes_in;
+        point.rates.bytes_out += now->rates.bytes_out;
+        point.rates.records_in += now->rates.records_in;
+    }
+    if (point.time)
+        s->history[s->history_count++ % HISTORY_POINTS] = point;
+}
+
+static void finish_round(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    round_free(s->previous);
+    s->previous = s->latest;
+    s->latest = s->running;
+    s->running = NULL;
+    record_traffic(m);
+    uint64_t pause_ms = QUIET_PAUSE_MS;
+    if (is_watched(m))
+        pause_ms = s->latest->detailed ? WATCHED_PAUSE_MS : 0;
+    node_timer_start(m->loop, &s->timer, pause_ms);
+    monitor_surveyed(m);
+}
+
+static void end_step(struct monitor *m)
+{
+    survey_peers_cancel(m);
+    if (m->survey.running)
+        controller_channel_cancel(m->controllers, &m->survey.running->quorum.request);
+}
+
+static void timer_cb(struct node_timer *t)
+{
+    struct monitor *m = LIST_ENTRY(t, struct monitor, survey.timer);
+    end_step(m);
+    if (!m->survey.running)
+        ask_for_reports(m);
+    else if (!m->survey.second_step)
+        ask_for_backlogs(m);
+    else
+        finish_round(m);
+}
+
+bool survey_want_details(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    s->watched_until = monitor_now(m) + WATCHED_US;
+    if (!s->latest->detailed && !s->running)
+        ask_for_reports(m);
+    return s->latest->detailed;
+}
+
+void survey_init(struct monitor *m)
+{
+    m->survey.latest = round_create(m);
+    m->survey.previous = round_create(m);
+    m->survey.timer.fire = timer_cb;
+    hmap_init(&m->survey.peers, HMAP_U64);
+}
+
+void survey_start(struct monitor *m)
+{
+    node_timer_start(m->loop, &m->survey.timer, FIRST_ROUND_MS);
+}
+
+void survey_stop(struct monitor *m)
+{
+    struct survey *s = &m->survey;
+    node_timer_stop(m->loop, &s->timer);
+    end_step(m);
+    if (s->running)
+        round_free(s->running);
+    round_free(s->latest);
+    round_free(s->previous);
+    hmap_fini(&s->peers);
+}

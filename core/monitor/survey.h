@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects what the metadata does not have, in rounds on a timer, so that no HTTP request causes work
+// elsewhere.
+//
+// A round first asks the active controller and every broker for a report. Then it asks the partitions'
+// leaders what lies behind the offsets that groups have committed. While a console is open, rounds are
+// detailed and cover all replicas and groups. Otherwise they cover total traffic and this broker's own groups
+// and disks.
+#ifndef KRAFT_MONITOR_SURVEY_H
+#define KRAFT_MONITOR_SURVEY_H
+
+#include "core/base/hmap.h"
+#include "core/metadata/image.h"
+#include "core/monitor/quorum_query.h"
+#include "core/server/api/broker_stats.h"
+
+#define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds
+#define UNKNOWN (-1)       // of any size, rate, offset or lag
+
+struct monitor;
+typedef struct kp_describe_broker_stats_request stats_request;
+typedef struct kp_describe_broker_stats_response stats_response;
+typedef struct kp_describe_broker_stats_response_dir dir_stats;
+typedef struct kp_describe_broker_stats_response_topic topic_stats;
+typedef struct kp_describe_broker_stats_response_replica replica_stats;
+typedef struct kp_describe_broker_stats_response_group group_stats;
+
+// The sum of those that are known. It saturates, because clients can commit any offset.
+static inline int64_t add_known(int64_t a, int64_t b)
+{
+    if (a < 0 || b < 0)
+        return a < 0 ? b : a;
+    return a > INT64_MAX - b ? INT64_MAX : a + b;
+}
+
+struct rates {
+    int64_t bytes_in, bytes_out, records_in; // per second
+};
+
+// A group's position in one partition.
+struct offset_lag {
+    const struct image_topic *topic; // of the round's image
+    partition_id index;
+    log_offset committed, end;
+    int64_t lag, lag_ms;
+    struct offset_lag *next; // with the same leader
+};
+
+struct group_lag {
+    const group_stats *stats;
+    broker_id coordinator;
+    struct offset_lag *offsets; // those of a topic are adjacent
+    int32_t offsets_count;
+};
+
+struct report {
+    const struct image_broker *broker;
+    bool asked, answered;
+    mono_us received;
+    stats_response stats;       // empty unless answered
+    struct hmap topics;         // id -> topic_stats
+    struct rates rates;         // since the previous round
+    struct offset_lag *offsets; // in the partitions that it leads
+    int32_t offsets_count;
+};
+
+struct round {
+    struct monitor *monitor;
+    struct arena arena;
+    const struct image *image; // at its start; one reference
+    bool detailed;
+    struct quorum_query quorum;
+    struct report *reports; // for each registered broker, by id
+    int32_t reports_count;
+    struct group_lag *groups;
+    int32_t groups_count;
+};
+
+struct traffic_point {
+    time_ms time;
+    struct rates rates; // of the cluster
+};
+
+struct survey {
+    struct round *latest, *previous;              // finished ones; empty at first
+    struct round *running;                        // NULL between rounds
+    bool second_step;                             // it asks for backlogs
+    unsigned outstanding;                         // answers that the step waits for
+    struct node_timer timer;                      // ends the step, or starts the next round
+    mono_us watched_until;                        // rounds are detailed until then
+    struct hmap peers;                            // broker id -> struct survey_peer
+    struct traffic_point history[HISTORY_POINTS]; // a ring
+    uint64_t history_count;                       // points ever added
+};
+
+void survey_init(struct monitor *m);
+void survey_start(struct monitor *m);
+void survey_stop(struct monitor *m);                              // frees everything
+bool survey_want_details(struct monitor *m);                      // true: the latest round has them already
+struct report *round_report(const struct round *r, broker_id id); // NULL: not registered
+// The report of the previous round if rates can be computed from it, else NULL.
+const struct report *round_baseline(const struct round *previous, const struct report *now);
+int64_t report_rate(const struct report *before, const struct report *now, int64_t growth);
+void survey_answered(struct monitor *m, broker_id id, struct slice body); // null: the request failed
+
+// survey_lag.c
+void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
+stats_request round_backlog_request(struct round *r, const struct report *leader);
+void round_take_backlogs(const struct report *leader, const stats_response *response);
+
+// survey_peer.c. After true, survey_answered follows in a later turn unless the request is canceled.
+bool survey_peer_ask(struct monitor *m, const struct image_broker *broker, const stats_request *request);
+void survey_peers_cancel(struct monitor *m); // also frees the peers that are gone, or all after a stop
+
+#endif

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// The lists of /api/v1, with searching, sorting and paging. Only the rows of one page become JSON.
+#ifndef KRAFT_MONITOR_TABLE_H
+#define KRAFT_MONITOR_TABLE_H
+
+#include "core/monitor/view.h"
+
+#define TABLE_COLUMNS_MAX 14
+
+enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS };
+
+// Borrows from the view or from the table's arena.
+struct cell {
+    enum cell_kind kind;
+    int64_t number;   // the value, or the length of `data`
+    const void *data; // text or broker ids
+};
+
+static inline struct cell cell_number(int64_t number) // null if negative
+{
+    return (struct cell){CELL_NUMBER, number, NULL};
+}
+static inline struct cell cell_bool(bool value)
+{
+    return (struct cell){CELL_BOOL, value, NULL};
+}
+static inline struct cell cell_slice(struct slice text)
+{
+    return (struct cell){CELL_TEXT, (int64_t)text.len, text.data};
+}
+static inline struct cell cell_text(const char *text)
+{
+    return cell_slice(slice_str(text));
+}
+static inline struct cell cell_ids(const broker_id *ids, int32_t count)
+{
+    return (struct cell){CELL_IDS, count, ids};
+}
+
+struct table {
+    struct view *view;
+    struct arena *arena;
+    struct slice topic, group; // filters from the query; null: none
+    struct table_row *last;    // the rows, linked backwards
+    size_t count, columns;
+};
+
+struct table_type {
+    void (*fill)(struct table *t);
+    const char *columns[TABLE_COLUMNS_MAX + 1];
+};
+
+// Rows are ordered by falling `urgency`, then by their first columns, unless the query asks otherwise.
+#define TABLE_ADD(table, urgency, cells) table_add((table), (urgency), (cells), COUNT_OF(cells))
+void table_add(struct table *t, int64_t urgency, const struct cell *cells, size_t count);
+void table_serve(const struct table_type *type, struct view *v, struct http_call *call);
+
+extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
+    table_moves, table_groups, table_members, table_offsets;
+
+#endif

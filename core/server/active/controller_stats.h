@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a controller counts for the metrics endpoint. Its loop writes, and any thread may read.
+#ifndef KRAFT_SERVER_CONTROLLER_STATS_H
+#define KRAFT_SERVER_CONTROLLER_STATS_H
+
+#include "core/base/metrics.h"
+
+// Histograms are in microseconds.
+struct controller_stats {
+    _Atomic uint64_t unclean_elections;
+    struct metric_histogram queue_time;    // of an operation, until it is decided
+    struct metric_histogram decide_time;   // of an operation
+    struct metric_histogram commit_time;   // of a batch, from its proposal
+    struct metric_histogram election_time; // for which no leader was known
+    uint64_t leaderless_since;             // 0 while a leader is known; for the loop only
+};
+
+#endif

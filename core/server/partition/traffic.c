@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of per-topic counters.
+#include "core/server/partition/traffic.h"
+
+#include "core/base/mem.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/server/partition/broker.h"
+#include "core/server/request/request_stats.h"
+
+struct traffic {
+    struct mutex lock;             // guards the rest; taken last
+    struct hmap topics;            // topic id -> struct topic_traffic
+    size_t prune_at;               // number of entries at which unused ones are removed
+    struct traffic_counts retired; // the sum of removed entries
+};
+
+struct traffic *traffic_create(void)
+{
+    struct traffic *t = mem_zalloc(sizeof *t);
+    mutex_init(&t->lock);
+    hmap_init(&t->topics, HMAP_UUID);
+    return t;
+}
+
+void traffic_free(struct traffic *t)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->topics, &at));)
+        traffic_release(slot->value);
+    hmap_fini(&t->topics);
+    mutex_fini(&t->lock);
+    mem_free(t);
+}
+
+static void add_to(struct traffic_counts *sum, const struct topic_traffic *topic)
+{
+    for (int i = 0; i < TRAFFIC_COUNTERS; i++)
+        sum->of[i] += atomic_load_explicit(&topic->counters[i], memory_order_relaxed);
+}
+
+static void prune(struct traffic *t)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->topics, &at));) {
+        struct topic_traffic *topic = slot->value;
+        if (atomic_load(&topic->refs) == 1) {
+            add_to(&t->retired, topic);
+            traffic_release(hmap_remove_uuid(&t->topics, slot->key.uuid));
+        }
+    }
+    t->prune_at = 2 * hmap_count(&t->topics);
+}
+
+struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic)
+{
+    mutex_lock(&t->lock);
+    struct topic_traffic *found = hmap_get_uuid(&t->topics, topic);
+    if (!found) {
+        if (hmap_count(&t->topics) >= t->prune_at)
+            prune(t);
+        found = mem_zalloc(sizeof *found);
+        found->refs = 1;
+        (void)hmap_put_uuid(&t->topics, topic, found);
+    }
+    found->refs++;
+    mutex_unlock(&t->lock);
+    return found;
+}
+
+void traffic_release(struct topic_traffic *topic)
+{
+    if (topic && atomic_fetch_sub(&topic->refs, 1) == 1)
+        mem_free(topic);
+}
+
+struct traffic_counts traffic_of_topic(const struct topic_traffic *topic)
+{
+    struct traffic_counts counts = {0};
+    if (topic)
+        add_to(&counts, topic);
+    return counts;
+}
+
+struct traffic_counts traffic_total(struct traffic *t)
+{
+    mutex_lock(&t->lock);
+    struct traffic_counts sum = t->retired;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->topics, &at));)
+        add_to(&sum, slot->value);
+    mutex_unlock(&t->lock);
+    return sum;
+}
+
+__attribute__((cold)) static void count_failure(struct request *rq,
+                                                const struct kp_produce_response_topic_produce_response *of,
+                                                partition_id index)
+{
+    const struct image *image = request_image(rq);
+    const struct image_topic *t =
+        uuid_is_zero(of->topic_id) ? image_topic_named(image, of->name) : image_topic(image, of->topic_id);
+    if (t)
+        traffic_add(request_partition(rq, topic_id(t), index), TRAFFIC_FAILED_APPENDS, 1);
+}
+
+void traffic_count_produce(struct request *rq, const struct kp_produce_response *out)
+{
+    for (int32_t i = 0; i < out->responses_count; i++) {
+        const struct kp_produce_response_topic_produce_response *t = &out->responses[i];
+        for (int32_t k = 0; k < t->partition_responses_count; k++) {
+            request_stats_error(rq, t->partition_responses[k].error_code);
+            if (t->partition_responses[k].error_code != KE_NONE)
+                count_failure(rq, t, t->partition_responses[k].index);
+        }
+    }
+}

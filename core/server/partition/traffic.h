@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counters per topic. The replicas of a topic share them, so they do not fall when one replica leaves.
+#ifndef KRAFT_SERVER_TRAFFIC_H
+#define KRAFT_SERVER_TRAFFIC_H
+
+#include "core/base/hmap.h"
+#include "core/server/partition/partition.h"
+
+enum traffic_counter {
+    TRAFFIC_BYTES_IN,
+    TRAFFIC_RECORDS_IN,
+    TRAFFIC_APPENDS, // batches
+    TRAFFIC_FAILED_APPENDS,
+    TRAFFIC_BYTES_REJECTED,
+    TRAFFIC_BYTES_OUT,
+    TRAFFIC_FETCHES, // partitions in fetch responses
+    TRAFFIC_FAILED_FETCHES,
+    TRAFFIC_REPLICATION_IN,
+    TRAFFIC_REPLICATION_OUT,
+    TRAFFIC_ISR_EXPANDS,
+    TRAFFIC_ISR_SHRINKS,  // proposed by this leader
+    TRAFFIC_ISR_REMOVALS, // decided by the controller
+    TRAFFIC_COUNTERS
+};
+
+struct topic_traffic {
+    atomic_uint refs; // the table and the topic's replicas
+    _Atomic int64_t counters[TRAFFIC_COUNTERS];
+};
+
+struct traffic_counts {
+    int64_t of[TRAFFIC_COUNTERS];
+};
+
+// Any thread.
+struct traffic *traffic_create(void);
+void traffic_free(struct traffic *t);
+struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic);
+void traffic_release(struct topic_traffic *topic); // NULL is allowed
+struct traffic_counts traffic_of_topic(const struct topic_traffic *topic);
+struct traffic_counts traffic_total(struct traffic *t); // includes topics that are gone
+
+// `p` may be NULL.
+static inline void traffic_add(const struct partition *p, enum traffic_counter counter, int64_t n)
+{
+    if (p && p->traffic && n > 0)
+        atomic_fetch_add_explicit(&p->traffic->counters[counter], n, memory_order_relaxed);
+}
+
+struct kp_produce_response;
+struct request;
+// Counts the error codes of a produce request, also with acks=0. Needs rq->loop->stats.
+void traffic_count_produce(struct request *rq, const struct kp_produce_response *out);
+
+#endif

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+# Alert rules for Kraft. They need the job name and the cluster label of prometheus.yml.
+# The runbook is in docs/operations.md, under "Alerts".
+groups:
+  - name: kraft
+    rules:
+      - alert: KraftNodeDown
+        expr: up{job="kraft"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer scrapes'
+          runbook: Run `kraft-admin brokers list`. If the node is down, read the end of its log and start it. If it is up, check `http.listener` and the network.
+
+      - alert: KraftNodeRestarting
+        expr: changes(process_start_time_seconds{job="kraft"}[15m]) > 2
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} restarts again and again'
+          runbook: Read the last ERROR line before each start, and check for memory kills and failing liveness probes. `kraft-admin brokers list` shows whether it is in sync again.
+
+      - alert: KraftNoActiveController
+        expr: sum by (kafka_cluster) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The cluster has {{ $value }} active controllers'
+          runbook: Start controllers until a majority runs, then check `kraft-admin quorum describe`. Two active ones mean that two clusters share a `kafka_cluster` label.
+
+      - alert: KraftControllerUnstable
+        expr: max by (kafka_cluster) (changes(kafka_server_raftmetrics_current_epoch[5m])) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The active controller keeps changing'
+          runbook: Look for a lagging voter with `kraft-admin quorum describe`, then check its disk latency, processor and network.
+
+      - alert: KraftBrokerFenced
+        expr: kafka_controller_kafkacontroller_fencedbrokercount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} registered brokers are down'
+          runbook: Find it with `kraft-admin brokers list` and start it. If it is gone for good, replace it.
+
+      - alert: KraftOfflinePartitions
+        expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions have no leader'
+          runbook: Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for one of them. Start the broker that it names.
+
+      - alert: KraftUnderMinIsr
+        expr: sum by (kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions reject acks=all'
+          runbook: Run `kraft-admin topics describe --unhealthy` and bring a replica back. Lowering `min.insync.replicas` restores writes but risks records.
+
+      - alert: KraftUnderReplicated
+        expr: sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} partitions have a replica out of sync'
+          runbook: Restart no other broker. Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for the cause.
+
+      - alert: KraftUncleanElection
+        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'An election may have lost records'
+          runbook: The log of the controller names the partitions. Tell their owners, and check consumer positions with `kraft-admin groups describe`.
+
+      - alert: KraftIsrShrinking
+        expr: increase(kafka_server_replicamanager_isrshrinks_total[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Followers of {{ $labels.instance }} keep falling behind'
+          runbook: Find the slow follower with `kraft-admin partitions explain`, then check its disk and network. Lower the throttle of a running move.
+
+      - alert: KraftLeaderImbalance
+        expr: kafka_controller_kafkacontroller_preferredreplicaimbalancecount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} partitions are not led by their preferred replica'
+          runbook: Run `kraft-admin topics elect` once all replicas are in sync.
+
+      - alert: KraftLogDirOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'A log directory of {{ $labels.instance }} has failed'
+          runbook: Find it with `kraft-admin log-dirs`, then repair or replace the disk.
+
+      - alert: KraftDiskFull
+        expr: kraft_disk_state == 2
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.dir }} of {{ $labels.instance }} refuses writes'
+          runbook: Free space with `kraft-admin topics trim` or a shorter retention.
+
+      - alert: KraftDiskFilling
+        expr: kraft_disk_state == 1 or predict_linear(kraft_log_dir_free_bytes[30m], 4 * 3600) < 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.dir }} of {{ $labels.instance }} will soon be full'
+          runbook: Find the largest topics with `kraft-admin brokers describe`. Shorten their retention, or add a broker.
+
+      - alert: KraftBrokerBusy
+        expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The data loops of {{ $labels.instance }} are almost saturated'
+          runbook: Check the spread with `kraft-admin rebalance --plan`. If it is even, have producers send larger batches or add a broker.
+
+      - alert: KraftProduceSlow
+        expr: histogram_quantile(0.95, rate(kraft_request_duration_seconds_bucket{api="Produce"}[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Produce requests to {{ $labels.instance }} are slow'
+          runbook: See the produce stages on the dashboard. Local time points to this broker; remote time to a flush, a follower or a move (`kraft-admin rebalance --status`).
+
+      - alert: KraftConsumerLagging
+        expr: max by (kafka_cluster, group, topic) (kraft_consumer_group_lag_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
+          runbook: Run `kraft-admin groups describe`. Start or add consumers, or remove an abandoned group with `kraft-admin groups delete`.
+
+      - alert: KraftTopicSilent
+        expr: sum by (kafka_cluster, topic) (changes(kafka_topic_partition_current_offset{topic=~"name-your-topics-here"}[10m])) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.topic }} receives no records'
+          runbook: Check the producers of the topic, `kraft_produce_refused_total` and `kraft-admin topics describe`.
+
+      - alert: KraftCertificateExpiring
+        expr: kraft_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or kraft_tls_reload_failed == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
+          runbook: Replace the key store. The log of the node says why a new one was refused.

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// A read-only HTTP server on its own thread, with limits on connections, request size and time.
+#ifndef KRAFT_NET_HTTP_SERVER_H
+#define KRAFT_NET_HTTP_SERVER_H
+
+#include "core/base/http_call.h"
+#include "core/base/node.h"
+
+#define HTTP_CONNECTIONS_MAX 64 // beyond this, the connection closest to its deadline is closed
+
+struct http_server;
+
+struct http_server_opts {
+    struct node *node;
+    const char *host; // "" = every address; of a name, only the first address is used
+    uint16_t port;
+    void (*handle)(void *data, struct http_call *call); // on the server's thread; must not block
+    void *data;
+};
+
+// Errors: ERR_UNSUPPORTED (libmicrohttpd is not installed), ERR_EXISTS, ERR_RESOLVE, ERR_IO.
+int http_server_start(const struct http_server_opts *opts, struct http_server **out, struct errmsg *msg);
+void http_server_stop(struct http_server *s); // waits for the replies to all calls; NULL is allowed
+
+#endif

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cost of the HTTP listener. Only Kraft runs these rows, beside itself with the listener off or unused.
+
+H1   a scrape of one node with 10,000 partitions that hold records
+H2   produce p99 at 2,000 requests/s on that node, with a scrape every 15 s (5 s with --short) and without
+H3   row P4a (1 KiB requests, 64 in flight) with the listener, and so with all counters, and without
+H4   memory of an idle node that has served scrapes and the console
+"""
+import signal
+import socket
+import statistics
+import threading
+import time
+
+import kraft
+import monitoring
+import wire
+
+ROWS = ['H1', 'H2', 'H3', 'H4']
+FIGURES = [('scrape_ms', 'scrape ms', -1), ('scrape_mb', 'scrape MB', -1), ('cost_percent', 'cost %', -1)]
+LIMITS = [('H1', 'scrape_ms', 'H1 scrape ms', 100), ('H2', 'cost_percent', 'H2 rise of p99 %', 10),
+          ('H3', 'cost_percent', 'H3 loss of requests/s %', 3), ('H4', 'rss_mib', 'H4 RSS MiB', 11.4)]
+TOPICS, PARTITIONS = 100, 100
+
+
+def scrape(node):
+    """(milliseconds, megabytes). The body is discarded, as a remote Prometheus costs the node's machine nothing."""
+    begun, size, buffer = time.monotonic(), 0, bytearray(1 << 18)
+    with socket.create_connection((kraft.HOST, node.http_port), timeout=30) as connection:
+        connection.sendall(b'GET /metrics HTTP/1.0\r\n\r\n')
+        assert kraft.receive(connection, 12).endswith(b'200')
+        while received := connection.recv_into(buffer):
+            size += received
+    return (time.monotonic() - begun) * 1000, size / 1e6
+
+
+def idle_memory(bench, node):
+    for path in ('/metrics', '/', '/api/v1/overview', '/api/v1/topics', '/metrics'):
+        assert monitoring.status(node.http_port, path) == 200
+    time.sleep(5 if bench.opts.short else bench.opts.idle)
+    bench.record('H4', node, dict(zip(('rss_mib', 'anon_mib'), node.memory())))
+
+
+def counting(bench, node):
+    plain = type(node)(bench.opts, bench.work, node_id=2)
+    try:
+        plain.start()
+        for turn in range(4 * bench.opts.pairs):
+            results = {peer: bench.produce(peer, 'P4a') for peer in ((plain, node) if turn % 2 else (node, plain))}
+            loss = 1 - results[node]['requests_per_s'] / results[plain]['requests_per_s']
+            bench.record('H3', node, results[node] | {'cost_percent': 100 * loss})
+    finally:
+        plain.stop(signal.SIGKILL)
+
+
+def add_partitions(node):
+    batch = wire.batch(time=int(time.time() * 1000))
+    with wire.Client(node.port) as client:
+        for topic in (f'application-{i}' for i in range(TOPICS)):
+            client.create_topics([topic], PARTITIONS)
+            for partition in range(PARTITIONS):
+                kraft.wait_for('an append', lambda: client.produce(topic, batch, partition)[0] == wire.NONE)
+
+
+def latency(bench, node):
+    seconds = 5 if bench.opts.short else 15
+    load = ['produce', '--topic', 'latency', '--window', 64, '--rate', 2000]
+    bench.load(node, *load, '--create', '--seconds', 5)
+    for _ in range(2 * bench.opts.pairs):
+        quiet = bench.load(node, *load, '--seconds', seconds)
+        scraper = threading.Timer(seconds / 2, scrape, [node])
+        scraper.start()
+        scraped = bench.load(node, *load, '--seconds', seconds)
+        scraper.join()
+        bench.record('H2', node, scraped | {'cost_percent': 100 * (scraped['us_p99'] / quiet['us_p99'] - 1)})
+
+
+def run(bench, rows):
+    if 'kraft' not in bench.opts.peers:
+        return
+    node = bench.single('kraft')
+    node.http_port, = kraft.free_ports(1)
+    node.settings['http.listener'] = f'{kraft.HOST}:{node.http_port}'
+    try:
+        node.start()
+        if 'H4' in rows:
+            idle_memory(bench, node)
+        if 'H3' in rows:
+            counting(bench, node)
+        if 'H1' in rows or 'H2' in rows:
+            add_partitions(node)
+        for _ in range(bench.opts.pairs if 'H1' in rows else 0):
+            bench.record('H1', node, dict(zip(('scrape_ms', 'scrape_mb'), statistics.median_low(scrape(node) for _ in range(5)))))
+        if 'H2' in rows:
+            latency(bench, node)
+    finally:
+        node.stop(signal.SIGKILL)

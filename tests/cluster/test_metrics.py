@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Metrics, probes and the console's API in clusters, as nodes fail and return."""
+import os
+import re
+import time
+from pathlib import Path
+
+import certificates
+import kraft
+import monitoring
+import pytest
+import quorum
+import replicated
+import sasl
+import txn_wire
+import wire
+from monitoring import Metrics, get, problems, rows, status, until
+from test_sasl_nodes import AUTHORIZER, node_settings, start_all
+
+TOPICS = 'kafka_server_brokertopicmetrics_'
+ERRORS = 'kafka_network_requestmetrics_errors_total'
+MONITORING = Path(kraft.TOP, 'deploy', 'monitoring')
+
+
+def risks(node, **query):
+    return {reason['risk'] for reason in get(node, '/can-restart', **query)['reasons'] if reason['blocking']}
+
+
+@pytest.fixture(scope='module')
+def busy():
+    """A controller and three brokers. Each partition of `orders` has a batch from two hours ago and one from an hour ago."""
+    with kraft.Cluster() as cluster:
+        brokers = monitoring.trio(cluster, combined=False)
+        brokers.create_topic('orders', [[11, 12], [12, 13], [13, 11]], {'flush.messages': 1})
+        for hours in (2, 1):
+            for partition in range(3):
+                brokers.produce('orders', wire.batch([b'v'] * 5, time=int(time.time() - hours * 3600) * 1000), partition)
+        for group, offset in (('slow', 6), ('done', 10)):
+            monitoring.commit(brokers.nodes, group, 'orders', offset, partitions=3)
+        until('lag', lambda: sorted(Metrics(*cluster.nodes).values('kafka_consumergroup_lag_sum')) == [0, 12])
+        brokers.all = cluster.nodes
+        yield brokers
+        for node in reversed(cluster.nodes):
+            node.stop()
+
+
+def test_traffic_and_errors_are_counted_exactly(busy):
+    size, damaged = len(wire.batch([b'v'] * 5)), wire.batch(crc=1)
+    with wire.Client(busy[11].port) as client:
+        assert client.produce('orders', damaged)[0] == wire.CORRUPT_MESSAGE
+        client.fetch('orders', 0)
+        client.call(wire.METADATA, 1, wire.array([wire.string('bad name')]))
+    m = Metrics(busy[11])
+    for name, expected in (('messagesin', 10), ('bytesin', 2 * size), ('bytesout', 2 * size), ('bytesrejected', len(damaged)), ('failedproducerequests', 1)):
+        assert m.values(f'{TOPICS}{name}_total', topic='orders') == [expected], name
+        assert sum(m.values(f'{TOPICS}{name}_total')) == 2 * m.values(f'{TOPICS}{name}_total', topic='')[0]
+    assert m.values('kraft_produce_refused_total', reason='CORRUPT_MESSAGE') == [1]
+    assert m.values(ERRORS, request='Metadata', error='INVALID_TOPIC_EXCEPTION') == [1]
+    assert m.values('kafka_network_requestmetrics_requests_total', request='Produce', version=7) == [3]
+    assert m.values('kraft_request_duration_seconds_bucket', api='FetchConsumer', le='+Inf') == [1]
+    assert m.values('kraft_request_stage_duration_seconds_sum', api='Produce', stage='remote')[0] > 0
+    assert m.values('kafka_server_delayedoperationpurgatory_purgatorysize', delayedoperation='Produce') == [0]
+    assert m.values('kraft_fsync_duration_seconds_count')[0] >= 2
+
+
+def test_each_series_of_the_exporter_has_one_source(busy):
+    m = Metrics(*busy.all)
+    assert m.values('kafka_brokers') == m.values('kafka_topic_partitions', topic='orders') == [3]
+    assert m.values('kafka_topic_partition_current_offset', topic='orders') == [10] * 3
+    assert m.values('kafka_consumergroup_lag', consumergroup='slow') == [4] * 3
+    assert [age // 3600 for age in m.values('kraft_consumer_group_lag_seconds', group='slow')] == [1] * 3
+    assert m.values('kraft_consumer_group_lag_seconds', group='done') == [0] * 3
+
+
+def test_every_node_shows_the_whole_cluster(busy):
+    for node in (busy[12], busy.controllers[0]):
+        until('lag', lambda: [(row['group'], row['lag']) for row in rows(node, 'groups')] == [('slow', 12), ('done', 0)])
+        assert rows(node, 'topics')[0].items() >= {'topic': 'orders', 'records': 30, 'groups': 2, 'slowest_group': 'slow', 'lag': 12}.items()
+        assert [row['leader'] for row in rows(node, 'partitions', topic='orders')] == [11, 12, 13]
+        assert [row['role'] for row in rows(node, 'quorum')] == ['leader'] + ['observer'] * 3
+        assert [row['path'] for row in rows(node, 'disks', sort='broker')] == [broker.data for broker in busy.nodes]
+    assert len(Metrics(*busy.all).values('kafka_consumergroup_lag_sum')) == 2
+
+
+def test_the_alerts_and_the_dashboard_use_existing_names(busy):
+    alerts = (MONITORING / 'alerts.yml').read_text()
+    used = set(re.findall(r'\b(?:kafka|kraft|process)_\w+', alerts + (MONITORING / 'dashboard.json').read_text()))
+    assert {name for name in used - set(Metrics(*busy.all).series) if not name.startswith('kraft_tls_')} == {'kafka_cluster'}
+    runbook = Path(kraft.TOP, 'docs', 'operations.md').read_text()
+    assert re.findall(r'alert: (\w+)', alerts) == re.findall(r'^\| `(Kraft\w+)`', runbook, re.M)
+
+
+def test_the_names_of_existing_dashboards_are_exported(busy):
+    facts = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP, '..', 'shared')), 'facts', 'observability.md')
+    if not facts.exists():
+        pytest.skip(f'{facts} is missing; set KRAFT_SHARED')
+    exported, missing = Metrics(*busy.all).series, []
+    for cell in re.findall(r'^\| ((?:kafka|process)_.*?) \|', facts.read_text(), re.M):
+        group = re.fullmatch(r'(\w+)\{(.*)\}(\w*)', cell)
+        names = [group[1] + part + group[3] for part in group[2].split(', ')] if group else cell.split(', ')
+        missing += [name for name in names if not any(found.endswith(name) for found in exported)]
+    assert missing == ['kafka_network_requestmetrics_responsesendtimems', '_minfetchrate']
+
+
+def test_a_transaction_marker_is_no_time_lag(cluster):
+    node = monitoring.single(cluster, {'transaction.state.log.replication.factor': 1, 'transaction.state.log.min.isr': 1})
+    replicated.Brokers([node]).create_topic('t', [[1]])
+    producer = txn_wire.Producer([node])
+    assert producer.send('t', 'value') == producer.end() == wire.NONE
+    monitoring.commit([node], 'reader', 't', 1)
+    until('the marker', lambda: [(row['lag'], row['lag_ms']) for row in rows(node, 'offsets')] == [(1, 0)])
+    assert Metrics(node).values(ERRORS, request='EndTxn', error='NONE') == [1]
+
+
+@pytest.mark.slow
+def test_a_secured_cluster_is_surveyed_and_shows_no_secret(cluster, tmp_path):
+    settings = node_settings('PLAIN') | certificates.Authority(tmp_path).issue('node').properties() | AUTHORIZER | {'offsets.topic.replication.factor': 2}
+    quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
+    for node in cluster.nodes:
+        sasl.add_listeners(node, settings | sasl.listener_settings('S', ['PLAIN']), controller='SASL_SSL', INTERNAL='SASL_SSL', S='SASL_PLAINTEXT')
+    controller, broker = (monitoring.enable(node) for node in cluster.nodes[:2])  # the other broker has no HTTP
+    brokers = start_all(cluster)
+    brokers.create_topic('t', [[12]])
+    brokers.produce('t', wire.batch())
+    monitoring.commit(brokers.nodes, 'reader', 't', 0)
+    for node in (controller, broker):
+        until('lag', lambda: [row['lag'] for row in rows(node, 'groups')] == [1])
+    with sasl.Client(broker.ports['S']) as client:
+        client.login('PLAIN', 'alice', 'wrong-secret')
+    m = Metrics(broker)
+    assert m.values(ERRORS, request='SaslAuthenticate', error='SASL_AUTHENTICATION_FAILED') == [1]
+    assert m.values('kraft_tls_certificate_expiry_timestamp_seconds', listener='INTERNAL')[0] > time.time()
+    assert '-secret' not in str(m.series)
+
+
+@pytest.mark.slow
+def test_a_stalled_disk_does_not_stall_the_listener(cluster):
+    node = monitoring.single(cluster)
+    for topic in ('stalled', 'healthy'):
+        replicated.Brokers([node]).create_topic(topic, [[1]])
+        replicated.Brokers([node]).produce(topic, wire.batch())
+    node.stop()
+    epochs = Path(node.data, 'stalled-0', 'leader-epoch-checkpoint')
+    epochs.unlink()
+    os.mkfifo(epochs)  # loading the log now blocks with the partition's lock held
+    replicated.Brokers([node.start()]).wait_leader('stalled')
+    with wire.Client(node.port) as blocked:
+        blocked.send_produce('stalled', wire.batch())
+        until('a scrape without the stalled log', lambda: Metrics(node).values('kafka_log_log_logendoffset') == [1])
+        until('the same in the console', lambda: [row['records'] for row in rows(node, 'topics')] == [1, None])
+        assert status(node.http_port, '/livez') == 200
+
+
+@pytest.mark.slow
+def test_moves_and_unclean_elections_show(cluster):
+    brokers = monitoring.trio(cluster, combined=False)
+    brokers.create_topic('risky', [[12, 13]], {'unclean.leader.election.enable': 'true'})
+    brokers.create_topic('large', [[11]])
+    batch = wire.batch([bytes(100000)])
+    for _ in range(50):
+        brokers.produce('large', batch)
+    kraft.admin(brokers[11].address, 'topics', 'alter', '--topic', 'large', '--replication-factor', '3', '--throttle', '1KB')
+    until('the move', lambda: [(row['topic'], sorted(row['to']), row['size']) for row in rows(brokers[11], 'moves')] == [('large', [12, 13], 50 * len(batch))])
+    assert get(brokers[11], '/api/v1/overview')['plan']['state'] == 'running' and not rows(brokers[11], 'partitions')
+
+    def unclean():
+        return Metrics(*brokers.controllers).values('kafka_controller_controllerstats_uncleanleaderelections_total')
+    brokers[13].stop()
+    brokers[12].kill()
+    assert unclean() == [0]
+    brokers[13].start()
+    until('the election', lambda: unclean() == [1])
+
+
+def test_readiness_does_not_wait_for_a_quorum(cluster):
+    (controller, *_), (broker,) = quorum.build(cluster)
+    for node in (controller, broker):
+        monitoring.enable(node).start(wait=False)
+        until('start', lambda: status(node.http_port, '/startupz') == 200)
+    assert [status(controller.http_port, path) for path in ('/livez', '/readyz', '/v1/ready')] == [200, 200, 204]
+    assert status(broker.http_port, '/readyz') == 503 and get(broker, '/readyz')['state'] == 'starting'
+    assert Metrics(controller, broker).values('kafka_server_raft_metrics_current_leader') == [-1, -1]
+
+
+@pytest.mark.slow
+def test_failures_show_and_block_restarts(cluster):
+    brokers = monitoring.trio(cluster)
+    one, two, three = brokers.nodes
+    brokers.create_topic('safe', [[1, 2, 3], [3, 1, 2]], {'min.insync.replicas': 2})
+    brokers.create_topic('lone', [[3]])
+    until('permission', lambda: status(three.http_port, '/can-restart') == 200)
+    until('strict refusal', lambda: risks(three, strict=1, margin=1) == {'single_replica', 'under_margin'})
+
+    three.kill()
+    expected = ['1 partition is offline', 'Broker 3 is down', 'Controller 3 is down or behind', '2 partitions are under-replicated']
+    until('problems', lambda: problems(one)[:4] == expected)
+    until('refusal', lambda: risks(one) == {'quorum', 'under_min_isr'})
+    assert [(row['topic'], row['state']) for row in rows(one, 'partitions')][0] == ('lone', 'offline')
+    until('a leaderless series', lambda: Metrics(one, two).values('kafka_topic_partition_leader', topic='lone') == [-1])
+    assert Metrics(one).values('kafka_server_replicamanager_underreplicatedpartitions') == [2]
+
+    two.kill()
+    until('lost quorum', lambda: problems(one)[0].startswith('No active controller'))
+    assert [status(one.http_port, path) for path in ('/livez', '/readyz', '/can-restart')] == [200, 200, 409]
+
+    two.start(wait=False)
+    three.start()
+    until('permission', lambda: status(one.http_port, '/can-restart') == 200 and not rows(one, 'partitions'))
+    until('one source', lambda: Metrics(*brokers.nodes).values('kafka_cluster_partition_underreplicated') == [0] * 3)
+    assert sum(Metrics(*brokers.nodes).values('kafka_server_replicamanager_isrexpands_total')) >= 2
