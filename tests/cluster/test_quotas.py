@@ -11,6 +11,7 @@ import pytest
 
 import kraft
 import messages
+import sasl
 import wire
 
 LONG_WINDOWS = {'quota.window.size.seconds': 1000, 'kraft.network.loops': 1}  # a rate of 1 allows 10,000 at once
@@ -120,6 +121,22 @@ def test_a_producer_gets_its_response_and_is_then_muted(cluster):
     kraft.wait_for('removal', lambda: b'wire' not in first.call(48, 0, bytes(5)).body)
     assert produce(first, 6000) == 0
     node.stop()
+
+
+def test_quotas_follow_the_login_also_through_forwarding(cluster):
+    node = sasl.single(cluster, sasl.listener_settings('S', ['PLAIN']) | LONG_WINDOWS, S='SASL_PLAINTEXT').start()
+    set_quota(node, 'producer_byte_rate', 1, '--user', 'alice')
+    set_quota(node, 'controller_mutation_rate', 0.001, '--user', 'alice')
+
+    def login(user):
+        client = sasl.Client(node.ports['S'])
+        assert client.login('PLAIN', user) == 0
+        return client
+
+    for user, throttled in (('alice', True), ('node', False)):
+        wire.Client(node.port).create_topics(['t'])
+        assert (produce(login(user), 12000) > 0) == throttled
+        assert (login(user).call(wire.DELETE_TOPICS, 3, wire.array([wire.string('t')]) + bytes(4)).i32() > 0) == throttled
 
 
 @pytest.mark.parametrize('acks', [0, -1])
@@ -279,6 +296,15 @@ def test_connections_per_address_with_overrides(cluster):
         kraft.wait_for('connection', lambda source=address: is_served(connect(node.port, source)))
     assert 'limit=max.connections.per.ip client=127.0.0.' in node.log_tail()
     node.stop()
+
+
+def test_the_controller_can_undo_a_limit_that_locks_everybody_out(cluster):
+    node = cluster.single()
+    configure(wire.Client(node.port), 'max.connections', 0)
+    waiting = ping(wire.Client(node.port))
+    assert is_silent(waiting)
+    kraft.admin(node.bootstrap, 'configs', 'alter', '--all-brokers', '--delete', 'max.connections')
+    assert waiting.receive()
 
 
 @pytest.mark.parametrize('key', ['max.connection.creation.rate', 'listener.name.client.max.connection.creation.rate'])
