@@ -151,7 +151,8 @@ static int64_t advance_clock(struct quota_usage *u, mono_us now)
 static struct window *current_window(struct quota_usage *u)
 {
     if (u->used == 0 || u->now_ms - u->ring[u->current].start_ms >= u->ledger->window_ms) {
-        u->current = u->used <= u->ledger->windows ? u->used++ : (u->current + 1) % u->used;
+        u->current =
+            u->used <= u->ledger->windows ? u->used++ : (u->current + 1) % ((int64_t)u->ledger->windows + 1);
         u->ring[u->current] = (struct window){u->now_ms, u->now_ms, 0};
     }
     return &u->ring[u->current];
