@@ -28,6 +28,7 @@ struct sim {
     bool calm;                          // faults are over: everything must be well soon
     bool quiet;                         // all clients have finished writing
     bool rest;                          // all clients have left
+    bool transactions_damaged;          // an election may have lost records that transactions depend on
     FILE *trace;                        // one line an event; NULL: the last lines are kept only
     uint64_t counts[PLAN_KINDS_COUNT];  // events that were executed, by kind
     uint64_t skipped[PLAN_KINDS_COUNT]; // that did not fit when their time came
@@ -38,6 +39,19 @@ struct sim {
 #define SIM_GROUP_SESSION_MS 3000 // session and rebalance timeout of group members
 #define SIM_GROUP_HEARTBEAT_MS 400
 #define SIM_OFFSETS_TOPIC "__consumer_offsets"
+#define SIM_TXN_TIMEOUT_MS 3000
+#define SIM_TXN_WRITES_MAX 4 // batches of a transaction
+
+static inline bool sim_topic_is_internal(const char *name)
+{
+    return name[0] == '_';
+}
+
+// Plain producers and consumers stay away from these, so the ledger has none of their records.
+static inline bool sim_topic_is_reserved(const char *name)
+{
+    return sim_topic_is_internal(name) || strcmp(name, PLAN_TXN_TOPIC_NAME) == 0;
+}
 
 // What happened, for checkers and trace. Pointers live for the call only.
 enum sim_note_kind {
@@ -51,6 +65,7 @@ enum sim_note_kind {
     NOTE_COMMIT_SENT, // client, partition, group: OffsetCommit of `offset`, which counts all commits from 1
     NOTE_COMMIT_ANSWER,  // the same, `error`; there is none for an unknown outcome
     NOTE_OFFSET_FETCHED, // client, partition, group, error: the coordinator has `offset`
+    NOTE_TXN,            // client, txn
     NOTE_ADMIN_SENT,     // client, admin
     NOTE_ADMIN_ANSWER,   // client, admin, error (-1: unknown outcome)
     NOTE_VOTERS,         // client: DescribeQuorum was answered without an error: `voters`
@@ -153,6 +168,29 @@ struct sim_group_request {
     mono_us owned_us; // commit: since when the member has owned the partition
 };
 
+// What a transactional producer or a read_committed consumer did or saw.
+enum sim_txn_kind {
+    TXN_BEGUN,
+    TXN_WRITTEN,        // write, partition, offset: Produce succeeded
+    TXN_OFFSET_WRITTEN, // partition: TxnOffsetCommit succeeded
+    TXN_COMMIT_SENT,
+    TXN_COMMITTED,   // EndTxn succeeded
+    TXN_ABORTED,     // the same
+    TXN_READ,        // write, partition, offset; `limit` is the last stable offset
+    TXN_SKIPPED,     // the same, but the fetch listed it as aborted
+    TXN_OFFSET_READ, // partition: the group has the offset of this transaction
+    TXN_STABLE,      // partition: `offset` is its last stable offset and `limit` its high watermark
+    TXN_KINDS,
+};
+struct sim_txn {
+    enum sim_txn_kind kind;
+    uint32_t number;   // of the transaction, from 1; 0: none
+    uint32_t write;    // index of a batch within it
+    int32_t partition; // of PLAN_TXN_TOPIC
+    log_offset offset, limit;
+    bool last_pass; // read after all producers had finished
+};
+
 // An answer that tells of metadata.
 struct sim_told {
     int16_t api;        // key
@@ -199,6 +237,7 @@ struct sim_note {
     const struct sim_addresses *addresses;
     const struct sim_request *request;
     const struct sim_group_request *group;
+    const struct sim_txn *txn;
     const struct sim_told *told;
     const struct sim_held *held; // of an orderly death: what the node did not give back
     const struct plan_event *event;

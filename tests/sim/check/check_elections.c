@@ -46,6 +46,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     if (v.unsafe && !unclean_allowed)
         sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
                  now->epoch, v.unsafe);
+    e->sim->transactions_damaged |= v.loss != DAMAGE_NONE && sim_topic_is_reserved(p->topic);
     sim_ledger_elected(ledger, p, now->epoch, v.loss);
 }
 

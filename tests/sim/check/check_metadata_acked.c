@@ -168,7 +168,7 @@ static void topic_created(struct model *m, const struct reference_batch *b, cons
     if (life_of(m, life.id))
         sim_fail(m->sim, "topic-ids-are-used-once", "the id of topic %s was one of topic %s", life.name,
                  life_of(m, life.id)->name);
-    if (!wished_create(m, life.name) && strcmp(life.name, SIM_OFFSETS_TOPIC) != 0)
+    if (!wished_create(m, life.name) && !sim_topic_is_internal(life.name))
         sim_fail(m->sim, DURABLE, "offset %lld creates a topic %s that nobody asked for", (long long)b->last,
                  life.name);
     m->topics[m->topics_count++] = life;
@@ -264,7 +264,7 @@ static void take_batch(struct model *m, const struct reference_batch *b)
     for (size_t i = 0; i < m->topics_count; i++) {
         struct topic_life *t = &m->topics[i];
         if (t->partitions != t->partitions_seen && !wished_partitions(m, t->name, t->partitions) &&
-            strcmp(t->name, SIM_OFFSETS_TOPIC) != 0)
+            !sim_topic_is_internal(t->name))
             sim_fail(m->sim, DURABLE, "offset %lld gives topic %s %d partitions, which nobody asked for",
                      (long long)b->last, t->name, t->partitions);
         t->partitions_seen = t->partitions;

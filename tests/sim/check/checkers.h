@@ -33,5 +33,8 @@ extern const struct sim_checker check_replicas_are_equal;
 extern const struct sim_checker check_commits_are_durable;
 extern const struct sim_checker check_one_owner;
 extern const struct sim_checker check_move_plans;
+extern const struct sim_checker check_committed_reads;
+extern const struct sim_checker check_transactions_are_atomic;
+extern const struct sim_checker check_stable_offset;
 
 #endif

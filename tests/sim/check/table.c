@@ -28,6 +28,10 @@ const struct sim_checker *const sim_checker_table[] = {
     // consumer groups
     &check_commits_are_durable,
     &check_one_owner,
+    // transactions
+    &check_committed_reads,
+    &check_transactions_are_atomic,
+    &check_stable_offset,
     // all of them
     &check_committed_is_durable,
     &check_logs,

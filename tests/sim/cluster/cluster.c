@@ -47,6 +47,13 @@ static void add_groups(struct strbuf *b, const struct plan *p)
                    "log.cleaner.backoff.ms=1000\nlog.cleaner.min.cleanable.ratio=0.1\n");
 }
 
+static void add_transactions(struct strbuf *b, const struct plan *p)
+{
+    add_number(b, "transaction.state.log.num.partitions", 2);
+    add_number(b, "transaction.state.log.min.isr", p->min_isr);
+    add_number(b, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 500);
+}
+
 void cluster_write_properties(struct sim_node *n)
 {
     const struct plan *p = n->sim->plan;
@@ -68,7 +75,9 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "broker.heartbeat.interval.ms", p->heartbeat_ms);
     add_number(b, "replica.lag.time.max.ms", p->lag_ms);
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
-    if (plan_has_group(p))
+    if (plan_has_transactions(p))
+        add_transactions(b, p);
+    if (plan_has_group(p) || plan_has_transactions(p))
         add_groups(b, p);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
@@ -108,6 +117,7 @@ static void format_disk(void *data)
                             .dynamic = n->sim->plan->dynamic,
                             .elr = n->sim->plan->elr,
                             .consumer_protocol = plan_is_replicated(n->sim->plan),
+                            .transaction_version = (int16_t)n->sim->plan->transaction_version,
                             .voters = c->voters,
                             .voters_count = c->count};
     memcpy(f.dirs, n->dirs, sizeof f.dirs);

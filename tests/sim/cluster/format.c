@@ -31,12 +31,12 @@ struct quorum_voter format_voter(node_id id, struct uuid dir, const char *host, 
     return v;
 }
 
-static struct slice feature_record(const char *name, uint8_t out[FEATURE_RECORD_BYTES])
+static struct slice feature_record(const char *name, int16_t level, uint8_t out[FEATURE_RECORD_BYTES])
 {
     struct metadata_record r;
     metadata_record_init(&r, METADATA_FEATURE_LEVEL, 0);
     r.body.feature_level.name = slice_str(name);
-    r.body.feature_level.feature_level = 1;
+    r.body.feature_level.feature_level = level;
     MUST(metadata_record_size(&r) <= FEATURE_RECORD_BYTES);
     int err = metadata_record_encode_into(&r, out);
     MUST(err == 0);
@@ -45,13 +45,15 @@ static struct slice feature_record(const char *name, uint8_t out[FEATURE_RECORD_
 
 int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg *msg)
 {
-    uint8_t bytes[2][FEATURE_RECORD_BYTES];
-    struct slice features[2];
+    uint8_t bytes[3][FEATURE_RECORD_BYTES];
+    struct slice features[3];
     uint32_t count = 0;
     if (f->elr)
-        features[count++] = feature_record("eligible.leader.replicas.version", bytes[0]);
+        features[count++] = feature_record("eligible.leader.replicas.version", 1, bytes[0]);
     if (f->consumer_protocol)
-        features[count++] = feature_record("group.version", bytes[1]);
+        features[count++] = feature_record("group.version", 1, bytes[1]);
+    if (f->transaction_version)
+        features[count++] = feature_record("transaction.version", f->transaction_version, bytes[2]);
     int err = 0;
     // The directory of the metadata log gets its meta.properties last, as kraft-format does.
     for (unsigned i = f->dirs_count; i-- > 0 && err == 0;) {

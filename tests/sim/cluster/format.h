@@ -20,6 +20,7 @@ struct node_format {
     bool controller;                   // the first one gets a metadata log
     bool dynamic;                      // kind of the quorum
     bool elr, consumer_protocol;       // eligible.leader.replicas.version and group.version are 1
+    int16_t transaction_version;       // feature level
     const struct quorum_voter *voters; // dynamic: the first voters; NULL: it joins a quorum later
     uint32_t voters_count;             // of them
 };

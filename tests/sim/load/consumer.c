@@ -32,7 +32,7 @@ static void drop(struct client *c)
 static void add_new(struct client *c, const struct topics_topic *t)
 {
     struct consumer *x = consumer_of(c);
-    for (int32_t i = 0; i < t->count && !t->internal; i++)
+    for (int32_t i = 0; i < t->count && !t->reserved; i++)
         if (!reading_find(&x->reading, t->id, i))
             (void)reading_add(&x->reading, t->name, t->id, i, x->from);
 }

@@ -126,6 +126,11 @@ static const struct client_type *type_of(enum plan_client_kind kind)
     case PLAN_CLASSIC_MEMBER:
     case PLAN_CONSUMER_MEMBER:
         return &member_type;
+    case PLAN_TXN_PRODUCER:
+    case PLAN_TXN_PRODUCER_V1:
+        return &txn_producer_type;
+    case PLAN_TXN_CONSUMER:
+        return &txn_consumer_type;
     }
     return NULL;
 }

@@ -51,11 +51,13 @@ struct sim_load {
     struct client *reader;                    // of the end; NULL before
     uint64_t operations;                      // numbers given to admin operations
     int64_t commits;                          // offsets committed by group members
+    uint32_t transactions;                    // begun so far
+    log_offset txn_ends[PLAN_TXN_PARTITIONS]; // after their last acknowledged record
     char waiting[300];                        // answer of sim_load_waiting_for
 };
 
 extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, member_type,
-    reader_type;
+    reader_type, txn_producer_type, txn_consumer_type;
 
 uint64_t client_random(struct client *c);
 uint64_t client_between(struct client *c, uint64_t min, uint64_t max); // inclusive

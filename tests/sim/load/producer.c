@@ -483,7 +483,7 @@ static struct lane *draw_lane(struct client *c)
     if (c->topics.count == 0)
         return NULL;
     const struct topics_topic *t = &c->topics.list[client_between(c, 0, c->topics.count - 1)];
-    if (t->internal || t->count == 0)
+    if (t->reserved || t->count == 0)
         return NULL;
     int32_t partition = (int32_t)client_between(c, 0, (uint64_t)t->count - 1);
     if (topics_leader(&c->topics, t->id, partition, NULL) < 0) {

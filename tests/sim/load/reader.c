@@ -49,7 +49,7 @@ static void list(struct client *c)
     for (const struct image_topic *t = image_topic_next(img, NULL); t; t = image_topic_next(img, t)) {
         char name[32];
         (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic_name(t)));
-        if (strcmp(name, SIM_OFFSETS_TOPIC) == 0)
+        if (sim_topic_is_reserved(name))
             continue;
         for (int32_t i = 0; i < topic_partition_count(t); i++) {
             struct position *p = reading_add(&x->reading, name, topic_id(t), i, -2);

@@ -34,7 +34,7 @@ static void take_topic(struct topics *t, struct topics_topic *to,
     memset(to, 0, sizeof *to);
     memcpy(to->name, m->name.data, m->name.len);
     to->id = m->topic_id;
-    to->internal = m->is_internal;
+    to->reserved = sim_topic_is_reserved(to->name);
     to->count = m->partitions_count < TOPICS_PARTITIONS_MAX ? m->partitions_count : TOPICS_PARTITIONS_MAX;
     if (known && known->count > to->count)
         to->count = known->count; // partitions never go

@@ -22,7 +22,7 @@ struct topics_partition {
 struct topics_topic {
     char name[32];                                    // name
     struct uuid id;                                   // id
-    bool internal;                                    // one of the cluster's own
+    bool reserved;                                    // see sim_topic_is_reserved
     int32_t count;                                    // partitions
     struct topics_partition p[TOPICS_PARTITIONS_MAX]; // each
 };

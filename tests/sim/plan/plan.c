@@ -68,6 +68,14 @@ bool plan_has_group(const struct plan *p)
     return false;
 }
 
+bool plan_has_transactions(const struct plan *p)
+{
+    for (uint32_t i = 0; i < p->clients_count; i++)
+        if (p->clients[i].kind >= PLAN_TXN_PRODUCER)
+            return true;
+    return false;
+}
+
 uint32_t plan_brokers(const struct plan *p)
 {
     return p->combined ? plan_nodes(p) : p->brokers;

@@ -29,6 +29,10 @@
 #define PLAN_GROUP_TOPIC PLAN_TOPICS_MAX
 #define PLAN_GROUP_TOPIC_NAME "t8"
 #define PLAN_GROUP_PARTITIONS 4
+// The topic that only transactional clients use; drawn events only move its replicas.
+#define PLAN_TXN_TOPIC (PLAN_TOPICS_MAX + 1)
+#define PLAN_TXN_TOPIC_NAME "t9"
+#define PLAN_TXN_PARTITIONS 3
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive
@@ -108,7 +112,10 @@ enum plan_client_kind {
     PLAN_ADMIN,
     PLAN_GHOST,
     PLAN_CLASSIC_MEMBER,
-    PLAN_CONSUMER_MEMBER
+    PLAN_CONSUMER_MEMBER,
+    PLAN_TXN_PRODUCER,    // uses transaction version 2 if the cluster has it, like the Java client
+    PLAN_TXN_PRODUCER_V1, // never does, like librdkafka
+    PLAN_TXN_CONSUMER,
 };
 struct plan_client {
     enum plan_client_kind kind;
@@ -143,6 +150,7 @@ struct plan {
     uint32_t net_us_min, net_us_max, disk_us_min, disk_us_max;                                // of the world
     uint32_t election_ms, snapshot_bytes, snapshot_ms, segment_bytes, metadata_segment_bytes; // 0: default
     uint32_t session_ms, heartbeat_ms;                                                        // 0: default
+    uint32_t transaction_version;                                                             // feature level
     struct plan_client clients[PLAN_CLIENTS_MAX];
     uint32_t clients_count;
     struct plan_event *events; // in order of at_ms, then id; malloc'd
@@ -174,6 +182,7 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
 // All `count` replicas of that partition, the broker above first.
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
 bool plan_has_group(const struct plan *p);
+bool plan_has_transactions(const struct plan *p);
 uint32_t plan_brokers(const struct plan *p); // combined nodes included
 static inline bool plan_is_replicated(const struct plan *p)
 {

@@ -300,6 +300,21 @@ static void put_in_order(struct plan *p)
         p->events[i].id = (unsigned)i + 1;
 }
 
+static void create_at_start(struct plan_maker *m, int64_t topic, int64_t partitions)
+{
+    plan_maker_add(m, &(struct plan_event){
+                          .kind = PLAN_TOPIC_CREATE, .node = -1, .other = -1, .a = topic, .b = partitions});
+}
+
+static void move_transactional_topic(struct plan_maker *m)
+{
+    for (size_t i = 0; i < m->p->events_count; i++) {
+        struct plan_event *e = &m->p->events[i];
+        if ((e->kind == PLAN_REASSIGN || e->kind == PLAN_LOG_DIR_MOVE) && plan_chance(&m->random, 30))
+            e->a = PLAN_TXN_TOPIC;
+    }
+}
+
 void plan_make_events(struct plan *p, const struct plan_filter *f)
 {
     struct plan_maker m = {.p = p, .random = plan_random_make(p->seed, "subset")};
@@ -312,11 +327,9 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
         plan_maker_add(&m, &e);
     }
     if (plan_has_group(p))
-        plan_maker_add(&m, &(struct plan_event){.kind = PLAN_TOPIC_CREATE,
-                                                .node = -1,
-                                                .other = -1,
-                                                .a = PLAN_GROUP_TOPIC,
-                                                .b = PLAN_GROUP_PARTITIONS});
+        create_at_start(&m, PLAN_GROUP_TOPIC, PLAN_GROUP_PARTITIONS);
+    if (plan_has_transactions(p))
+        create_at_start(&m, PLAN_TXN_TOPIC, PLAN_TXN_PARTITIONS);
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
         m.random = plan_random_make(p->seed, plan_kind_word((enum plan_kind)k));
         if (m.kinds[k])
@@ -324,5 +337,7 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
     }
     m.random = plan_random_make(p->seed, "combined");
     plan_make_combined(&m);
+    if (plan_has_transactions(p))
+        move_transactional_topic(&m);
     put_in_order(p);
 }

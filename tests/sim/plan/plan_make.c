@@ -125,6 +125,17 @@ static void draw_group(struct plan *p, struct plan_random *r)
     }
 }
 
+// One to three producers and a consumer.
+static void draw_transactions(struct plan *p, struct plan_random *r)
+{
+    p->transaction_version = plan_chance(r, 80) ? 2 : (uint32_t)plan_between(r, 0, 1);
+    for (uint64_t left = plan_between(r, 2, 4); left > 0; left--) {
+        enum plan_client_kind producer = plan_chance(r, 70) ? PLAN_TXN_PRODUCER : PLAN_TXN_PRODUCER_V1;
+        draw_client(p, r, left > 1 ? producer : PLAN_TXN_CONSUMER);
+        p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 10, 80);
+    }
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -150,5 +161,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "group");
     if (plan_is_replicated(p) && plan_chance(&r, 50))
         draw_group(p, &r);
+    r = plan_random_make(seed, "transactions");
+    if (plan_is_replicated(p) && plan_chance(&r, 50))
+        draw_transactions(p, &r);
     plan_make_events(p, f);
 }

@@ -47,6 +47,7 @@ static const struct setting settings[] = {
     NUMBER("lag-ms", lag_ms, 0, 600000),
     NUMBER("balance-s", balance_s, 0, 3600),
     FLAG("elr", elr),
+    NUMBER("transaction-version", transaction_version, 0, 2),
     NUMBER("log-dirs", log_dirs, 1, 3),
     NUMBER("data-loops", data_loops, 1, 4),
     WIDE("faults-ms", faults_ms, 1, 24 * 3600 * 1000),
@@ -72,7 +73,10 @@ static const char *const client_words[] = {[PLAN_PRODUCER] = "producer",
                                            [PLAN_ADMIN] = "admin",
                                            [PLAN_GHOST] = "ghost",
                                            [PLAN_CLASSIC_MEMBER] = "classic-member",
-                                           [PLAN_CONSUMER_MEMBER] = "consumer-member"};
+                                           [PLAN_CONSUMER_MEMBER] = "consumer-member",
+                                           [PLAN_TXN_PRODUCER] = "txn-producer",
+                                           [PLAN_TXN_PRODUCER_V1] = "txn-producer-v1",
+                                           [PLAN_TXN_CONSUMER] = "txn-consumer"};
 
 static const char *const role_words[] = {[-PLAN_NODE_ACTIVE] = "active",
                                          [-PLAN_NODE_MOVE_SOURCE] = "move-source",

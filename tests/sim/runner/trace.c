@@ -98,6 +98,7 @@ static const char *const note_words[] = {
     [NOTE_COMMIT_SENT] = "commit",
     [NOTE_COMMIT_ANSWER] = "commit answer",
     [NOTE_OFFSET_FETCHED] = "committed offset",
+    [NOTE_TXN] = "transaction",
     [NOTE_ADMIN_SENT] = "admin",
     [NOTE_ADMIN_ANSWER] = "admin answer",
     [NOTE_VOTERS] = "voters",
@@ -147,6 +148,16 @@ static void add_records(struct line *b, const struct sim_note *n)
     add(b, " n%" PRIu64 "+%u acks=%d", n->first, n->count, n->acks);
     if (n->producer_id >= 0)
         add(b, " pid=%" PRId64 "/%d seq=%d", n->producer_id, n->producer_epoch, n->sequence);
+}
+
+static void add_txn(struct line *b, const struct sim_txn *e)
+{
+    static const char *const words[TXN_KINDS] = {"begun",       "written", "offset written", "commit sent",
+                                                 "committed",   "aborted", "read",           "skipped",
+                                                 "offset read", "stable"};
+    add(b, " %u.%u %s", e->number, e->write, words[e->kind]);
+    if (e->partition >= 0)
+        add(b, " " PLAN_TXN_TOPIC_NAME "-%d at %" PRId64 " of %" PRId64, e->partition, e->offset, e->limit);
 }
 
 static void add_admin(struct line *b, const struct sim_admin *a)
@@ -213,6 +224,9 @@ void run_trace_note(struct run *r, const struct sim_note *n)
         add_partition(&b, n);
         add(&b, " %" PRId64 " error %d", n->offset, n->error);
         break;
+    case NOTE_TXN:
+        add_txn(&b, n->txn);
+        break;
     case NOTE_ADMIN_SENT:
         add_admin(&b, n->admin);
         break;
@@ -247,7 +261,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_TOLD:
         break;
     }
-    bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_OFFSET_FETCHED;
+    bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;
     world_note(r->sim.world, n->node ? n->node->host : NULL, "%c %s", traffic ? '~' : '#', b.text);
 }
 

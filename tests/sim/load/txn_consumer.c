@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+// A read_committed consumer of the transactional topic, which also reads the offsets that transactions
+// commit.
+//
+// It often seeks back, so that fetches begin inside transactions and in old segments. When the producers are
+// done it makes a last pass: every partition from its start to its high watermark, then the stable offsets.
+#include <stdlib.h>
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/offset_fetch_request.h"
+#include "core/protocol/gen/offset_fetch_response.h"
+#include "core/record/builder.h"
+#include "tests/sim/load/txn_client.h"
+
+#define ALL_PARTITIONS ((1u << PLAN_TXN_PARTITIONS) - 1)
+
+struct txn_consumer {
+    struct txn_client link;                   // to the cluster
+    log_offset position[PLAN_TXN_PARTITIONS]; // of the next fetch
+    bool last_pass;                           // it has begun
+    uint32_t finished;                        // partitions that it has read, as bits
+    bool done;                                // it is over
+};
+
+// As in the Java client, an entry of the aborted list holds from its first offset to the next abort marker.
+static bool is_aborted(const struct kp_fetch_response_partition_data *d, bool *ended, const uint8_t *batch,
+                       bool is_abort_marker)
+{
+    bool aborted = false;
+    for (int32_t i = 0; i < d->aborted_transactions_count; i++) {
+        const struct kp_fetch_response_aborted_transaction *a = &d->aborted_transactions[i];
+        if (ended[i] || a->producer_id != batch_producer_id(batch) ||
+            a->first_offset > batch_last_offset(batch))
+            continue;
+        ended[i] = is_abort_marker;
+        aborted = true;
+    }
+    return aborted;
+}
+
+static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_partition_data *d, bool *ended,
+                       const uint8_t *batch)
+{
+    struct record_iter it;
+    struct record r;
+    record_iter_init(&it, batch, NULL, NULL);
+    int err = record_iter_next(&it, &r, NULL);
+    MUST(err == 0);
+    bool marker = batch_is_control(batch);
+    bool aborted = is_aborted(d, ended, batch, marker && control_type_of(r.key) == CONTROL_ABORT);
+    if (!marker) {
+        struct txn_value v;
+        MUST(r.value.len == sizeof v);
+        memcpy(&v, r.value.data, sizeof v);
+        txn_client_note(&x->link, (struct sim_txn){.kind = aborted ? TXN_SKIPPED : TXN_READ,
+                                                   .number = v.number,
+                                                   .write = v.write,
+                                                   .partition = d->partition_index,
+                                                   .offset = r.offset,
+                                                   .limit = d->last_stable_offset,
+                                                   .last_pass = x->last_pass});
+    }
+    record_iter_fini(&it);
+    x->position[d->partition_index] = batch_next_offset(batch);
+}
+
+static void on_fetched(void *state, const void *answer)
+{
+    struct txn_consumer *x = state;
+    const struct kp_fetch_response *a = answer;
+    MUST(a->responses_count == 1 && a->responses[0].partitions_count == 1);
+    const struct kp_fetch_response_partition_data *d = &a->responses[0].partitions[0];
+    int32_t p = d->partition_index;
+    if (d->error_code != KE_NONE) {
+        topics_refresh_soon(&x->link.client->topics);
+        return;
+    }
+    txn_client_note(&x->link, (struct sim_txn){.kind = TXN_STABLE,
+                                               .partition = p,
+                                               .offset = d->last_stable_offset,
+                                               .limit = d->high_watermark});
+    bool *ended =
+        calloc(d->aborted_transactions_count > 0 ? (size_t)d->aborted_transactions_count : 1, sizeof *ended);
+    MUST(ended != NULL);
+    for (struct batch_iter it = batch_iter_of(d->records.bytes); batch_iter_next(&it);)
+        read_batch(x, d, ended, it.batch);
+    free(ended);
+    if (x->last_pass && x->position[p] >= d->high_watermark &&
+        x->position[p] >= x->link.client->load->txn_ends[p])
+        x->finished |= 1u << p;
+}
+
+static void fetch(struct txn_consumer *x)
+{
+    struct client *c = x->link.client;
+    int32_t p = x->link.partition = (x->link.partition + 1) % PLAN_TXN_PARTITIONS;
+    if (!x->last_pass && client_chance(c, 10))
+        x->position[p] = (log_offset)client_between(c, 0, (uint64_t)x->position[p]);
+    struct kp_fetch_request_fetch_partition part;
+    kp_fetch_request_fetch_partition_init(&part);
+    part.partition = p;
+    part.fetch_offset = x->position[p];
+    part.partition_max_bytes = client_chance(c, 30) ? (int32_t)client_between(c, 1, 1000) : 1 << 16;
+    struct kp_fetch_request_fetch_topic t = {
+        .topic_id = txn_client_topic(&x->link)->id, .partitions = &part, .partitions_count = 1};
+    struct kp_fetch_request q;
+    kp_fetch_request_init(&q);
+    q.isolation_level = 1;
+    q.topics = &t;
+    q.topics_count = 1;
+    txn_client_ask(&x->link, TO_LEADER, KP_API_FETCH, 16, &q, on_fetched);
+}
+
+static void on_offsets(void *state, const void *answer)
+{
+    struct txn_consumer *x = state;
+    const struct kp_offset_fetch_response *a = answer;
+    if (txn_client_retries(&x->link, a->error_code) || a->error_code != KE_NONE)
+        return;
+    MUST(a->topics_count == 1 && a->topics[0].partitions_count == PLAN_TXN_PARTITIONS);
+    int stable = 0;
+    for (int i = 0; i < PLAN_TXN_PARTITIONS; i++) {
+        const struct kp_offset_fetch_response_offset_fetch_response_partition *p =
+            &a->topics[0].partitions[i];
+        if (p->error_code != KE_NONE)
+            continue;
+        stable++;
+        txn_client_note(
+            &x->link, (struct sim_txn){.kind = TXN_OFFSET_READ,
+                                       .number = p->committed_offset < 0 ? 0 : (uint32_t)p->committed_offset,
+                                       .partition = p->partition_index,
+                                       .last_pass = x->last_pass});
+    }
+    x->done = x->last_pass && stable == PLAN_TXN_PARTITIONS;
+}
+
+static void fetch_offsets(struct txn_consumer *x)
+{
+    int32_t all[PLAN_TXN_PARTITIONS];
+    for (int i = 0; i < PLAN_TXN_PARTITIONS; i++)
+        all[i] = i;
+    struct kp_offset_fetch_request_offset_fetch_request_topic t = {.name = slice_str(PLAN_TXN_TOPIC_NAME),
+                                                                   .partition_indexes = all,
+                                                                   .partition_indexes_count =
+                                                                       PLAN_TXN_PARTITIONS};
+    struct kp_offset_fetch_request q = {
+        .group_id = slice_str(TXN_GROUP), .topics = &t, .topics_count = 1, .require_stable = x->last_pass};
+    txn_client_ask(&x->link, TO_GROUP_COORDINATOR, KP_API_OFFSET_FETCH, 7, &q, on_offsets);
+}
+
+static bool producers_are_done(const struct sim_load *l)
+{
+    for (unsigned i = 0; i < l->count; i++)
+        if (l->clients[i]->type == &txn_producer_type && !txn_producer_type.idle(l->clients[i]))
+            return false;
+    return true;
+}
+
+static bool idle(const struct client *c)
+{
+    const struct txn_consumer *x = c->state;
+    return x->done || (c->stopped && (c->load->sim->transactions_damaged || c->load->transactions == 0));
+}
+
+static uint64_t tick(struct client *c)
+{
+    struct txn_consumer *x = c->state;
+    if (idle(c) || x->link.answered || !txn_client_topic(&x->link))
+        return client_pause(c);
+    if (c->stopped && !x->last_pass && producers_are_done(c->load)) {
+        x->last_pass = true;
+        memset(x->position, 0, sizeof x->position);
+    }
+    if (x->last_pass ? x->finished == ALL_PARTITIONS : client_chance(c, 20))
+        fetch_offsets(x);
+    else
+        fetch(x);
+    return client_pause(c);
+}
+
+static void *make(struct client *c)
+{
+    struct txn_consumer *x = calloc(1, sizeof *x);
+    MUST(x != NULL);
+    txn_client_init(&x->link, c);
+    return x;
+}
+
+static void drop(struct client *c)
+{
+    free(c->state);
+}
+
+const struct client_type txn_consumer_type = {
+    .name = "read_committed consumer", .make = make, .tick = tick, .idle = idle, .drop = drop};

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+// A transactional producer of either protocol version (KIP-98, KIP-890).
+//
+// It commits and aborts transactions of a few batches and an offset. Now and then it restarts in the middle
+// of one, or stalls past the timeout and carries on. Producers that share an id fence each other. Once the
+// clients are stopped it must commit once more, and may then leave a last transaction to time out.
+#include <stdlib.h>
+#include "core/protocol/gen/add_offsets_to_txn_request.h"
+#include "core/protocol/gen/add_offsets_to_txn_response.h"
+#include "core/protocol/gen/add_partitions_to_txn_request.h"
+#include "core/protocol/gen/add_partitions_to_txn_response.h"
+#include "core/protocol/gen/end_txn_request.h"
+#include "core/protocol/gen/end_txn_response.h"
+#include "core/protocol/gen/init_producer_id_request.h"
+#include "core/protocol/gen/init_producer_id_response.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/protocol/gen/txn_offset_commit_request.h"
+#include "core/protocol/gen/txn_offset_commit_response.h"
+#include "core/record/builder.h"
+#include "tests/sim/load/txn_client.h"
+
+#define IDS 2 // so that a third producer shares one
+
+enum step { INIT, ADD_PARTITION, PRODUCE, ADD_OFFSETS, COMMIT_OFFSET, END, DONE };
+
+struct txn_producer {
+    struct txn_client link;                // to the cluster
+    bool v2;                               // brokers add the partitions, and each EndTxn bumps the epoch
+    enum step step;                        // the request that is sent until it succeeds
+    int64_t id;                            // producer id
+    int16_t epoch;                         // producer epoch
+    int32_t sequence[PLAN_TXN_PARTITIONS]; // of the next batch
+    struct txn_value at;                   // the next batch
+    uint32_t writes;                       // batches of this transaction
+    bool commit;                           // how it ends
+    bool abandon;                          // it is the last one and stays open
+    uint64_t stalled_ms;                   // nothing is sent until then
+};
+
+static int32_t offset_partition(const struct txn_producer *p)
+{
+    return p->link.client->number % IDS;
+}
+
+static void note(struct txn_producer *p, enum sim_txn_kind kind, int32_t partition, log_offset offset)
+{
+    txn_client_note(&p->link, (struct sim_txn){.kind = kind,
+                                               .number = p->at.number,
+                                               .write = p->at.write,
+                                               .partition = partition,
+                                               .offset = offset});
+}
+
+static void stall(struct txn_producer *p, uint64_t max_ms)
+{
+    p->stalled_ms = client_now_ms(p->link.client) + client_between(p->link.client, 0, max_ms);
+}
+
+// ---- the order of the steps
+
+static void next_write(struct txn_producer *p)
+{
+    p->link.partition = (int32_t)client_between(p->link.client, 0, PLAN_TXN_PARTITIONS - 1);
+    p->step = p->v2 ? PRODUCE : ADD_PARTITION;
+}
+
+static void begin(struct txn_producer *p)
+{
+    struct client *c = p->link.client;
+    p->at = (struct txn_value){.number = ++c->load->transactions};
+    p->writes = (uint32_t)client_between(c, 1, SIM_TXN_WRITES_MAX);
+    note(p, TXN_BEGUN, -1, -1);
+    next_write(p);
+}
+
+static void decide(struct txn_producer *p)
+{
+    p->step = p->abandon ? DONE : END;
+    p->commit = !p->abandon && (p->link.client->stopped || client_chance(p->link.client, 70));
+    if (p->commit)
+        note(p, TXN_COMMIT_SENT, -1, -1);
+}
+
+static void take_epoch(struct txn_producer *p, int64_t id, int16_t epoch)
+{
+    p->id = id;
+    p->epoch = epoch;
+    p->link.in_doubt = false;
+    memset(p->sequence, 0, sizeof p->sequence);
+}
+
+static bool succeeded(struct txn_producer *p, int error)
+{
+    struct client *c = p->link.client;
+    if (error == KE_NONE)
+        return true;
+    sim_trace(c->load->sim, c->wire.client_id, "transaction %u of %s (%lld/%d), step %d: error %d",
+              p->at.number, p->link.id, (long long)p->id, p->epoch, p->step, error);
+    if (!txn_client_retries(&p->link, error)) {
+        p->step = INIT;
+        stall(p, SIM_TXN_TIMEOUT_MS); // lets the producer that fenced this one get something done
+    }
+    return false;
+}
+
+// ---- the requests
+
+static void on_init(void *state, const void *answer)
+{
+    const struct kp_init_producer_id_response *a = answer;
+    if (!succeeded(state, a->error_code))
+        return;
+    take_epoch(state, a->producer_id, a->producer_epoch);
+    begin(state);
+}
+
+static void init(struct txn_producer *p)
+{
+    struct kp_init_producer_id_request q = {.transactional_id = slice_str(p->link.id),
+                                            .transaction_timeout_ms = SIM_TXN_TIMEOUT_MS,
+                                            .producer_id = -1,
+                                            .producer_epoch = -1};
+    txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_INIT_PRODUCER_ID, p->v2 ? 5 : 4, &q, on_init);
+}
+
+static void on_partition_added(void *state, const void *answer)
+{
+    struct txn_producer *p = state;
+    const struct kp_add_partitions_to_txn_response *a = answer;
+    MUST(a->results_by_topic_v3_and_below_count == 1);
+    if (succeeded(p, a->results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code))
+        p->step = PRODUCE;
+}
+
+static void add_partition(struct txn_producer *p)
+{
+    struct kp_add_partitions_to_txn_request_add_partitions_to_txn_topic t = {
+        .name = slice_str(PLAN_TXN_TOPIC_NAME), .partitions = &p->link.partition, .partitions_count = 1};
+    struct kp_add_partitions_to_txn_request q = {.v3_and_below_transactional_id = slice_str(p->link.id),
+                                                 .v3_and_below_producer_id = p->id,
+                                                 .v3_and_below_producer_epoch = p->epoch,
+                                                 .v3_and_below_topics = &t,
+                                                 .v3_and_below_topics_count = 1};
+    txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_ADD_PARTITIONS_TO_TXN, 3, &q, on_partition_added);
+}
+
+static void on_produced(void *state, const void *answer)
+{
+    struct txn_producer *p = state;
+    const struct kp_produce_response *a = answer;
+    MUST(a->responses_count == 1 && a->responses[0].partition_responses_count == 1);
+    if (!succeeded(p, a->responses[0].partition_responses[0].error_code))
+        return;
+    log_offset offset = a->responses[0].partition_responses[0].base_offset;
+    log_offset *end = &p->link.client->load->txn_ends[p->link.partition];
+    *end = offset < *end ? *end : offset + 1;
+    note(p, TXN_WRITTEN, p->link.partition, offset);
+    p->sequence[p->link.partition]++;
+    if (++p->at.write < p->writes)
+        next_write(p);
+    else if (client_chance(p->link.client, 60))
+        p->step = p->v2 ? COMMIT_OFFSET : ADD_OFFSETS;
+    else
+        decide(p);
+}
+
+static void produce(struct txn_producer *p)
+{
+    struct builder_options o = BUILDER_OPTIONS_DEFAULT;
+    o.transactional = true;
+    o.producer_id = p->id;
+    o.producer_epoch = p->epoch;
+    o.base_sequence = p->sequence[p->link.partition];
+    struct builder b;
+    builder_init(&b, &o);
+    builder_append(&b, world_host_wall(p->link.client->host), SLICE_NULL, slice_of(&p->at, sizeof p->at),
+                   NULL, 0);
+    struct kp_produce_request_partition_produce_data part = {.index = p->link.partition};
+    int err = builder_finish(&b, &part.records.bytes, NULL);
+    MUST(err == 0);
+    struct kp_produce_request_topic_produce_data t = {
+        .name = slice_str(PLAN_TXN_TOPIC_NAME), .partition_data = &part, .partition_data_count = 1};
+    struct kp_produce_request q = {.transactional_id = slice_str(p->link.id),
+                                   .acks = -1,
+                                   .timeout_ms = SIM_TXN_TIMEOUT_MS / 2,
+                                   .topic_data = &t,
+                                   .topic_data_count = 1};
+    txn_client_ask(&p->link, TO_LEADER, KP_API_PRODUCE, p->v2 ? 12 : 9, &q, on_produced);
+    builder_fini(&b);
+}
+
+static void on_offsets_added(void *state, const void *answer)
+{
+    struct txn_producer *p = state;
+    const struct kp_add_offsets_to_txn_response *a = answer;
+    if (succeeded(p, a->error_code))
+        p->step = COMMIT_OFFSET;
+}
+
+static void add_offsets(struct txn_producer *p)
+{
+    struct kp_add_offsets_to_txn_request q = {.transactional_id = slice_str(p->link.id),
+                                              .producer_id = p->id,
+                                              .producer_epoch = p->epoch,
+                                              .group_id = slice_str(TXN_GROUP)};
+    txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_ADD_OFFSETS_TO_TXN, 3, &q, on_offsets_added);
+}
+
+static void on_offset_committed(void *state, const void *answer)
+{
+    struct txn_producer *p = state;
+    const struct kp_txn_offset_commit_response *a = answer;
+    MUST(a->topics_count == 1 && a->topics[0].partitions_count == 1);
+    if (!succeeded(p, a->topics[0].partitions[0].error_code))
+        return;
+    note(p, TXN_OFFSET_WRITTEN, offset_partition(p), -1);
+    decide(p);
+}
+
+static void commit_offset(struct txn_producer *p)
+{
+    struct kp_txn_offset_commit_request_txn_offset_commit_request_partition part = {
+        .partition_index = offset_partition(p),
+        .committed_offset = p->at.number,
+        .committed_leader_epoch = -1};
+    struct kp_txn_offset_commit_request_txn_offset_commit_request_topic t = {
+        .name = slice_str(PLAN_TXN_TOPIC_NAME), .partitions = &part, .partitions_count = 1};
+    struct kp_txn_offset_commit_request q = {.transactional_id = slice_str(p->link.id),
+                                             .group_id = slice_str(TXN_GROUP),
+                                             .producer_id = p->id,
+                                             .producer_epoch = p->epoch,
+                                             .generation_id_or_member_epoch = -1,
+                                             .member_id = slice_str(""),
+                                             .topics = &t,
+                                             .topics_count = 1};
+    txn_client_ask(&p->link, TO_GROUP_COORDINATOR, KP_API_TXN_OFFSET_COMMIT, p->v2 ? 5 : 3, &q,
+                   on_offset_committed);
+}
+
+static void on_ended(void *state, const void *answer)
+{
+    struct txn_producer *p = state;
+    const struct kp_end_txn_response *a = answer;
+    if (!succeeded(p, a->error_code))
+        return;
+    note(p, p->commit ? TXN_COMMITTED : TXN_ABORTED, -1, -1);
+    if (p->v2)
+        take_epoch(p, a->producer_id, a->producer_epoch);
+    p->abandon = p->commit && p->link.client->stopped;
+    if (p->abandon && client_chance(p->link.client, 70))
+        p->step = DONE;
+    else if (p->link.in_doubt) // in version 1, only a new epoch keeps a late request out of the next one
+        p->step = INIT;
+    else
+        begin(p);
+}
+
+static void end(struct txn_producer *p)
+{
+    struct kp_end_txn_request q = {.transactional_id = slice_str(p->link.id),
+                                   .producer_id = p->id,
+                                   .producer_epoch = p->epoch,
+                                   .committed = p->commit};
+    txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_END_TXN, p->v2 ? 5 : 3, &q, on_ended);
+}
+
+// ---- the client
+
+static bool idle(const struct client *c)
+{
+    const struct txn_producer *p = c->state;
+    return p->step == DONE || (c->stopped && c->load->sim->transactions_damaged && !p->link.answered);
+}
+
+static uint64_t tick(struct client *c)
+{
+    static void (*const steps[DONE])(struct txn_producer *) = {init,        add_partition, produce,
+                                                               add_offsets, commit_offset, end};
+    struct txn_producer *p = c->state;
+    if (!txn_client_topic(&p->link)) {
+        if (c->stopped && p->at.number == 0) // it could not be created, or the shrinker took it out
+            p->step = DONE;
+        topics_refresh_soon(&c->topics);
+        return client_pause(c);
+    }
+    if (idle(c) || p->link.answered || client_now_ms(c) < p->stalled_ms)
+        return client_pause(c);
+    if (c->load->sim->calm || !client_chance(c, 1))
+        steps[p->step](p);
+    else if (client_chance(c, 60))
+        p->step = INIT;
+    else
+        stall(p, 2ull * SIM_TXN_TIMEOUT_MS);
+    return client_pause(c);
+}
+
+static void *make(struct client *c)
+{
+    struct txn_producer *p = calloc(1, sizeof *p);
+    MUST(p != NULL);
+    txn_client_init(&p->link, c);
+    (void)snprintf(p->link.id, sizeof p->link.id, "x%d", offset_partition(p));
+    p->v2 = c->plan.kind == PLAN_TXN_PRODUCER && c->load->sim->plan->transaction_version == 2;
+    return p;
+}
+
+static void drop(struct client *c)
+{
+    free(c->state);
+}
+
+const struct client_type txn_producer_type = {
+    .name = "transactional producer", .make = make, .tick = tick, .idle = idle, .drop = drop};
