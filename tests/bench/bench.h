@@ -14,6 +14,7 @@
 uint64_t bench_now_ns(void); // monotonic, ns
 void bench_die(const char *fmt, ...)
     __attribute__((noreturn, format(printf, 1, 2))); // message to stderr, exit 1
+int bench_positive(const char *text); // a command line argument; dies if it is no positive number
 
 // ---- histogram: log-linear, 128 steps an octave (error under 1 %), values in microseconds
 // ---------------------

@@ -30,6 +30,15 @@ void bench_die(const char *fmt, ...)
     exit(1);
 }
 
+int bench_positive(const char *text)
+{
+    char *end;
+    long n = strtol(text, &end, 10);
+    if (*end != '\0' || n < 1 || n > INT32_MAX)
+        bench_die("'%s' is not a positive number", text);
+    return (int)n;
+}
+
 static unsigned hist_index(uint64_t v)
 {
     if (v < HIST_SUB)

@@ -339,15 +339,6 @@ static void run_commits(int millis)
     printf("\"requests_per_s\":%.0f,", (double)times.count * 1e6 / (double)us_since(start));
 }
 
-static int number(const char *text)
-{
-    char *end;
-    long n = strtol(text, &end, 10);
-    if (*end != '\0' || n < 1 || n > INT32_MAX)
-        bench_die("'%s' is not a positive number", text);
-    return (int)n;
-}
-
 int main(int argc, char **argv)
 {
     bool commits = argc >= 5 && strcmp(argv[1], "commit") == 0;
@@ -358,11 +349,11 @@ int main(int argc, char **argv)
     alarm(RUN_SECONDS_MAX);
     poller = epoll_create1(0);
     for (int i = 3; commits && i + 1 < argc; i += 2)
-        add_member(argv[i], number(argv[i + 1]));
-    while (!commits && (members_count < 2 || members_count < number(argv[5])))
-        add_member(argv[3], number(argv[4]));
+        add_member(argv[i], bench_positive(argv[i + 1]));
+    while (!commits && (members_count < 2 || members_count < bench_positive(argv[5])))
+        add_member(argv[3], bench_positive(argv[4]));
     printf("{");
-    (commits ? run_commits : classic ? run_classic : run_consumer)(number(argv[2]));
+    (commits ? run_commits : classic ? run_classic : run_consumer)(bench_positive(argv[2]));
     if (join_answers.count > 0)
         printf("\"join_us\":%llu,", (unsigned long long)hist_quantile(&join_answers, 0.5));
     if (commits)

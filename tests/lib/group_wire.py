@@ -10,6 +10,7 @@ OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, JOIN_GROUP, HEARTBEAT, SYNC_GROUP
 LIST_GROUPS, DELETE_GROUPS, CONSUMER_GROUP_HEARTBEAT = 16, 42, 68
 LOAD_IN_PROGRESS, NOT_AVAILABLE, NOT_COORDINATOR, REBALANCE_IN_PROGRESS, UNSUPPORTED_VERSION = 14, 15, 16, 27, 35
 OFFSETS_TOPIC = '__consumer_offsets'
+GROUP, TRANSACTION = 0, 1  # kinds of coordinators
 
 Found = collections.namedtuple('Found', 'error message node host port')
 
@@ -19,9 +20,9 @@ def compact(text):
     return b'\0' if text is None else bytes([len(text) + 1]) + text.encode()
 
 
-def find(port, group):
+def find(port, key, kind=GROUP):
     with wire.Client(port) as client:
-        r = client.call(FIND_COORDINATOR, 2, wire.string(group) + b'\0')
+        r = client.call(FIND_COORDINATOR, 2, wire.string(key) + bytes([kind]))
     r.i32()
     return Found(r.i16(), r.string(), r.i32(), r.string(), r.i32())
 
