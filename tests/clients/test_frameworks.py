@@ -14,6 +14,7 @@ import kafka
 import kraft
 import quorum
 import replicated
+from feed import Feed
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
 SOURCES = os.path.join(kraft.TOP, 'tests', 'clients', 'java')
@@ -126,6 +127,36 @@ def test_streams_counts_words_and_restores_its_state_from_the_changelog(cluster,
         app.kill()
         changelog = next(word for word in kraft.admin(node.address, 'topics', 'list').stdout.split() if word.endswith('-changelog'))
         wait('the compacted changelog', lambda: len(consume(node.address, changelog, '--format', 'json')) == len(counts))
+
+
+def test_streams_counts_exactly_once_over_a_killed_application_and_broker(cluster, start, tmp_path):
+    brokers = replicated.start(cluster, extra={**SETTINGS, 'min.insync.replicas': 2, 'transaction.state.log.num.partitions': 3})
+    for topic in ('lines', 'counts'):
+        brokers.create_topic(topic, [[11, 12, 13], [12, 13, 11]])
+    settings = {'application.id': 'words', 'bootstrap.servers': brokers.bootstrap, 'processing.guarantee': 'exactly_once_v2', 'replication.factor': 3,
+                'state.dir': tmp_path, 'commit.interval.ms': 2000, 'transaction.timeout.ms': 30000, 'session.timeout.ms': 10000,
+                'statestore.cache.max.bytes': 0}
+
+    def rows(isolation='read_committed'):
+        return [line.split() for line in consume(brokers.bootstrap, 'counts', '--format', 'key-value', '--isolation-level', isolation)]
+
+    def wait_for_the_feed():
+        written = feed.count
+        wait('the counts', lambda: len(rows()) > 2 * written)
+
+    with Feed(brokers.bootstrap, 'lines', 2, prefix='all ') as feed:
+        app = start(f'{SOURCES}/WordCount.java', settings)
+        wait_for_the_feed()
+        wait('an open transaction', lambda: len(rows('read_uncommitted')) > len(rows()))
+        app.kill()
+        app.wait()
+        start(f'{SOURCES}/WordCount.java', settings)
+        wait_for_the_feed()
+        brokers[consumers.describe(brokers.bootstrap, 'words')['coordinator']].kill()
+        wait_for_the_feed()
+    expected = sorted(row for n in range(feed.count) for row in (['all', str(n + 1)], [str(n), '1']))
+    wait('every count', lambda: len(rows()) >= len(expected))
+    assert sorted(rows()) == expected
 
 
 def test_consumer_group_command(cluster, background, tmp_path):

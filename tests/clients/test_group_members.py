@@ -4,16 +4,14 @@ import contextlib
 import os
 import subprocess
 import sys
-import threading
-import time
 
 import pytest
-from confluent_kafka import Producer
 
 import consumers
 import kafka
 import kraft
 import replicated
+from feed import Feed
 
 MEMBERS = os.path.join(kraft.TOP, 'tests', 'clients', 'members')
 INSTALLED = os.path.join(kraft.BUILD, 'client-libraries')
@@ -47,33 +45,6 @@ def member_command(client, protocol, bootstrap):
     return ['env', f'PYTHONPATH={folder}', sys.executable, f'{MEMBERS}/member.py', client, *place, *settings]
 
 
-class Feed(threading.Thread):
-    """Writes the numbers from 0 on across the partitions for as long as its `with` block lasts."""
-
-    def __init__(self, bootstrap):
-        super().__init__()
-        self.producer = Producer({'bootstrap.servers': bootstrap, 'enable.idempotence': True, 'log_level': 0})
-        self.count, self.running, self.paused = 0, True, threading.Lock()
-
-    def run(self):
-        while self.running:
-            with self.paused:
-                for partition in range(PARTITIONS):
-                    self.producer.produce(TOPIC, str(self.count), partition=partition)
-                    self.count += 1
-            self.producer.poll(0)
-            time.sleep(0.05)
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.running = False
-        self.join()
-        assert self.producer.flush(60) == 0
-
-
 EXTENDED = [('java', 'classic'), ('java', 'consumer'), *((c, 'classic') for c in ('kafka-python', 'aiokafka', 'kafkajs', 'franz-go', 'sarama'))]
 
 
@@ -92,7 +63,7 @@ def test_every_record_is_processed_and_committed(cluster, background, client, pr
         kraft.wait_for('every record', lambda: written <= {line for m in members for line in m.lines()}, 90, 0.1)
         return group
 
-    with Feed(brokers.bootstrap) as feed:
+    with Feed(brokers.bootstrap, TOPIC, PARTITIONS) as feed:
         members.append(background(*command))
         settle(1)
         members += [background(*command), background(*command)]
