@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Recorded conversations of Apache Kafka with a scripted leader or follower, played against Kraft."""
 import glob
+import importlib
 import os
 import re
-import subprocess
-import sys
 
 import pytest
 
@@ -18,15 +17,30 @@ EARLIER = {'follower-sessions.jsonl': ['9', '10']}
 pytestmark = [pytest.mark.extended, pytest.mark.skipif(not SCENARIOS, reason='../shared/vectors/replica is absent')]
 
 
+@pytest.fixture
+def puppet(monkeypatch):
+    """The player. Its follower may fetch only once, so it also waits until the broker has seen it unfenced."""
+    monkeypatch.syspath_prepend(VECTORS)
+    monkeypatch.setattr('sys.dont_write_bytecode', True)
+    module = importlib.import_module('puppet')
+    go = module.Broker.go
+
+    def go_and_wait(broker, want):
+        go(broker, want)
+        if want == 'running':
+            kraft.wait_for('the unfenced puppet', lambda: broker.id in kraft.live_brokers(broker.player.server[1]))
+    monkeypatch.setattr(module.Broker, 'go', go_and_wait)
+    return module
+
+
 @pytest.mark.parametrize('scenario', SCENARIOS, ids=os.path.basename)
-def test_the_conversation_matches(cluster, scenario):
+def test_the_conversation_matches(cluster, puppet, capsys, scenario):
     with open(os.path.join(VECTORS, 'server.properties')) as f:
         settings = dict(line.strip().split('=', 1) for line in f if not line.startswith('#'))
     node = cluster.add(1, extra=settings)
     node.format(cluster.cluster_id, '--standalone', '--feature', 'eligible.leader.replicas.version=1')
     node.start()
-    played = subprocess.run([sys.executable, os.path.join(VECTORS, 'puppet.py'), '--bootstrap', node.address,
-                             '--controller', f'{node.host}:{node.controller_port}', '--go-on', scenario],
-                            capture_output=True, text=True, timeout=120, check=False)
-    allowed = EARLIER.get(os.path.basename(scenario), [])
-    assert (played.returncode, re.findall(r'  line (\d+)', played.stdout)) == (int(bool(allowed)), allowed), played.stdout + played.stderr
+    codec = puppet.Codec(os.path.join(VECTORS, '..', 'schemas.jsonl'))
+    difference = puppet.play(codec, (node.host, node.port), (node.host, node.controller_port), scenario, go_on=True)
+    report = f'{capsys.readouterr().out}  {difference}'
+    assert set(re.findall(r'  line (\d+)', report)) == set(EARLIER.get(os.path.basename(scenario), [])), report
