@@ -15,6 +15,7 @@ struct applying {
     const struct image_delta *delta; // what changed
     struct stall_guard *guard;       // NULL: not watched
     bool abandoned;                  // another thread has taken over: change nothing more
+    bool cleared;                    // the high watermark of a deleted log was cleared
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -302,6 +303,40 @@ static void remove_from_table(struct replica_manager *m, struct partition *p)
     partition_unref(p);
 }
 
+// Checkpoints know a log only by its name. A high watermark that outlived its log would make a later topic of
+// that name look lost after a crash, so it is cleared on disk before the log goes.
+static void mark_deleted(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p == NULL) {
+        return;
+    }
+    step_begin(a, p->dir);
+    mutex_lock(&p->lock);
+    p->deleted = true;
+    p->moved = d->after != NULL;
+    if (p->log != NULL && plog_high_watermark(p->log) > 0) {
+        plog_set_high_watermark(p->log, 0);
+        a->cleared = true;
+    }
+    mutex_unlock(&p->lock);
+    (void)step_end(a);
+    partition_unref(p);
+}
+
+// A failure does not stop the deletion, which may be what frees a full disk.
+static void checkpoint_watermarks(struct applying *a)
+{
+    for (unsigned i = 0; i < a->m->dirs_count && a->cleared && !a->abandoned; i++) {
+        if (replica_manager_dir_is_online(a->m, i)) {
+            step_begin(a, a->m->dirs[i].dir);
+            (void)log_dir_checkpoint_hw(a->m->dirs[i].dir, NULL);
+            (void)step_end(a);
+        }
+    }
+}
+
 static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
                        struct wake_list *wl)
 {
@@ -309,8 +344,6 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
     mutex_lock(&p->lock);
     struct partition_log *log = p->log;
     p->log = NULL;
-    p->deleted = true;
-    p->moved = d->after != NULL;
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
     partition_end_waits_locked(p, partition_check_locked(p, -1, false), wl);
     mutex_unlock(&p->lock);
@@ -503,6 +536,8 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (!m->seen_image || delta->configs_count > 0 || delta->features_changed) {
         replica_read_settings(m, image);
     }
+    apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
+    checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
     if (delta->configs_count > 0) {
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
