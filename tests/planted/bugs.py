@@ -27,6 +27,7 @@ REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
 REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
+TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 
 STATE = 'core/replica/partition_state.c'
 
@@ -113,6 +114,12 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
+
+    # Transactions
+    Bug('open-transaction-is-read', 'storage/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
+    Bug('aborted-list-ends-early', 'storage/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
+    Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
+    Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 ]
 
 # What --quick plants: one row for each cheap kind of finder.
