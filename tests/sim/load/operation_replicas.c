@@ -17,8 +17,11 @@ static int elected(struct operation *op, const void *answer)
 
 void operation_send_elect(struct operation *op)
 {
+    struct kp_elect_leaders_request_topic_partitions one = {
+        .topic = slice_str(op->admin.topic), .partitions = &op->admin.partition, .partitions_count = 1};
     struct kp_elect_leaders_request m = {.election_type = op->admin.kind == ADMIN_ELECT_UNCLEAN ? 1 : 0,
-                                         .topic_partitions_count = -1,
+                                         .topic_partitions = one.topic.len ? &one : NULL,
+                                         .topic_partitions_count = one.topic.len ? 1 : -1,
                                          .timeout_ms = OPERATION_SERVER_MS};
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ELECT_LEADERS, 2, &m, elected);
 }

@@ -286,6 +286,15 @@ static int32_t at_least_one(int64_t partitions)
                                                 : (int32_t)partitions;
 }
 
+void sim_load_elect_unclean(struct sim_load *l, const char *topic, int32_t partition)
+{
+    for (const struct operation *op = state_of(l->operator_client)->first; op; op = op->next)
+        if (op->admin.kind == ADMIN_ELECT_UNCLEAN && op->admin.partition == partition &&
+            strcmp(op->admin.topic, topic) == 0)
+            return;
+    operation_add(l->operator_client, ADMIN_ELECT_UNCLEAN, topic)->admin.partition = partition;
+}
+
 void operator_event(struct client *c, const struct plan_event *e)
 {
     char topic[24];

@@ -274,33 +274,25 @@ static void look_for_offline_dir(struct run *r, struct sim_node *n)
     run_restart_after(r, n, 200);
 }
 
-static bool needs_unclean_election(struct run *r)
+// A partition whose last in-sync replica lost its disk has no leader until the operator accepts the loss.
+// The request names it, because other partitions may only be waiting for a broker or a log directory.
+static void look_for_leaderless(struct run *r)
 {
-    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     if (!r->faults_over || !plan_is_replicated(r->sim.plan) ||
-        !sim_cluster_nodes_are_well(r->sim.cluster, NULL))
-        return false;
+        !sim_cluster_nodes_are_well(r->sim.cluster, NULL)) {
+        r->leaderless_ms = run_now_ms(r);
+        return;
+    }
+    if (run_now_ms(r) - r->leaderless_ms <= LEADERLESS_MS)
+        return;
+    r->leaderless_ms = run_now_ms(r);
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     const struct image *image = sim_node_image(sim_cluster_active(r->sim.cluster));
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         if (p->replicas.leader < 0 && replica_set_lost_a_disk(&p->replicas) &&
             image_topic(image, p->topic_id))
-            return true;
-    }
-    return false;
-}
-
-// A partition whose last in-sync replica lost its disk has no leader until the operator accepts the loss.
-static void look_for_leaderless(struct run *r)
-{
-    if (!needs_unclean_election(r)) {
-        r->leaderless_ms = 0;
-    } else if (r->leaderless_ms == 0) {
-        r->leaderless_ms = run_now_ms(r);
-    } else if (run_now_ms(r) - r->leaderless_ms > LEADERLESS_MS) {
-        r->leaderless_ms = 0;
-        sim_load_operate(r->sim.load,
-                         &(struct plan_event){.kind = PLAN_ELECT, .node = -1, .other = -1, .a = 1});
+            sim_load_elect_unclean(r->sim.load, p->topic, p->partition);
     }
 }
 

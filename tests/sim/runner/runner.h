@@ -95,7 +95,7 @@ struct run {
     bool over;                            // callbacks that are still due do nothing
     bool faults_over;                     // everything was healed
     uint64_t last_us, same_time;          // hang: events at one time
-    uint64_t leaderless_ms;               // since when a partition waits for an unclean election
+    uint64_t leaderless_ms;               // since when the operator waits before unclean elections
     struct run_voters voters;             // PLAN_BREAK
     bool promises_lost;                   // PLAN_BREAK: no majority of the voters has all that was promised
     unsigned reports;                     // PLAN_BREAK: by members that were hit, since all were whole
