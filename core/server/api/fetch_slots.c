@@ -113,7 +113,8 @@ static bool is_urgent(const struct fetch_op *op, const struct fetch_slot *s)
         return true;
     }
     // DeleteRecords waits until the followers have learned the new log start.
-    bool start_moved = s->item->sent_log_start >= 0 && r->log_start > s->item->sent_log_start;
+    log_offset known_start = s->item->sent_log_start >= 0 ? s->item->sent_log_start : s->item->log_start;
+    bool start_moved = known_start >= 0 && r->log_start > known_start;
     bool mark_moved = r->high_watermark > s->item->known_high_watermark &&
                       r->high_watermark != s->item->sent_high_watermark;
     return op->replica >= 0 && (start_moved || mark_moved);

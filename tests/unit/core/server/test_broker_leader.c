@@ -346,19 +346,24 @@ static void list_offsets_refuses_a_partition_named_twice(void **state)
     assert_int_equal(p[2].error_code, KE_INVALID_REQUEST);
 }
 
-static void delete_records_waits_for_the_follower_and_survives_a_power_loss(void **state)
+static void send_delete_records(log_offset offset)
 {
-    struct kp_delete_records_request_delete_records_partition p = {.offset = 2};
+    struct kp_delete_records_request_delete_records_partition p = {.offset = offset};
     struct kp_delete_records_request_delete_records_topic t = {
         .name = SLICE_LIT(TOPIC), .partitions = &p, .partitions_count = 1};
     struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_WAIT_MS};
+    client_send(client, KP_API_DELETE_RECORDS, 2, &in);
+}
+
+static void delete_records_waits_for_the_follower_and_survives_a_power_loss(void **state)
+{
     produce(0, 3);
     fixture_restart(&f, true); // the records are on disk
     client = fixture_connect(&f, 0);
     open_session(&follower, 1, FOLLOWER);
     (void)fetch_from(&follower, 3);
     send_fetch(&follower, 0, LONG_WAIT_MS);
-    client_send(client, KP_API_DELETE_RECORDS, 2, &in);
+    send_delete_records(2);
     assert_int_equal(response(&follower)->log_start_offset, 2);
     world_run(f.world, 200);
     assert_false(client_has_reply(client));
@@ -369,6 +374,22 @@ static void delete_records_waits_for_the_follower_and_survives_a_power_loss(void
     fixture_lose_power(&f);
     client = fixture_connect(&f, 0);
     assert_int_equal(list_offsets(CONSUMER, EARLIEST, 1)->offset, 2);
+}
+
+static void a_partition_that_is_new_in_a_session_learns_the_log_start_at_once(void **state)
+{
+    produce(0, 3);
+    (void)fetch_from(&follower, 3);
+    fixture_change(&f, lead_again);
+    follower.partitions[0].current_leader_epoch = 1;
+    follower.partitions[0].log_start_offset = 0;
+    send_fetch(&follower, 1, LONG_WAIT_MS);
+    world_run(f.world, 100);
+    assert_false(client_has_reply(follower.client));
+    send_delete_records(2);
+    world_run(f.world, 100);
+    assert_true(client_has_reply(follower.client));
+    assert_int_equal(response(&follower)->log_start_offset, 2);
 }
 
 static void a_full_pipeline_is_read_again_when_half_of_it_is_answered(void **state)
@@ -552,6 +573,7 @@ int main(void)
         LEADER_TEST(a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed),
         LEADER_TEST(list_offsets_refuses_a_partition_named_twice),
         LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
+        LEADER_TEST(a_partition_that_is_new_in_a_session_learns_the_log_start_at_once),
         LEADER_TEST(a_full_pipeline_is_read_again_when_half_of_it_is_answered),
         LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
