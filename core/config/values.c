@@ -122,10 +122,26 @@ static void set_from_variable(struct config_values *v, struct slice key, const c
     e->variable = arena_printf(&v->arena, "%.*s", (int)(equals - name), name);
 }
 
+// Kafka gets its JAAS file as an option of the JVM.
+static void add_jaas_file(struct config_values *v, char *const *environment)
+{
+    static const char variable[] = "KAFKA_OPTS=", option[] = "-Djava.security.auth.login.config=";
+    struct slice key = SLICE_LIT("kraft.sasl.jaas.file");
+    for (size_t i = 0; environment && environment[i] && !config_values_find(v, key); i++) {
+        const char *path =
+            strncmp(environment[i], variable, strlen(variable)) == 0 ? strstr(environment[i], option) : NULL;
+        if (path) {
+            path += strlen(option);
+            config_values_set(v, key, slice_of(path, strcspn(path, " \t\n")), CONFIG_FROM_ENVIRONMENT, 0);
+        }
+    }
+}
+
 void config_values_add_environment(struct config_values *v, char *const *environment)
 {
     struct strbuf key;
     strbuf_init(&key);
+    add_jaas_file(v, environment);
     // Two rounds, so that KRAFT_ wins over KAFKA_ whatever the order of the variables.
     for (int round = 0; round < 2; round++) {
         const char *prefix = round == 0 ? "KAFKA_" : "KRAFT_";

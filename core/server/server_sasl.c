@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents.
 #include "core/base/mem.h"
-#include "core/base/metrics.h"
 #include "core/server/link/peer_login.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"

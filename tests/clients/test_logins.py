@@ -23,6 +23,8 @@ ERRORS = {  # wrong credentials, unknown authority, wrong host name
     'kafkajs': ('KafkaJSSASLAuthenticationError', 'unable to verify|self.signed', 'does not match'),
     'franz-go': ('SASL_AUTHENTICATION_FAILED', 'unknown authority', 'cannot validate certificate'),
 }
+# The server answers a bad token with a status (RFC 7628), which these two do not understand.
+TOKEN_ERRORS = {'kafkajs': 'current SASL state', 'franz-go': 'unexpected data in oauth response'}
 
 
 def command(client):
@@ -47,7 +49,7 @@ def test_logins(cluster, tmp_path, client):
     refused, untrusted, misnamed = ERRORS[client]
     cases = [({'ca': certificates.Authority(tmp_path).cert}, untrusted), ({'server': f'{kraft.HOST}:{node.ports["MISNAMED"]}'}, misnamed),
              ({'mechanism': 'OAUTHBEARER', 'secret': provider.keys[0].token()}, '^ok$'),
-             ({'mechanism': 'OAUTHBEARER', 'secret': provider.keys[0].token(aud='other')}, refused)]
+             ({'mechanism': 'OAUTHBEARER', 'secret': provider.keys[0].token(aud='other')}, TOKEN_ERRORS.get(client, refused))]
     for mechanism in sasl.MECHANISMS[:3]:
         cases += [({'mechanism': mechanism, **change}, refused if change else '^ok$') for change in ({}, {'secret': 'wrong'}, {'user': 'nobody'})]
     usual = {'server': f'{kraft.HOST}:{node.ports["SECURE"]}', 'ca': authority.cert, 'mechanism': 'PLAIN', 'user': 'alice', 'secret': 'alice-secret'}

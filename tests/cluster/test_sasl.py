@@ -78,7 +78,8 @@ def test_no_api_is_served_before_the_login(node):
 def test_a_request_cannot_interrupt_the_exchange(client):
     client.handshake('SCRAM-SHA-256')
     assert client.authenticate(b'n,,n=alice,r=nonce')
-    assert not client.is_served()
+    r = client.call(wire.METADATA, 0, wire.array([wire.string('events')]))
+    assert (r.i32(), r.i32(), r.i16(), r.string()) == (0, 1, sasl.ILLEGAL_STATE, 'events')
     assert client.frame() is None
 
 
@@ -216,8 +217,9 @@ def test_bad_credentials_are_refused_one_by_one(node):
 def test_jaas_file(cluster, tmp_path):
     (tmp_path / 'jaas').write_text(f'KafkaServer {{\n{sasl.jaas("SCRAM")}\n{sasl.jaas("PLAIN", user_alice="general")}\n}};\n'
                                    f'two.KafkaServer {{ {sasl.jaas("PLAIN", user_alice="special")} }};')
-    settings = {'sasl.enabled.mechanisms': 'PLAIN', 'kraft.sasl.jaas.file': tmp_path / 'jaas'}
-    node = sasl.single(cluster, settings, ONE='SASL_PLAINTEXT', TWO='SASL_PLAINTEXT').start()
+    node = sasl.single(cluster, {'sasl.enabled.mechanisms': 'PLAIN'}, ONE='SASL_PLAINTEXT', TWO='SASL_PLAINTEXT')
+    node.env['KAFKA_OPTS'] = f'-Da=b -Djava.security.auth.login.config={tmp_path}/jaas -Dc=d'
+    node.start()
     assert [sasl.accepts(node.ports[name], 'PLAIN', 'alice', p) for name in ('ONE', 'TWO') for p in ('general', 'special')] == [True, False, False, True]
 
 

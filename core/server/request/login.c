@@ -3,10 +3,12 @@
 #include "core/server/request/login.h"
 
 #include "core/base/bytes.h"
+#include "core/base/list.h"
 #include "core/base/mem.h"
-#include "core/base/metrics.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "core/protocol/gen/metadata_response.h"
 #include "core/protocol/gen/sasl_authenticate_request.h"
 #include "core/protocol/gen/sasl_authenticate_response.h"
 #include "core/protocol/gen/sasl_handshake_request.h"
@@ -18,8 +20,9 @@
 #define GREETINGS_MAX 8         // ApiVersions attempts, whose responses a client might never read
 #define RENEWAL_GAP_US 1000000  // least time between two re-authentications
 #define SESSION_MS_MAX                                                                                       \
-    (INT64_C(1) << 42)       // over a century; keeps sums of nanoseconds in clients from overflowing
-#define FAILURE_LINES_MAX 20 // in REFUSED_LOG_PERIOD_US
+    (INT64_C(1) << 42)        // over a century; keeps sums of nanoseconds in clients from overflowing
+#define REFUSED_TOPICS_MAX 64 // listed in the refusal of a Metadata request
+#define FAILURE_LINES_MAX 20  // in REFUSED_LOG_PERIOD_US
 
 enum login_state { LOGIN_NEW, LOGIN_GREETED, LOGIN_EXCHANGE, LOGIN_SESSION, LOGIN_FAILED };
 
@@ -37,27 +40,6 @@ struct login {
     struct node_timer timer;         // the deadline of the first login, or the failure delay
 };
 
-enum counter { LOGINS, RENEWALS, FAILURES, EXPIRED, COUNTERS };
-
-struct metric_set *login_register_metrics(struct metrics *registry, const char *labels)
-{
-    static const struct metric_def counters[COUNTERS] = {
-        [LOGINS] = {"sasl_logins_total", METRIC_COUNTER, "Successful SASL logins."},
-        [RENEWALS] = {"sasl_reauthentications_total", METRIC_COUNTER, "Successful SASL re-authentications."},
-        [FAILURES] = {"sasl_failures_total", METRIC_COUNTER,
-                      "Connections closed because they failed to log in."},
-        [EXPIRED] = {"sasl_expired_sessions_total", METRIC_COUNTER,
-                     "Connections closed because their SASL session had ended."},
-    };
-    return metrics_register(registry, counters, COUNTERS, labels);
-}
-
-static void count(const struct login *l, enum counter counter)
-{
-    if (l->listener->metrics)
-        metric_inc(l->listener->metrics, counter);
-}
-
 static struct node_loop *loop_of(const struct login *l)
 {
     return l->conn->loop->loop;
@@ -68,12 +50,11 @@ static struct login *login_of(const struct request *rq)
     return rq->conn ? rq->conn->login : NULL;
 }
 
-static int report(struct login *l, enum counter counter, const char *reason)
+static int report(struct login *l, const char *reason)
 {
     const struct request_conn *c = l->conn;
     struct slice user = l->user || !l->exchange ? slice_str(l->user) : l->exchange->user;
     uint32_t dropped = 0;
-    count(l, counter);
     if (log_limit_allow(&l->listener->failures, node_now(loop_of(l)), REFUSED_LOG_PERIOD_US,
                         FAILURE_LINES_MAX, &dropped))
         log_warn(c->loop->log, "sasl", "authentication failed",
@@ -95,7 +76,7 @@ static void end_exchange(struct login *l)
 static void fail(struct login *l, const char *reason)
 {
     if (reason)
-        (void)report(l, FAILURES, reason);
+        (void)report(l, reason);
     l->state = LOGIN_FAILED;
     node_conn_pause(l->conn->conn);
     node_timer_start(loop_of(l), &l->timer, l->listener->failure_delay_ms);
@@ -105,7 +86,7 @@ static void timer_cb(struct node_timer *t)
 {
     struct login *l = LIST_ENTRY(t, struct login, timer);
     if (l->state != LOGIN_FAILED)
-        (void)report(l, FAILURES, "no login within kraft.sasl.login.timeout.ms");
+        (void)report(l, "no login within kraft.sasl.login.timeout.ms");
     else if (l->conn->out.len > 0 && !l->conn->broken)
         node_conn_send(l->conn->conn, &l->conn->out);
     node_conn_close(l->conn->conn, true);
@@ -179,8 +160,39 @@ int login_screen(struct request *rq)
     if (api == KP_API_API_VERSIONS && l->state == LOGIN_NEW && l->greetings++ < GREETINGS_MAX)
         return 0;
     if (l->state == LOGIN_SESSION)
-        return report(l, EXPIRED, "the session ended and the client did not re-authenticate");
-    return report(l, FAILURES, "a request before the login; check the client's security.protocol");
+        return report(l, "the session ended and the client did not re-authenticate");
+    return report(l, "a request before the login; check the client's security.protocol");
+}
+
+// KafkaJS overlooks the status of a refused token, and shows this error instead.
+static void refuse_metadata(struct request *rq)
+{
+    const struct kp_metadata_request *in = REQUEST_DECODE(rq, metadata_request);
+    if (!in)
+        return;
+    struct kp_metadata_response out;
+    kp_metadata_response_init(&out);
+    out.error_code = KE_ILLEGAL_SASL_STATE;
+    out.topics = arena_zalloc(&rq->arena, REFUSED_TOPICS_MAX * sizeof *out.topics);
+    for (; out.topics_count < in->topics_count && out.topics_count < REFUSED_TOPICS_MAX; out.topics_count++) {
+        out.topics[out.topics_count].name = in->topics[out.topics_count].name;
+        out.topics[out.topics_count].error_code = out.error_code;
+    }
+    REQUEST_REPLY(rq, metadata_response, &out);
+}
+
+static void refuse_request(struct request *rq)
+{
+    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_RESPONSE);
+    void *out = arena_alloc(&rq->arena, type->size);
+    kp_message_init(type, out);
+    int16_t *code = kp_message_field(type, out, "errorCode");
+    if (!code) { // an empty response could pass for a success
+        request_reply_none(rq);
+        return;
+    }
+    *code = KE_ILLEGAL_SASL_STATE;
+    request_reply_end(rq, kp_message_encode(type, out, request_reply_begin(rq), rq->version));
 }
 
 bool login_refuse_interruption(struct request *rq)
@@ -188,18 +200,11 @@ bool login_refuse_interruption(struct request *rq)
     struct login *l = login_of(rq);
     if (!l || l->state != LOGIN_EXCHANGE || rq->api_key == KP_API_SASL_AUTHENTICATE)
         return false;
-    fail(l, "another request interrupted the login");
-    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_RESPONSE);
-    void *out = arena_alloc(&rq->arena, type->size);
-    kp_message_init(type, out);
-    int16_t *code = kp_message_field(type, out, "errorCode");
-    if (code)
-        *code = KE_ILLEGAL_SASL_STATE;
-    if (code || rq->api_key == KP_API_METADATA) { // which then lists no brokers
-        request_reply_end(rq, kp_message_encode(type, out, request_reply_begin(rq), rq->version));
-    } else {
-        request_reply_none(rq); // an empty response could pass for a success
-    }
+    fail(l, l->exchange->refusal ? NULL : "another request interrupted the login");
+    if (rq->api_key == KP_API_METADATA && rq->frame.len <= SMALL_FRAME_BYTES)
+        refuse_metadata(rq);
+    else
+        refuse_request(rq);
     return true;
 }
 
@@ -277,7 +282,6 @@ static int64_t begin_session(struct login *l, time_ms wall)
     lifetime = lifetime < 0 ? 0 : lifetime > SESSION_MS_MAX ? SESSION_MS_MAX : lifetime;
     l->state = LOGIN_SESSION;
     l->session_end = lifetime > 0 ? node_now(loop_of(l)) + (mono_us)lifetime * 1000 : 0;
-    count(l, l->user ? RENEWALS : LOGINS);
     node_conn_set_frame_limit(c->conn, l->listener->frame_bytes);
     if (!l->user) {
         l->user = slice_dup_str(l->exchange->user);
@@ -305,7 +309,7 @@ static void take_message(struct login *l, struct request *rq, struct slice messa
         x->reply = slice_str(x->refusal);
     }
     if (x->refusal && !reported) // at once: a client with a bad token may leave before the exchange ends
-        (void)report(l, FAILURES, x->refusal);
+        (void)report(l, x->refusal);
     if (step == SASL_REFUSED) {
         out->error_code = KE_SASL_AUTHENTICATION_FAILED;
         out->error_message = arena_dup_slice(&rq->arena, x->reply);

@@ -21,11 +21,8 @@ struct login_listener {
     uint32_t login_frame_bytes; // sasl.server.max.receive.size
     uint32_t frame_bytes;       // the limit after a login
     struct image *stored;       // a starting controller's credentials (quorum_stored_credentials); else NULL
-    struct metric_set *metrics; // may be NULL
     struct log_limit failures;  // of log lines
 };
-struct metrics;
-struct metric_set *login_register_metrics(struct metrics *registry, const char *labels);
 
 // For request.c.
 void login_open(struct request_conn *c);

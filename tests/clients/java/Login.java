@@ -46,11 +46,13 @@ public class Login {
     }
 
     public static void main(String[] args) throws Exception {
+        var results = System.out;
+        System.setOut(System.err); // for the client's log
         for (String line : new String(System.in.readAllBytes()).split("\n")) {
             try {
-                System.out.println(attempt(new ObjectMapper().readValue(line, Case.class)));
+                results.println(attempt(new ObjectMapper().readValue(line, Case.class)));
             } catch (Exception e) {
-                System.out.println(e + ": " + e.getCause());
+                results.println(e + ": " + e.getCause());
             }
         }
     }

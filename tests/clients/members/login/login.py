@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The cases of test_logins.py for a Python library: login.py confluent|kafka-python."""
+import contextlib
 import json
 import logging
 import sys
@@ -26,7 +27,7 @@ def confluent(case):
 
 
 class Errors(logging.Handler):
-    """kafka-python logs why a connection failed, and raises only NoBrokersAvailable."""
+    """kafka-python logs why a connection failed, and then only times out."""
     text = ''
 
     def emit(self, record):
@@ -35,7 +36,7 @@ class Errors(logging.Handler):
 
 def kafka_python(case):
     from kafka import KafkaConsumer, KafkaProducer
-    from kafka.errors import NoBrokersAvailable
+    from kafka.errors import KafkaTimeoutError, NoBrokersAvailable
     from kafka.sasl.oauth import AbstractTokenProvider
 
     class Tokens(AbstractTokenProvider):
@@ -46,13 +47,11 @@ def kafka_python(case):
     logging.getLogger('kafka').handlers = [errors]
     settings = {'bootstrap_servers': case['server'], 'security_protocol': 'SASL_SSL', 'ssl_cafile': case['ca'], 'sasl_mechanism': case['mechanism'],
                 'sasl_plain_username': case['user'], 'sasl_plain_password': case['secret'], 'sasl_oauth_token_provider': Tokens()}
-    try:
-        producer = KafkaProducer(**settings)
-    except NoBrokersAvailable as error:
-        raise NoBrokersAvailable(errors.text) from error
-    producer.send(case['topic'], b'ok').get(60)
-    producer.close()
-    return next(KafkaConsumer(case['topic'], auto_offset_reset='earliest', consumer_timeout_ms=60000, **settings)).value
+    while not errors.text:
+        with contextlib.suppress(KafkaTimeoutError, NoBrokersAvailable), contextlib.closing(KafkaProducer(max_block_ms=1000, **settings)) as producer:
+            producer.send(case['topic'], b'ok').get(60)
+            return next(KafkaConsumer(case['topic'], auto_offset_reset='earliest', consumer_timeout_ms=60000, **settings)).value
+    raise ConnectionError(errors.text)
 
 
 for line in sys.stdin:
