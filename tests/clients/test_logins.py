@@ -60,3 +60,14 @@ def test_logins(cluster, tmp_path, client):
     assert done.returncode == 0, done.stdout + done.stderr[-3000:]
     unexpected = [f'{case}: {line}' for (case, pattern), line in zip(cases, done.stdout.splitlines(), strict=True) if not re.search(pattern, line)]
     assert not unexpected, '\n'.join(unexpected)
+
+
+def test_a_busy_producer_reauthenticates(cluster):
+    node = sasl.single(cluster, {'sasl.enabled.mechanisms': 'SCRAM-SHA-256', 'connections.max.reauth.ms': 5000}, SASL='SASL_PLAINTEXT').start()
+    kraft.admin(node.address, 'topics', 'create', '--topic', 'events')
+    printed = kafka.tool('ProducerPerformance', '--bootstrap-server', f'{kraft.HOST}:{node.ports["SASL"]}', '--topic', 'events', '--print-metrics',
+                         '--num-records', 3000, '--record-size', 100, '--throughput', 200,
+                         '--command-config', sasl.client_file(f'{cluster.root}/client', 'SCRAM-SHA-256'), timeout=180)
+    metrics = dict(re.findall(r'producer-metrics:([\w-]+):.*: (\d+)', printed))
+    assert int(metrics['successful-reauthentication-total']) >= 2
+    assert (metrics['failed-reauthentication-total'], metrics['record-error-total']) == ('0', '0')

@@ -64,18 +64,20 @@ def test_replication_and_failover(cluster, tmp_path, mechanism, protocol):
 @pytest.mark.slow
 def test_nodes_and_kraft_admin_renew_tokens_and_sessions(cluster, tmp_path, background):
     with sasl.Provider(tmp_path) as provider:
-        provider.token_seconds = 8
+        provider.token_seconds = 15
         brokers = start(cluster, 'OAUTHBEARER', extra=provider.settings, controllers=1, brokers=2)
         brokers.create_topic('events', [[11, 12]])
         consumer = background(kraft.tool('kraft-admin'), 'consume', '--topic', 'events', '--from-beginning',
                               '--bootstrap-server', f'{kraft.HOST}:{brokers[11].ports["INTERNAL"]}',
                               '--command-config', sasl.client_file(tmp_path / 'client', 'OAUTHBEARER', extra=provider.settings))
         with sasl.Client(brokers[11].ports['INTERNAL']) as witness:
-            witness.login('OAUTHBEARER', None, provider.keys[0].token(sub='witness', seconds=10))
-            kraft.wait_for('end of the first tokens', lambda: not witness.is_served(), 30, 0.2)
+            witness.login('OAUTHBEARER', None, provider.keys[0].token(sub='witness', seconds=17))
+            kraft.wait_for('end of the first tokens', lambda: not witness.is_served(), 60, 0.2)
         brokers.produce('events', wire.batch([b'late']))
         brokers.wait_equal('events', [11, 12])
         kraft.wait_for('the record', lambda: consumer.lines() == ['late'])
+        brokers[12].kill()
+        kraft.wait_for("result of the controller's probe", lambda: 'process is gone' in cluster.nodes[0].log_tail())
     assert [line for line in logs(cluster).splitlines() if 'authentication failed' in line and 'witness' not in line] == []
 
 
