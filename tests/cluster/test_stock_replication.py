@@ -8,6 +8,7 @@ import pytest
 import kafka
 import kraft
 import replicated
+import txn_wire
 import wire
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(600)]
@@ -72,12 +73,17 @@ def test_both_kinds_of_broker_store_the_same_bytes(cluster, kinds):
     assert b'uncopied' not in replicated.log_bytes(second.data, 't', 1)
 
 
-def test_a_stock_broker_takes_part_in_move_plans(cluster):
+def start_mixed(cluster):
     first = cluster.single(extra=replicated.SETTINGS)
     stock = StockNode(cluster.root, 2, roles='broker', bootstrap=first.bootstrap, extra={'log.retention.ms': -1})
     cluster.nodes.append(stock)
     stock.format(cluster.cluster_id, '--no-initial-controllers')
     stock.start()
+    return first, stock
+
+
+def test_a_stock_broker_takes_part_in_move_plans(cluster):
+    first, stock = start_mixed(cluster)
     brokers = replicated.Brokers([first, stock])
     brokers.create_topic('t', [[1], [1]])
     produce_with_kcat(brokers, 'lz4')
@@ -87,3 +93,21 @@ def test_a_stock_broker_takes_part_in_move_plans(cluster):
         assert brokers.wait_equal('t', [target]) == written
         kraft.admin(first.address, 'brokers', 'undrain', '--broker', source)
     assert 'fault' not in stock.log_tail(10000).replace('efault', '')  # Kafka logs metadata that it cannot apply as a fault
+
+
+def test_transactions_span_both_kinds_of_broker_and_move_between_them(cluster):
+    first, stock = nodes = start_mixed(cluster)
+    brokers = replicated.Brokers(nodes)
+    brokers.create_topic('t', [[1, 2], [2, 1]])
+    for topic in (txn_wire.STATE_TOPIC, '__consumer_offsets'):
+        brokers.create_topic(topic, [[1, 2], [2, 1]] * 25, {'cleanup.policy': 'compact'})
+    # Consecutive names have different coordinators.
+    producers = [txn_wire.Producer(nodes, name, version) for name, version in zip('abcd', (1, 1, 2, 2))]
+    for p in producers:
+        assert (p.send('t', 'x'), p.send('t', 'x', 1), p.end(commit=False)) == (0, 0, 0)
+        assert (p.send('t', p.name), p.send('t', p.name, 1), p.send_offset(p.name + '1', 't', 7)) == (0, 0, 0)
+    stock.kill()
+    for p in producers:
+        assert p.end() == 0
+        kraft.wait_for('offset', lambda p=p: p.stable_offset(p.name + '1', 't') == 7)
+    kraft.wait_for('committed records', lambda: txn_wire.read(first, 't') == list('aabbccdd'))

@@ -236,10 +236,13 @@ static void an_old_broker_closes_the_gate_while_it_is_stopped_too(void **state)
     assert_memory_equal(r.error_message.data, "Broker 4 runs an older", 22);
     assert_int_equal(cluster_create(k, "__consumer_offsets", 1, 1), KE_POLICY_VIOLATION);
     assert_int_equal(enable(k, "group.version"), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(cluster_create(k, "__transaction_state", 1, 1), KE_POLICY_VIOLATION);
+    assert_int_equal(enable(k, "transaction.version"), KE_INVALID_UPDATE_VERSION);
     assert_int_equal(cluster_create(k, "single", 1, 1), KE_NONE);
     join(k, new_process(k, 4));
     assert_int_equal(cluster_create(k, "a", 1, 2), KE_NONE);
     assert_int_equal(enable(k, "group.version"), KE_NONE);
+    assert_int_equal(enable(k, "transaction.version"), KE_NONE);
 }
 
 static void a_stock_broker_with_the_same_ranges_leaves_the_gate_open(void **state)
