@@ -11,7 +11,11 @@ import base64
 import json
 import struct
 import subprocess
+import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+import certificates  # noqa: E402
 
 
 class Vectors:
@@ -109,6 +113,24 @@ def storage_log(v):
             yield bytes([choice]) + b"".join(batches[number:number + 3])
 
 
+def keystore(v):
+    """Stores around a made-up Ed25519 key and a certificate without a valid signature."""
+    der, algorithm = certificates.der, bytes.fromhex("300506032b6570")
+    key = der(0x30, b"\2\1\0" + algorithm + der(4, b"\4\x20" + bytes(32)))
+    name = der(0x30, der(0x31, der(0x30, b"\6\3\x55\4\3\x0c\4 a,b") + der(0x30, b"\6\3\x55\4\5\x13\1x")))
+    signed = der(0x30, b"\2\1\1" + algorithm + name + der(0x30, b"\x17\x0d200101000000Z" * 2) + name + der(0x30, algorithm + der(3, bytes(33))))
+    certificate = der(0x30, signed + algorithm + der(3, bytes(65)))
+    yield certificates.jks("secret", [certificate], key, [certificate])
+    yield certificates.jks("secret", [certificate])
+    yield b"".join(b"-----BEGIN %s-----\n%s-----END %s-----\n" % (label, base64.encodebytes(body), label)
+                   for label, body in ((b"PRIVATE KEY", key), (b"CERTIFICATE", certificate)))
+
+
+def mapping_rules(v):
+    for rules in (r"RULE:^CN=(.*?),OU=(.*)$/$1@$2$3/L, DEFAULT", "DEFAULT", r"RULE:x/y/,RULE:CN=(?<n>[^,\/]*).*/${n}\$\//U", "", "RULE:(.*?)/$12/"):
+        yield f"{rules}\0CN=Zoë,OU=ops".encode()
+
+
 def crc32c(data):
     crc = 0xFFFFFFFF
     for byte in data:
@@ -145,7 +167,7 @@ def properties(v):
           b"listener.security.protocol.map=C:PLAINTEXT\nlog.retention.hours=1\nlog.retention.ms=5\nlog.cleanup.policy=compact,delete\n"
 
 
-TARGETS = (jaas, sasl, raft_messages, requests, responses, metadata_records, batch, storage_files, storage_log, properties)
+TARGETS = (jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, storage_files, storage_log, properties)
 
 
 def main():

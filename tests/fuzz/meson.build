@@ -7,6 +7,8 @@
 targets = {
   'batch': [record_dep],
   'jaas': [security_dep],
+  'keystore': [tls_dep],
+  'mapping_rules': [tls_dep],
   'metadata_records': [protocol_dep],
   'properties': [base_dep, config_dep],
   'raft_messages': [raft_room_dep],
