@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 uint64_t bench_now_ns(void); // monotonic, ns
 void bench_die(const char *fmt, ...)
@@ -103,6 +104,15 @@ void produce_frame_build(struct produce_frame *f, const char *topic, int acks, u
 
 // ---- sockets
 // ---------------------------------------------------------------------------------------------------
+// The system calls, unless bench_tls_enable has replaced them.
+struct bench_io {
+    void (*open)(int fd); // after connect or accept; may be NULL
+    ssize_t (*send)(int fd, const void *data, size_t len, int flags);
+    ssize_t (*recv)(int fd, void *data, size_t len, int flags);
+    ssize_t (*sendfile)(int fd, int file, off_t *pos, size_t len);
+};
+extern struct bench_io bench_io;
+
 int bench_connect(const char *host, int port);               // blocking connect, TCP_NODELAY; dies on failure
 void bench_send_all(int fd, const void *data, size_t len);   // blocking
 size_t bench_recv_frame(int fd, uint8_t **buf, size_t *cap); // blocking; returns the payload length

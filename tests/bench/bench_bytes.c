@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -151,6 +152,8 @@ uint32_t get_uvarint(const uint8_t **p, const uint8_t *end)
     bench_die("bad varint in an answer");
 }
 
+struct bench_io bench_io = {NULL, send, recv, sendfile};
+
 int bench_connect(const char *host, int port)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
@@ -160,6 +163,8 @@ int bench_connect(const char *host, int port)
     if (connect(fd, (struct sockaddr *)&a, sizeof a) != 0)
         bench_die("connect to %s:%d: %s", host, port, strerror(errno));
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    if (bench_io.open)
+        bench_io.open(fd);
     return fd;
 }
 
@@ -167,7 +172,7 @@ void bench_send_all(int fd, const void *data, size_t len)
 {
     const uint8_t *p = data;
     while (len > 0) {
-        ssize_t n = send(fd, p, len, MSG_NOSIGNAL);
+        ssize_t n = bench_io.send(fd, p, len, MSG_NOSIGNAL);
         if (n <= 0)
             bench_die("send: %s", strerror(errno));
         p += n, len -= (size_t)n;
@@ -177,7 +182,7 @@ void bench_send_all(int fd, const void *data, size_t len)
 static void recv_exact(int fd, uint8_t *p, size_t len)
 {
     while (len > 0) {
-        ssize_t n = recv(fd, p, len, MSG_WAITALL);
+        ssize_t n = bench_io.recv(fd, p, len, MSG_WAITALL);
         if (n <= 0)
             bench_die("recv: %s", n == 0 ? "the broker closed the connection" : strerror(errno));
         p += n, len -= (size_t)n;

@@ -119,7 +119,7 @@ int bench_fetch(const struct bench_opts *o)
             bench_die("no answer for 30 s");
         for (int i = 0; i < n; i++) {
             struct fconn *c = ev[i].data.ptr;
-            ssize_t got = recv(c->fd, c->in + c->in_len, c->in_cap - c->in_len, MSG_DONTWAIT);
+            ssize_t got = bench_io.recv(c->fd, c->in + c->in_len, c->in_cap - c->in_len, MSG_DONTWAIT);
             if (got < 0 && errno == EAGAIN)
                 continue;
             if (got <= 0)

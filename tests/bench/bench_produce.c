@@ -58,7 +58,7 @@ static void push(struct produce_run *r, struct pconn *c)
         size_t n = c->frames_len - c->at;
         if (n > c->queued)
             n = c->queued;
-        ssize_t sent = send(c->fd, c->frames + c->at, n, MSG_NOSIGNAL | MSG_DONTWAIT);
+        ssize_t sent = bench_io.send(c->fd, c->frames + c->at, n, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (sent < 0 && errno == EAGAIN) {
             arm(r, c, true);
             return;
@@ -113,7 +113,7 @@ static void check_answer(struct produce_run *r, const uint8_t *p, size_t len)
 static void answers(struct produce_run *r, struct pconn *c)
 {
     for (;;) {
-        ssize_t n = recv(c->fd, c->in + c->in_len, c->in_cap - c->in_len, MSG_DONTWAIT);
+        ssize_t n = bench_io.recv(c->fd, c->in + c->in_len, c->in_cap - c->in_len, MSG_DONTWAIT);
         if (n < 0 && errno == EAGAIN)
             return;
         if (n <= 0)

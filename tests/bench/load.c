@@ -4,10 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "tests/bench/bench.h"
+#include "tests/bench/bench_tls.h"
 
 static const char help[] =
-    "load MODE [options]   MODE: produce, fetch, ping, idle\n"
+    "load MODE [options]   MODE: produce, fetch, ping, idle, handshakes\n"
+    "  --tls                    TLS 1.3 with AES-128-GCM; the certificate is not verified\n"
     "  --host A --port N        the broker (127.0.0.1, 9092)\n"
     "  --topic T --partitions N topic and its partitions (bench, 1)\n"
     "  --create                 create the topic first and wait for its leaders\n"
@@ -43,13 +44,25 @@ int main(int argc, char **argv)
                            .batch_bytes = 1024,
                            .record_bytes = 1024,
                            .seconds = 10};
-    static const struct option options[] = {
-        {"host", 1, 0, 'h'},        {"port", 1, 0, 'p'},         {"topic", 1, 0, 't'},
-        {"partitions", 1, 0, 'n'},  {"create", 0, 0, 'c'},       {"check", 0, 0, 'k'},
-        {"conns", 1, 0, 'C'},       {"window", 1, 0, 'w'},       {"acks", 1, 0, 'a'},
-        {"batch-bytes", 1, 0, 'b'}, {"record-bytes", 1, 0, 'r'}, {"per-request", 1, 0, 'P'},
-        {"requests", 1, 0, 'N'},    {"seconds", 1, 0, 's'},      {"rate", 1, 0, 'R'},
-        {"max-bytes", 1, 0, 'm'},   {"help", 0, 0, 'H'},         {0, 0, 0, 0}};
+    static const struct option options[] = {{"host", 1, 0, 'h'},
+                                            {"port", 1, 0, 'p'},
+                                            {"topic", 1, 0, 't'},
+                                            {"partitions", 1, 0, 'n'},
+                                            {"create", 0, 0, 'c'},
+                                            {"check", 0, 0, 'k'},
+                                            {"conns", 1, 0, 'C'},
+                                            {"window", 1, 0, 'w'},
+                                            {"acks", 1, 0, 'a'},
+                                            {"batch-bytes", 1, 0, 'b'},
+                                            {"record-bytes", 1, 0, 'r'},
+                                            {"per-request", 1, 0, 'P'},
+                                            {"requests", 1, 0, 'N'},
+                                            {"seconds", 1, 0, 's'},
+                                            {"rate", 1, 0, 'R'},
+                                            {"max-bytes", 1, 0, 'm'},
+                                            {"help", 0, 0, 'H'},
+                                            {"tls", 0, 0, 'T'},
+                                            {0, 0, 0, 0}};
     if (argc < 2 || strcmp(argv[1], "--help") == 0) {
         fputs(help, argc < 2 ? stderr : stdout);
         return argc < 2 ? 2 : 0;
@@ -105,6 +118,9 @@ int main(int argc, char **argv)
         case 'm':
             o.max_bytes = (int)number(optarg);
             break;
+        case 'T':
+            bench_tls_enable(NULL);
+            break;
         case 'H':
             fputs(help, stdout);
             return 0;
@@ -123,5 +139,7 @@ int main(int argc, char **argv)
         return bench_ping(&o);
     if (strcmp(mode, "idle") == 0)
         return bench_idle(&o);
+    if (strcmp(mode, "handshakes") == 0)
+        return bench_handshakes(&o);
     bench_die("unknown mode '%s'; see load --help", mode);
 }

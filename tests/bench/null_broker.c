@@ -21,6 +21,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "tests/bench/bench_tls.h"
 #include "tests/bench/null_followers.h"
 
 #define PARTITIONS 1024
@@ -277,8 +278,8 @@ static void arm(struct conn *c, bool write)
 static bool push(struct conn *c)
 {
     while (c->out_at < c->out.len - c->out_held) {
-        ssize_t n = send(c->fd, c->out.data + c->out_at, c->out.len - c->out_held - c->out_at,
-                         MSG_NOSIGNAL | MSG_DONTWAIT | (c->file_left ? MSG_MORE : 0));
+        ssize_t n = bench_io.send(c->fd, c->out.data + c->out_at, c->out.len - c->out_held - c->out_at,
+                                  MSG_NOSIGNAL | MSG_DONTWAIT | (c->file_left ? MSG_MORE : 0));
         if (n < 0 && errno == EAGAIN)
             return arm(c, true), false;
         if (n <= 0)
@@ -289,7 +290,7 @@ static bool push(struct conn *c)
         memmove(c->out.data, c->out.data + c->out_at, c->out_held);
     c->out_at = 0, c->out.len = c->out_held;
     while (c->file_left > 0) {
-        ssize_t n = sendfile(c->fd, c->file_fd, &c->file_at, c->file_left);
+        ssize_t n = bench_io.sendfile(c->fd, c->file_fd, &c->file_at, c->file_left);
         if (n < 0 && errno == EAGAIN)
             return arm(c, true), false;
         if (n <= 0)
@@ -319,7 +320,7 @@ static void release(void)
 
 static bool serve(struct conn *c)
 {
-    ssize_t n = recv(c->fd, c->in + c->in_len, IN_BYTES - c->in_len, MSG_DONTWAIT);
+    ssize_t n = bench_io.recv(c->fd, c->in + c->in_len, IN_BYTES - c->in_len, MSG_DONTWAIT);
     if (n < 0 && errno == EAGAIN)
         return true;
     if (n <= 0)
@@ -361,11 +362,14 @@ static bool serve(struct conn *c)
     return true;
 }
 
+static uint8_t *spare_in; // of the last closed connection: a new huge page costs as much as a TLS handshake
+
 static struct conn *conn_open(int fd)
 {
     struct conn *c = calloc(1, sizeof *c);
     c->fd = fd;
-    c->in = aligned_alloc(2u << 20, IN_BYTES);
+    c->in = spare_in ? spare_in : aligned_alloc(2u << 20, IN_BYTES);
+    spare_in = NULL;
     madvise(c->in, IN_BYTES, MADV_HUGEPAGE);
     struct epoll_event e = {.events = EPOLLIN, .data.ptr = c};
     epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &e);
@@ -377,8 +381,10 @@ static void conn_close(struct conn *c)
     for (uint64_t i = held_first; i < held_end; i++)
         if (held[i % HELD_MAX].conn == c)
             held[i % HELD_MAX].conn = NULL;
-    close(c->fd);
-    free(c->in), free(c->out.data), free(c);
+    bench_tls_close(c->fd);
+    free(spare_in);
+    spare_in = c->in;
+    free(c->out.data), free(c);
 }
 
 static void take_role(const char *option, int value)
@@ -397,7 +403,7 @@ static void take_role(const char *option, int value)
 int main(int argc, char **argv)
 {
     if (argc != 3 && argc != 5)
-        bench_die("usage: null_broker PORT DIRECTORY [--followers COUNT | --leader PORT]");
+        bench_die("usage: null_broker PORT DIRECTORY [--followers COUNT | --leader PORT | --tls PEM]");
     port = (int)strtol(argv[1], NULL, 10);
     dir = argv[2];
     signal(SIGPIPE, SIG_IGN);
@@ -410,7 +416,9 @@ int main(int argc, char **argv)
     epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event e = {.events = EPOLLIN, .data.ptr = NULL};
     epoll_ctl(epoll_fd, EPOLL_CTL_ADD, l, &e);
-    if (argc == 5)
+    if (argc == 5 && strcmp(argv[3], "--tls") == 0)
+        bench_tls_enable(argv[4]);
+    else if (argc == 5)
         take_role(argv[3], (int)strtol(argv[4], NULL, 10));
     for (;;) {
         release();
@@ -424,13 +432,18 @@ int main(int argc, char **argv)
                 if (fd < 0)
                     continue;
                 setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-                (void)conn_open(fd);
-                continue;
+                if (bench_io.open)
+                    bench_io.open(fd);
+                c = conn_open(fd);
+                if (!bench_tls_pending(fd)) // a request may have arrived with the handshake
+                    continue;
             }
             bool alive = true;
             if (ev[i].events & EPOLLOUT)
                 push(c);
             if (ev[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))
+                alive = serve(c);
+            while (alive && bench_tls_pending(c->fd))
                 alive = serve(c);
             if (!alive)
                 conn_close(c);
