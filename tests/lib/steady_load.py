@@ -11,9 +11,10 @@ import kraft
 class Load:
     """A producer with default settings (acks=all) that writes to 'events' until the block ends."""
 
-    def __init__(self, brokers):
+    def __init__(self, brokers, settings=None):
         self.brokers, self.acked, self.errors = brokers, [], []
-        self.producer = Producer({'bootstrap.servers': brokers.bootstrap, 'log_level': 0})
+        self.settings = {'bootstrap.servers': brokers.bootstrap, 'log_level': 0, **(settings or {})}
+        self.producer = Producer(self.settings)
         self.stop = threading.Event()
         self.thread = threading.Thread(target=self.produce)
 
@@ -45,7 +46,7 @@ class Load:
     def assert_nothing_lost(self):
         assert self.producer.flush(60) == 0 and not self.errors
         missing = set(self.acked)
-        consumer = Consumer({'bootstrap.servers': self.brokers.bootstrap, 'group.id': 'check', 'enable.auto.commit': False, 'log_level': 0})
+        consumer = Consumer({**self.settings, 'group.id': 'check', 'enable.auto.commit': False})
         with contextlib.closing(consumer):
             consumer.assign([TopicPartition('events', p, 0) for p in {p for p, _, _ in missing}])
 
