@@ -72,6 +72,23 @@ apply_pod_ordinal() {
     sed -i "s/{ordinal}/$ordinal/g" "$config"
 }
 
+# Apache's and Confluent's images name stores, and files that hold their passwords, under /etc/kafka/secrets.
+collect_secrets() {
+    local name file key
+    for name in KAFKA_SSL_{KEYSTORE,TRUSTSTORE}_FILENAME KAFKA_SSL_{KEY,KEYSTORE,TRUSTSTORE}_CREDENTIALS; do
+        [ -n "${!name:-}" ] || continue
+        file=/etc/kafka/secrets/${!name} key=${name#KAFKA_}
+        if [[ $name == *_FILENAME ]]; then
+            put_variable "${key%_*}_LOCATION" "$file"
+        elif [ -r "$file" ]; then
+            put_variable "${key%_*}_PASSWORD" "$(<"$file")"
+        else
+            warn "ignoring $name: it must name a readable file in /etc/kafka/secrets"
+        fi
+        unset "$name"
+    done
+}
+
 default_to_single_node() {
     ! has process.roles && ! has node.id && ! has broker.id && ! has listeners || return 0
     put process.roles broker,controller
@@ -160,6 +177,7 @@ quorum_option() {
 
 collect_settings "$@"
 apply_pod_ordinal
+collect_secrets
 default_to_single_node
 drop_broker_address_of_controller
 default_listeners

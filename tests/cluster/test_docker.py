@@ -137,3 +137,16 @@ def test_one_node_keeps_its_data_over_down_and_up(compose, tmp_path, name):
     compose('down')
     compose.up()
     assert compose.admin('kafka', 'consume', '--topic', 'orders', '--from-beginning', '--exit-eof') == 'kept\n'
+
+
+def test_the_commands_of_the_security_page_lock_a_cluster(compose, tmp_path):
+    shutil.copytree(DEPLOY, tmp_path / 'deploy', ignore=shutil.ignore_patterns('secrets'))
+    compose.file = tmp_path / 'deploy/compose.secure.yaml'
+    with open(os.path.join(kraft.TOP, 'docs/security.md')) as page:
+        script = ''.join(block.split('```')[0] for block in page.read().split('```sh')[1:])
+    done = subprocess.run(['sh', '-c', script], cwd=tmp_path, env=os.environ | {'COMPOSE_PROJECT_NAME': f'kraft-test-{os.getpid()}'},
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
+    print(done.stdout)
+    for expected in '\nhello\n', 'Topic authorization failed', 'Authentication failed', 'User:shop is Denied', 'by=User:kraft-node':
+        assert expected in done.stdout
+    kraft.wait_for('renewal on four listeners of three nodes', lambda: compose('logs').count('stores loaded') == 24, step=0.5)
