@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 
 #define BLANKS " \t\r\n"
-#define MATCH_STEPS_MAX 1000000 // rules run on an event loop
+#define MATCH_STEPS_MAX 100000 // rules run on an event loop
 #define MATCH_HEAP_KIB_MAX 4096
 #define NAME_BYTES_MAX 32767 // longest string of the protocol
 
