@@ -79,6 +79,9 @@ void admission_free(struct admission *a)
     ip_limits_free(a->overrides);
     ip_limits_free(a->ip_rates);
     strbuf_fini(&a->overrides_text);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&a->peers, &at));) // of connections left open
+        mem_free(slot->value);
     hmap_fini(&a->peers);
     mutex_fini(&a->lock);
     mem_free(a);
