@@ -24,10 +24,11 @@ static struct follower_action on_error(int16_t error, struct errmsg *why)
                       kafka_error_name(error));
 }
 
-// After DeleteRecords the leader's log may start inside a batch. An empty follower stores that batch whole.
-static bool starts_inside(const struct follower_position *at, const uint8_t *batch)
+// After DeleteRecords the leader's log may start inside a batch. A follower that is empty, or has
+// only records that the leader has deleted, starts over and stores that batch whole.
+static bool starts_inside(const struct follower_position *at, log_offset leader_start, const uint8_t *batch)
 {
-    return at->log_start == at->log_end && batch_base_offset(batch) >= 0 &&
+    return (at->log_start == at->log_end || leader_start == at->log_end) && batch_base_offset(batch) >= 0 &&
            batch_base_offset(batch) < at->log_end && batch_last_offset(batch) >= at->log_end;
 }
 
@@ -45,7 +46,7 @@ static struct follower_action on_records(const struct follower_position *at,
     while (batch_iter_next(&it) && batch_leader_epoch(it.batch) <= at->epoch) {
         if (batch_check_crc(it.batch, why) != 0)
             return step(FOLLOWER_RETRY);
-        if (a.records.len == 0 && starts_inside(at, it.batch)) {
+        if (a.records.len == 0 && starts_inside(at, r->log_start, it.batch)) {
             a.step = FOLLOWER_RESTART;
             a.offset = next = batch_base_offset(it.batch);
         }

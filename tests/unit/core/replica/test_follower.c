@@ -56,6 +56,18 @@ static void a_batch_of_a_later_epoch_ends_the_response(void **state)
     assert_int_equal(decide(&at, &all).records.len, BATCH_HEADER_BYTES);
 }
 
+static void a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 9, 5);
+    struct follower_response response = {
+        .diverging_epoch = -1, .log_start = 9, .high_watermark = 12, .records = slice_of(all.bytes, all.len)};
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_REJECT);
+    response.log_start = at.log_end;
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_RESTART);
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).offset, 9);
+}
+
 static void one_bad_checksum_drops_all_batches(void **state)
 {
     struct batches all = {.len = 0};
@@ -112,6 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gaps_are_accepted_and_a_partial_batch_is_dropped),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
+        cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),
         cmocka_unit_test(offsets_that_fall_or_overflow_are_rejected),
         cmocka_unit_test(an_empty_log_restarts_at_a_batch_that_spans_its_start),
