@@ -281,6 +281,11 @@ int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
     return atomic_load(&d->touched_hw) ? write_checkpoints(d, true, false, &sums, msg) : 0;
 }
 
+void log_dir_outdate_hw(struct log_dir *d)
+{
+    log_dir__touch(d, true);
+}
+
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg)
 {
     char name[LOG_DIR_NAME_BYTES];

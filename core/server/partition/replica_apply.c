@@ -15,7 +15,7 @@ struct applying {
     const struct image_delta *delta; // what changed
     struct stall_guard *guard;       // NULL: not watched
     bool abandoned;                  // another thread has taken over: change nothing more
-    bool cleared;                    // the high watermark of a deleted log was cleared
+    bool cleared;                    // the high watermark of a deleted or lost log was cleared
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -181,7 +181,6 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
-// NULL: the walk was abandoned.
 static bool records_are_gone(struct replica_manager *m, const struct delta_partition *d, const char *name,
                              struct log_dir *dir)
 {
@@ -217,9 +216,11 @@ static bool report_if_deleted(struct replica_manager *m, const struct delta_part
              d->index);
     struct uuid id = topic_id(d->topic), lost = UUID_DIR_LOST;
     ops->assign_replica_dir(m->broker, &id, d->index, &lost);
+    m->reported_loss = true;
     return true;
 }
 
+// NULL: the walk was abandoned.
 static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
 {
@@ -323,6 +324,23 @@ static void mark_deleted(struct applying *a, const struct delta_partition *d)
     mutex_unlock(&p->lock);
     (void)step_end(a);
     partition_unref(p);
+}
+
+// The broker is unfenced only after the controller has taken its losses. From then on such a replica may be
+// in sync again, so the next start must not find the old high watermark and report it once more.
+static void forget_losses(struct applying *a)
+{
+    const struct broker *b = a->m->broker;
+    const struct image_broker *self = image_broker(a->image, b->settings.id);
+    if (a->m->reported_loss && image_broker_active(self) && self->epoch == atomic_load(&b->epoch)) {
+        a->m->reported_loss = false;
+        a->cleared = true;
+        for (unsigned i = 0; i < a->m->dirs_count; i++) {
+            if (replica_manager_dir_is_online(a->m, i)) {
+                log_dir_outdate_hw(a->m->dirs[i].dir);
+            }
+        }
+    }
 }
 
 // A failure does not stop the deletion, which may be what frees a full disk.
@@ -537,6 +555,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_read_settings(m, image);
     }
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
+    forget_losses(&a);
     checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
     if (delta->configs_count > 0) {

@@ -99,6 +99,19 @@ static void a_topic_that_was_recreated_during_a_crash_is_not_lost(void **state)
     assert_int_equal(losses, 0);
 }
 
+static void an_emptied_log_is_reported_until_the_broker_is_unfenced(void **state)
+{
+    struct vfs *fs = world_host_fs(f.host);
+    assert_int_equal(fs->ops->unlink(fs, "/data/" TOPIC "-0/00000000000000000000.log"), 0);
+    fixture_restart(&f, false);
+    fixture_restart(&f, false);
+    assert_int_equal(losses, 2);
+    f.broker.epoch = image_broker(f.image, 1)->epoch;
+    fixture_change(&f, fixture_lead_t_again);
+    fixture_restart(&f, false);
+    assert_int_equal(losses, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -106,6 +119,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_vanished_log_is_reported_as_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(a_topic_that_was_recreated_during_a_crash_is_not_lost, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_emptied_log_is_reported_until_the_broker_is_unfenced, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
