@@ -47,7 +47,8 @@ void loop_touch(struct node_loop *l)
 
 void loop_wake(struct node_loop *l)
 {
-    if (atomic_load(&l->sleeping) && atomic_exchange(&l->sleeping, 0))
+    // The loop's own callbacks need no wake-up: on_check follows the poll.
+    if (current != l && atomic_load(&l->sleeping) && atomic_exchange(&l->sleeping, 0))
         (void)uv_async_send(&l->wake);
 }
 
