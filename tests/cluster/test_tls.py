@@ -39,11 +39,13 @@ def pki(tmp_path_factory):
         'pem': {},
         'encrypted': {KEYS: install(folder / 'encrypted.pem', server.cert, folder / 'encrypted.key'), 'ssl.key.password': 'key-secret'},
         'inline': {KEYS: '', TRUST: '', 'ssl.keystore.key': text(server.key).replace('\n', ' '),
-                   'ssl.keystore.certificate.chain': text(server.cert).replace('\n', r'\n'), 'ssl.truststore.certificates': text(ca.cert).replace('\n', ' \\\n')},
+                   'ssl.keystore.certificate.chain': text(server.cert).replace('\n', r'\n'),
+                   'ssl.truststore.certificates': text(ca.cert).replace('\n', ' \\\n')},
         'pkcs12': {KEYS: server.pkcs12('secret'), 'ssl.keystore.password': 'secret', TRUST: folder / 'trust.p12', 'ssl.truststore.password': 'secret'},
         'rc2': {KEYS: server.pkcs12('secret', '-legacy'), 'ssl.keystore.password': 'secret'},
         'jks': {KEYS: folder / 'keys.jks', 'ssl.keystore.password': r'st\u00f6re', 'ssl.key.password': 'key-secret', TRUST: folder / 'trust.jks'}}
-    return types.SimpleNamespace(folder=folder, ca=ca, other=other, server=server, stores=stores, alice=ca.issue('/O=Shop/CN=Alice'), stranger=other.issue('server'))
+    return types.SimpleNamespace(folder=folder, ca=ca, other=other, server=server, stores=stores, alice=ca.issue('/O=Shop/CN=Alice'),
+                                 stranger=other.issue('server'))
 
 
 @pytest.fixture(scope='module')
@@ -65,7 +67,8 @@ def test_each_store_format_serves_its_chain_and_admits_only_trusted_clients(node
 
 def test_the_subject_and_the_mapping_rules_name_the_user(node, pki):
     principals = tls_node.Principals(node, ['User:alice', 'User:CN=Alice,O=Shop'])
-    for listener, identity, user in [('pem', pki.alice, 'CN=Alice,O=Shop'), ('mapped', pki.alice, 'alice'), ('mapped', None, 'ANONYMOUS'), ('open', pki.alice, 'ANONYMOUS')]:
+    for listener, identity, user in [('pem', pki.alice, 'CN=Alice,O=Shop'), ('mapped', pki.alice, 'alice'),
+                                     ('mapped', None, 'ANONYMOUS'), ('open', pki.alice, 'ANONYMOUS')]:
         with connect(node.ports[listener], pki.ca.context(identity)) as client:
             assert principals.of(client) == f'User:{user}'
     for refused in pki.server, pki.other.issue('/O=Shop/CN=Alice'), pki.ca.issue('/O=Shop/CN=Alice', expired=True):
@@ -98,14 +101,20 @@ def test_pipelined_requests_and_a_slow_reader_lose_no_byte(node, pki):
 
 
 def test_requests_left_in_the_tls_buffer_are_served_without_more_input(node, pki):
-    """After a large frame the broker reads little at a time, so the end of a burst has already left the socket."""
-    def request(number, padding):
-        return wire.data(struct.pack('>hhihB', wire.API_VERSIONS, 3, number, 0, 1) + b'\x63' + wire.varint(padding // 2) + bytes(padding) + b'\2a\0021\0')
+    """After a large frame the broker decrypts 16 KiB at a time. A forwarded request pauses it with the rest already off the socket."""
+    def api_versions(padding):
+        return wire.data(struct.pack('>hhihBB', wire.API_VERSIONS, 3, 0, 0, 1, 99) + wire.varint(padding // 2) + bytes(padding) + b'\2a\2b\0')
 
+    create = wire.array([wire.string('paused') + struct.pack('>ihii', 1, 1, 0, 0)]) + struct.pack('>ib', 30000, 1)
+    forwarded = wire.data(struct.pack('>hhih', wire.CREATE_TOPICS, 4, 1, 0) + create)
     with connect(node.ports['open'], pki.ca.context()) as client:
-        for small in range(100, 700, 50):
-            client.socket.sendall(request(0, 200_000) + b''.join(request(number, 30) for number in range(1, small)))
-            assert all(client.receive(number).i16() == wire.NONE for number in range(small))
+        client.socket.sendall(api_versions(200_000))
+        client.receive(0)
+        client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+        client.socket.sendall(forwarded + api_versions(0) + api_versions(16_384))
+        client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+        client.receive(1)
+        assert [client.receive(0).i16() for _ in range(2)] == [wire.NONE] * 2
 
 
 def test_kraft_admin_takes_client_properties_and_explains_failures(node, pki, tmp_path):
@@ -139,7 +148,8 @@ def test_bad_settings_are_refused_with_their_reason_and_without_secrets(cluster,
             *[(pki.stores[store] | wrong_store, 'password is wrong') for store in ('jks', 'pkcs12')],
             *[(pki.stores[store] | wrong_key, 'check ssl.key.password') for store in ('jks', 'pkcs12', 'encrypted')],
             ({TRUST: pki.folder / 'trust.p12'}, 'is encrypted'), ({'ssl.keystore.key': 'key-secret'}, 'both set'),
-            ({'ssl.enabled.protocols': 'TLSv1.1'}, 'must include'), ({'ssl.cipher.suites': 'HIGH'}, 'no known suite'), ({'ssl.principal.mapping.rules': 'x'}, 'rule 1'),
+            ({'ssl.enabled.protocols': 'TLSv1.1'}, 'must include'), ({'ssl.cipher.suites': 'HIGH'}, 'no known suite'),
+            ({'ssl.principal.mapping.rules': 'x'}, 'rule 1'),
             ({'ssl.engine.factory.class': 'a.B'}, 'Java class'), ({'principal.builder.class': 'a.B'}, 'Java class'),
             ({'inter.broker.listener.name': 'SSL', TRUST: pki.other.cert}, 'could not connect to each other')]:
         node.extra = good | keys
@@ -151,7 +161,8 @@ def test_bad_settings_are_refused_with_their_reason_and_without_secrets(cluster,
 
 def test_changed_files_are_loaded_and_bad_ones_leave_the_old_certificate(cluster, pki, tmp_path):
     first, second, context = pki.ca.issue('server'), pki.ca.issue('server'), pki.ca.context()
-    bad = {'no private key': second.cert, 'another subject': pki.alice.pem, 'lacks a subjectAltName': pki.server.pem, 'has expired': pki.ca.issue('server', expired=True).pem}
+    bad = {'no private key': second.cert, 'another subject': pki.alice.pem, 'lacks a subjectAltName': pki.server.pem,
+           'has expired': pki.ca.issue('server', expired=True).pem}
     listeners = {f'l{n}': {KEYS: install(tmp_path / f'l{n}', first.pem)} for n in range(len(bad))}
     lenient = {KEYS: tmp_path / 'l1', 'ssl.allow.dn.changes': 'true'}
     mutual = {KEYS: first.pem, TRUST: install(tmp_path / 'trust', pki.ca.cert), **REQUIRED}

@@ -89,7 +89,8 @@ class Authority:
         added = [word for e in [*extensions, *([f'subjectAltName={names}'] if names else [])] for word in ('-addext', e)]
         openssl('req', '-new', '-newkey', *key, '-noenc', '-utf8', '-subj', subject if subject.startswith('/') else f'/CN={subject}', *added,
                 '-keyout', made.key, '-out', f'{made.stem}.csr')
-        openssl('ca', '-batch', '-notext', '-preserveDN', '-config', 'signing.cnf', '-cert', self.cert, '-keyfile', self.key, '-in', f'{made.stem}.csr', '-out', made.cert,
+        openssl('ca', '-batch', '-notext', '-preserveDN', '-config', 'signing.cnf', '-cert', self.cert, '-keyfile', self.key,
+                '-in', f'{made.stem}.csr', '-out', made.cert,
                 '-startdate', '20200101000000Z', *(('-enddate', '20210101000000Z') if expired else ('-days', 30)), cwd=self.directory)
         if self.parent:
             install(made.cert, made.cert, self.cert)
