@@ -33,7 +33,9 @@ def start(peer, identity):
 
 
 def measure(bench, peer, secured, rows):
-    count, results = 600 if bench.opts.short else 1200, {}
+    count, results = 1200, {}
+    if bench.opts.short:
+        count = 300 if peer.name == 'kafka' else 600
     if {'X1p', 'X1f'} & set(rows):
         bench.prime(count * MIB)
         topic = bench.new_topic()
