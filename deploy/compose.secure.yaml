@@ -42,6 +42,7 @@ x-settings: &settings
   KAFKA_SASL_ENABLED_MECHANISMS: SCRAM-SHA-512
   KAFKA_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
   KAFKA_SUPER_USERS: User:kraft-node
+  KAFKA_HTTP_LISTENER: 127.0.0.1:9404 # metrics need no login
 
   # kraft-admin inside the containers uses the node's certificate.
   KRAFT_BOOTSTRAP_SERVER: kafka-1:19092,kafka-2:19092,kafka-3:19092
