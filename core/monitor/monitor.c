@@ -167,10 +167,21 @@ void monitor_handle(void *monitor, struct http_call *call)
         post((struct message){.monitor = m, .call = call, .route = route}, handle_cb);
 }
 
+// A frozen controller keeps its connections open, so the channel would wait for it.
+static void follow_leader(struct monitor *m)
+{
+    const struct loop_sample *own = m->controller_watch ? &m->controller_watch->latest : NULL;
+    node_id leader = own && own->image ? own->leader : atomic_load(&m->server->active_controller);
+    if (leader >= 0 && leader != m->leader)
+        controller_channel_follow(m->controllers, leader);
+    m->leader = leader;
+}
+
 static void tick_cb(struct node_timer *t)
 {
     struct monitor *m = LIST_ENTRY(t, struct monitor, tick);
     monitor_refresh_image(m);
+    follow_leader(m);
     loop_watch_sample_all(m);
     node_timer_start(m->loop, t, TICK_MS);
 }
@@ -191,6 +202,7 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
     m->image = image_empty();
     m->image_changed = node_clock(opts->node);
     m->committed = -1;
+    m->leader = -1;
     m->disks = mem_calloc(m->config->log_dirs_count, sizeof *m->disks);
     for (uint32_t i = 0; i < m->config->log_dirs_count; i++)
         mutex_init(&m->disks[i].lock);

@@ -35,6 +35,7 @@ struct monitor {
     mono_us committed_seen; // ... since then. It moves on when `image` reaches it
 
     struct controller_channel *controllers;
+    node_id leader; // that the rest of the node knew at the last tick
     struct survey survey;
     struct view *view;          // cached for the console; may be NULL
     struct list waiting;        // API calls that wait for a detailed survey

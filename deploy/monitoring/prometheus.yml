@@ -17,7 +17,8 @@ scrape_configs:
       - targets: [127.0.0.1:9404, 127.0.0.1:9405, 127.0.0.1:9406]
         labels:
           kafka_cluster: kraft # the alerts and the dashboard tell clusters apart by this label
-          # The rest is only for the dashboards of Strimzi and Confluent.
+          # The rest is only for the dashboards of Strimzi and Confluent. Confluent's also expect the jobs
+          # kafka-broker and kafka-controller, and kraft.metrics.confluent.names=true.
           env: kraft
           namespace: kraft
           container: kafka

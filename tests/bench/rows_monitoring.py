@@ -2,10 +2,11 @@
 """The cost of the HTTP listener. Only Kraft runs these rows, beside itself with the listener off or unused.
 
 H1   a scrape of one node with 10,000 partitions that hold records
-H2   produce p99 at 2,000 requests/s on that node, with a scrape every 15 s (5 s with --short) and without
-H3   row P4a (1 KiB requests, 64 in flight) with the listener, and so with all counters, and without
+H2   produce p99 at 2,000 requests/s on that node, with a scrape every 15 s and without
+H3   the load of P4a (1 KiB requests, 64 in flight) with the listener, and so with all counters, and without
 H4   memory of an idle node that has served scrapes and the console
 """
+import os
 import signal
 import socket
 import statistics
@@ -41,14 +42,24 @@ def idle_memory(bench, node):
     bench.record('H4', node, dict(zip(('rss_mib', 'anon_mib'), node.memory())))
 
 
+def loss_of_rate(bench, node, plain):
+    """Many short runs in turn, because the machine's speed drifts by more than the effect."""
+    topic, ratios = bench.new_topic(), []
+    load = ['produce', '--topic', topic, '--create', '--window', 64, '--requests', 5000]
+    for turn in range(80):
+        rates = {peer: bench.load(peer, *load)['requests_per_s'] for peer in ((plain, node) if turn % 2 else (node, plain))}
+        ratios.append(rates[node] / rates[plain])
+    for peer in (node, plain):
+        bench.drop_topic(peer, topic)
+    return 1 - statistics.median(ratios)
+
+
 def counting(bench, node):
     plain = type(node)(bench.opts, bench.work, node_id=2)
     try:
         plain.start()
-        for turn in range(4 * bench.opts.pairs):
-            results = {peer: bench.produce(peer, 'P4a') for peer in ((plain, node) if turn % 2 else (node, plain))}
-            loss = 1 - results[node]['requests_per_s'] / results[plain]['requests_per_s']
-            bench.record('H3', node, results[node] | {'cost_percent': 100 * loss})
+        for _ in range(max(3, bench.opts.pairs)):
+            bench.record('H3', node, {'cost_percent': 100 * loss_of_rate(bench, node, plain)})
     finally:
         plain.stop(signal.SIGKILL)
 
@@ -63,10 +74,11 @@ def add_partitions(node):
 
 
 def latency(bench, node):
-    seconds = 5 if bench.opts.short else 15
+    seconds = 15  # the interval in deploy/monitoring/prometheus.yml
     load = ['produce', '--topic', 'latency', '--window', 64, '--rate', 2000]
+    os.sync()  # writing back 10,000 new logs would disturb the first runs
     bench.load(node, *load, '--create', '--seconds', 5)
-    for _ in range(2 * bench.opts.pairs):
+    for _ in range(max(3, bench.opts.pairs)):
         quiet = bench.load(node, *load, '--seconds', seconds)
         scraper = threading.Timer(seconds / 2, scrape, [node])
         scraper.start()

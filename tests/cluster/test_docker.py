@@ -10,6 +10,7 @@ import pytest
 
 import kafka
 import kraft
+import monitoring
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
 DEPLOY = os.path.join(kraft.TOP, 'deploy')
@@ -72,6 +73,14 @@ def consume(group, count):
 def replicas():
     topic = confluent_kafka.Producer(BOOTSTRAP).list_topics('orders', timeout=30).topics['orders']
     return [broker for partition in topic.partitions.values() for broker in partition.replicas]
+
+
+def test_brokers_and_controllers_serve_the_console(compose):
+    compose.up()
+    for port in (9404, 9414):
+        monitoring.until('the disks of all brokers', lambda: '"total":3' in monitoring.request(port, '/api/v1/disks').text)
+        assert [monitoring.status(port, path) for path in ('/', '/metrics', '/readyz')] == [200] * 3
+    assert compose('port', 'kafka-1', '9404') == '127.0.0.1:9404\n'
 
 
 def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose):

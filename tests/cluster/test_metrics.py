@@ -2,6 +2,7 @@
 """Metrics, probes and the console's API in clusters, as nodes fail and return."""
 import os
 import re
+import signal
 import time
 from pathlib import Path
 
@@ -15,6 +16,7 @@ import sasl
 import txn_wire
 import wire
 from monitoring import Metrics, get, problems, rows, status, until
+from test_log_dirs import Disks
 from test_sasl_nodes import AUTHORIZER, node_settings, start_all
 
 TOPICS = 'kafka_server_brokertopicmetrics_'
@@ -170,6 +172,33 @@ def test_moves_and_unclean_elections_show(cluster):
     assert unclean() == [0]
     brokers[13].start()
     until('the election', lambda: unclean() == [1])
+
+
+@pytest.mark.slow
+def test_a_frozen_controller_is_left_for_its_successor(cluster):
+    brokers = monitoring.trio(cluster)
+    leader = quorum.wait_leader(brokers[1])
+    other = brokers[leader % 3 + 1]
+    until('a quorum', lambda: rows(other, 'quorum'))
+    brokers[leader].signal(signal.SIGSTOP)
+    until('the successor', lambda: f'Controller {leader} is down or behind' in problems(other))
+
+
+@pytest.mark.slow
+def test_a_failed_directory_shows_until_the_restart_in_place(cluster):
+    disks = Disks(cluster)
+    disks.node.stop()
+    node = monitoring.enable(disks.node).start()
+    disks.brokers.create_topic('t', [[1]])
+    os.rename(disks.a, disks.a + '-unplugged')
+    with wire.Client(node.port) as client:
+        client.produce('t', wire.batch())
+    until('the failure', lambda: 'A disk of broker 1 has failed' in problems(node))
+    assert Metrics(node).values('kafka_log_logmanager_offlinelogdirectorycount') == [1]
+    os.rename(disks.a + '-unplugged', disks.a)
+    kraft.admin(node.address, 'log-dirs', 'retry', '--broker', '1')
+    until('the repair', lambda: Metrics(node).values('kafka_log_logmanager_offlinelogdirectorycount') == [0])
+    node.stop()
 
 
 def test_readiness_does_not_wait_for_a_quorum(cluster):
