@@ -16,7 +16,7 @@
 #define NET_SENDFILE_BYTES_MIN                                                                               \
     (16u << 10) // shorter file ranges are read and leave with the rest in one writev
 #define NET_READ_PIECE_BYTES_MAX                                                                             \
-    (128u << 10)                       // file bytes read to memory at a time where sendfile is not used
+    (224u << 10)                       // file bytes read to memory at a time where sendfile is not used
 #define NET_FLUSH_BYTES_MAX (4u << 20) // one connection's output in one turn: no connection holds the loop
 #define NET_IOV_MAX 128                // pieces of one writev
 #define NET_SEND_QUEUE_BYTES_HIGH (1u << 20) // unsent output above which a connection is read no further
