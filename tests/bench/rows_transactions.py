@@ -25,8 +25,9 @@ LIMITS = [('T2', 'loss_percent', 'T2 % of throughput lost', 3), ('T3', 'rss_mib'
 
 INIT_PRODUCER_ID, PRODUCERS, PARTITIONS, IDLE_IDS, CONNECTIONS = 22, 50, 6, 100000, 50
 RETRIABLE = (group_wire.LOAD_IN_PROGRESS, group_wire.NOT_AVAILABLE, group_wire.NOT_COORDINATOR)
+SETTINGS = {'log.retention.ms': -1}
 # With the default of 20 ms, Kafka would sleep through most of each transaction.
-SETTINGS = {'log.retention.ms': -1, 'add.partitions.to.txn.retry.backoff.ms': 1}
+KAFKA_SETTINGS = SETTINGS | {'add.partitions.to.txn.retry.backoff.ms': 1}
 
 
 def send_init(client, transactional_id):
@@ -74,7 +75,7 @@ def measure(bench, trio, row):
 
 
 def run_replicated(bench, name, rows):
-    with bench.trio(name, SETTINGS) as trio:
+    with bench.trio(name, KAFKA_SETTINGS if name == 'kafka' else SETTINGS) as trio:
         for run_number in range(-4 if name == 'kafka' else -1, bench.opts.pairs):
             for row in rows:
                 result = measure(bench, trio, row)
