@@ -172,8 +172,9 @@ static void arrive(struct node_task *t)
     struct assignment *a = LIST_ENTRY(t, struct assignment, hop);
     struct dir_assignments *d = a->owner;
     list_add_tail(&d->waiting, &a->link);
-    if (list_is_empty(&d->sent) && !node_timer_running(&d->timer))
-        node_timer_start(d->loop, &d->timer, GATHER_MS);
+    bool lost = uuid_equal(a->dir, UUID_DIR_LOST); // must arrive before the replica has caught up again
+    if (list_is_empty(&d->sent) && (lost || !node_timer_running(&d->timer)))
+        node_timer_start(d->loop, &d->timer, lost ? 0 : GATHER_MS);
 }
 
 struct dir_assignments *dir_assignments_create(struct broker *b, struct node_loop *loop,
