@@ -21,6 +21,7 @@ enum figure {
     // Only at the partition's source.
     CURRENT_OFFSET,
     OLDEST_OFFSET,
+    UNSTABLE,
     LEADER,
     PREFERRED,
     REPLICAS,
@@ -46,6 +47,7 @@ static const struct {
     {"kafka_cluster_partition_underreplicated", UNDER_REPLICATED, "1 if a replica is out of sync."},
     {"kafka_cluster_partition_underminisr", UNDER_MIN_ISR, "1 if the ISR is below its minimum."},
     {"kafka_cluster_partition_atminisr", AT_MIN_ISR, "1 if the ISR is at its minimum."},
+    {"kafka_cluster_partition_laststableoffsetlag", UNSTABLE, "Offsets that open transactions hold back."},
     {"kafka_topic_partition_current_offset", CURRENT_OFFSET, "The high watermark."},
     {"kafka_topic_partition_oldest_offset", OLDEST_OFFSET, "The log start offset."},
     {"kafka_topic_partition_leader", LEADER, "The leader's id, or -1."},
@@ -149,6 +151,7 @@ static void add_replica(struct scan *s, const struct replica_sample *r)
     if (topic_partition(s->topic, r->index)->leader != s->e->monitor->config->id)
         return;
     figures[CURRENT_OFFSET] = r->measured ? r->high_watermark : ABSENT;
+    figures[UNSTABLE] = r->measured ? r->unstable : ABSENT;
     figures[OLDEST_OFFSET] = figures[LOG_START];
     describe_as_source(s, r->index, figures);
     s->leaders++;

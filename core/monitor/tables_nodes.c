@@ -74,8 +74,11 @@ static void fill_quorum(struct table *t)
     const quorum_report *state = t->view->round->quorum.state;
     for (int32_t i = 0; state && i < state->current_voters_count; i++)
         add_member(t, &state->current_voters[i], true);
-    for (int32_t i = 0; state && i < state->observers_count; i++)
-        add_member(t, &state->observers[i], false);
+    for (int32_t i = 0; state && i < state->observers_count; i++) {
+        node_id id = state->observers[i].replica_id; // the leader remembers an unregistered node for a while
+        if (image_broker(t->view->image, id) || image_controller(t->view->image, id))
+            add_member(t, &state->observers[i], false);
+    }
 }
 
 const struct table_type table_quorum = {fill_quorum,

@@ -21,6 +21,7 @@ from test_sasl_nodes import AUTHORIZER, node_settings, start_all
 
 TOPICS = 'kafka_server_brokertopicmetrics_'
 ERRORS = 'kafka_network_requestmetrics_errors_total'
+UNSTABLE = 'kafka_cluster_partition_laststableoffsetlag'
 MONITORING = Path(kraft.TOP, 'deploy', 'monitoring')
 
 
@@ -104,11 +105,22 @@ def test_the_names_of_existing_dashboards_are_exported(busy):
     assert missing == ['kafka_network_requestmetrics_responsesendtimems', '_minfetchrate']
 
 
-def test_a_transaction_marker_is_no_time_lag(cluster):
+def test_an_unregistered_broker_leaves_the_quorum_table(cluster):
+    brokers = monitoring.trio(cluster, combined=False)
+    until('all members', lambda: len(rows(brokers[11], 'quorum')) == 4)
+    brokers[13].stop()
+    kraft.admin(brokers[11].address, 'brokers', 'unregister', '--broker', '13')
+    until('the removal', lambda: sorted(row['id'] for row in rows(brokers[11], 'quorum')) == [1, 11, 12])
+
+
+def test_an_open_transaction_shows_and_its_marker_is_no_time_lag(cluster):
     node = monitoring.single(cluster, {'transaction.state.log.replication.factor': 1, 'transaction.state.log.min.isr': 1})
     replicated.Brokers([node]).create_topic('t', [[1]])
     producer = txn_wire.Producer([node])
-    assert producer.send('t', 'value') == producer.end() == wire.NONE
+    assert producer.send('t', 'value') == wire.NONE
+    until('the open transaction', lambda: Metrics(node).values(UNSTABLE, topic='t') == [1])
+    assert producer.end() == wire.NONE
+    until('its end', lambda: Metrics(node).values(UNSTABLE, topic='t') == [0])
     monitoring.commit([node], 'reader', 't', 1)
     until('the marker', lambda: [(row['lag'], row['lag_ms']) for row in rows(node, 'offsets')] == [(1, 0)])
     assert Metrics(node).values(ERRORS, request='EndTxn', error='NONE') == [1]

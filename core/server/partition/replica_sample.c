@@ -25,6 +25,8 @@ static void measure(struct broker *b, struct partition *p, struct replica_sample
         out->segments = plog_is_loaded(p->log) ? plog_segments(p->log) : 0;
         out->size = (int64_t)plog_size(p->log);
         out->moved_bytes = p->move ? (int64_t)p->move->copied_bytes : -1;
+        if (plog_is_loaded(p->log))
+            out->unstable = p->state.high_watermark - plog_last_stable(p->log, p->state.high_watermark);
         out->lag = p->state.role == REPLICA_FOLLOWER ? p->follower_lag : 0;
         out->log_start = p->state.log_start;
         out->high_watermark = p->state.high_watermark;

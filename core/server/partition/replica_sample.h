@@ -15,6 +15,7 @@ struct replica_sample {
     int64_t size;
     int64_t moved_bytes; // copied to another log directory; -1 without such a move
     int64_t lag;         // of a follower: offsets below the leader's high watermark
+    int64_t unstable;    // offsets between the last stable one and the high watermark; 0 until loaded
     log_offset log_start, high_watermark, log_end;
 };
 
