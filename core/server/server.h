@@ -43,6 +43,8 @@ struct server_opts {
 };
 
 int server_create(const struct server_opts *opts, struct server **out, struct errmsg *msg);
+// Checks the SASL settings as server_create would, without fetching keys or tokens. Needs no opts->node.
+int server_check_sasl(const struct server_opts *opts, struct errmsg *msg);
 int server_start(struct server *s, struct errmsg *msg); // opens the listeners. Errors: those of node_listen
 void server_stop(struct server *s);                     // any thread; once
 void server_free(struct server *s);

@@ -75,7 +75,7 @@ static void start_cb(struct node_task *t)
 // A bad file or a missing library stops the start. A provider that is down does not.
 static int keep_fresh(struct server *s, struct oauth_source *source, struct errmsg *msg)
 {
-    if (!source)
+    if (!source || !s->node) // see server_check_sasl
         return 0;
     struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
     *r = (struct refresher){.server = s,
@@ -176,6 +176,14 @@ int server_sasl_create(struct server *s, struct errmsg *msg)
         err = make_identity(s, c->inter_broker_listener, BROKER_MECHANISM, &sasl->to_brokers, msg);
     if (err == 0 && !c->is_broker && sasl->to_controllers)
         make_probe_identity(s);
+    return err;
+}
+
+int server_check_sasl(const struct server_opts *opts, struct errmsg *msg)
+{
+    struct server s = {.opts = *opts, .config = opts->config, .log = opts->log};
+    int err = server_sasl_create(&s, msg);
+    server_sasl_free(&s);
     return err;
 }
 

@@ -241,12 +241,19 @@ REFUSED = [
 ]
 
 
-def test_settings_that_cannot_work_stop_the_start(cluster):
+@pytest.mark.parametrize('options, cases', [([], REFUSED), (['--check-config'], REFUSED[:-1])], ids=['start', 'check'])
+def test_settings_that_cannot_work_are_refused(cluster, options, cases):
+    """The check fetches no key set."""
     node = sasl.single(cluster, {}, SASL='SASL_PLAINTEXT')
-    for settings, advice in REFUSED:
+    for settings, advice in cases:
         overrides = [f'--override={key}={value}' for key, value in settings.items()]
-        done = subprocess.run([node.program, node.config, *overrides], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=False)
+        done = subprocess.run([node.program, node.config, *options, *overrides], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=False)
         assert done.returncode > 0 and advice in done.stdout and '-secret' not in done.stdout, done.stdout
+
+
+def test_the_check_accepts_working_settings(cluster):
+    node = sasl.single(cluster, {ENABLED: 'SCRAM-SHA-256'}, SASL='SASL_PLAINTEXT')
+    assert 'is good' in subprocess.check_output([node.program, node.config, '--check-config'], text=True)
 
 
 def test_sasl_settings_do_not_matter_without_a_sasl_listener(cluster):

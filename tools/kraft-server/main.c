@@ -263,6 +263,9 @@ int main(int argc, char **argv)
         if (certificates_load(p->config, NULL, &p->tls, &msg) != 0)
             return fail(EXIT_USAGE, &msg);
         certificates_free(p->tls);
+        struct server_opts o = {.config = p->config, .log = &p->loggers.sink, .sasl = sasl_posix()};
+        if (server_check_sasl(&o, &msg) != 0)
+            return fail(EXIT_USAGE, &msg);
         printf("%s: the configuration is good\n", p->options.properties);
         return EXIT_OK;
     }
