@@ -14,6 +14,7 @@
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
 #define CONNS_OF_NODE 12u     // from and to another node: Raft, controller channels, fetchers, presence
+#define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
 
 struct leaks {
     struct sim *sim;
@@ -53,6 +54,8 @@ static void note(void *state, const struct sim_note *n)
         return;
     const struct sim_held *now = n->held;
     unsigned conns = CONNS_OF_NODE * sim_cluster_count(l->sim->cluster);
+    if (plan_has_transactions(l->sim->plan))
+        conns += TXN_CONNS_OF_LOOP * l->sim->plan->data_loops * (plan_brokers(l->sim->plan) - 1);
     if (now->conns - now->lost > conns)
         sim_fail(l->sim, NAME, "node %d has %u connections with all clients gone; %u are bound to be enough",
                  n->node->id, now->conns - now->lost, conns);
