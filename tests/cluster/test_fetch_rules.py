@@ -77,6 +77,14 @@ def test_unknown_sessions_and_epochs(client):
         assert client.fetch('read', 0, session=session, epoch=99)[0] == wire.INVALID_FETCH_SESSION_EPOCH
 
 
+def test_an_overlong_topic_name_is_not_copied_for_each_partition(client):
+    partitions = [(i, 0) for i in range(200)]
+    assert client.fetch(None, 0, topics=[('x' * 30000, partitions)])[0] == wire.INVALID_REQUEST
+    for name, asked in ('x' * 30000, partitions[:1]), ('x' * 249, partitions):
+        answers = client.fetch(None, 0, topics=[(name, asked)])[2]
+        assert [a[1] for a in answers] == [wire.UNKNOWN_TOPIC_OR_PARTITION] * len(asked)
+
+
 def test_the_same_partition_many_times_in_one_fetch(client):
     error, _, answers = client.fetch('read', 0, topics=[('read', [(0, 0)] * 1000)], partition_bytes=2147483647, max_bytes=2147483647)
     assert error in (0, wire.INVALID_REQUEST)

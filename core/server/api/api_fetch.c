@@ -25,6 +25,7 @@
 #define REPLICA_STATE_FROM 15 // version with ReplicaState
 #define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
 #define PASSES_MAX 3          // over its partitions before a fetch lets the loop serve others
+#define NAME_GROWTH_MAX 16    // a valid name has under 256 bytes, and a requested partition at least 16
 #define SLOT_BYTES                                                                                           \
     (3 * sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                       \
      sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
@@ -236,10 +237,24 @@ static size_t count_partitions(const struct kp_fetch_request *in)
     return n;
 }
 
+// A session copies the topic name for each partition, before the topic is looked up or authorized.
+static bool names_fit(const struct request *rq, const struct kp_fetch_request *in)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        bytes += in->topics[i].topic.len * (size_t)in->topics[i].partitions_count;
+    }
+    return bytes <= NAME_GROWTH_MAX * rq->frame.len;
+}
+
 static void handle(struct request *rq)
 {
     struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
     if (in == NULL || !request_has_room(rq, count_partitions(in), SLOT_BYTES)) {
+        return;
+    }
+    if (!names_fit(rq, in)) {
+        refuse(rq, KE_INVALID_REQUEST);
         return;
     }
     struct broker *b = request_broker(rq);
