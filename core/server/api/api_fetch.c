@@ -299,6 +299,7 @@ static void handle(struct request *rq)
     }
     struct fetch_session *session = op->session;
     if (!request_has_room(rq, hmap_count(&session->by_key), SLOT_BYTES)) { // it grew fetch by fetch
+        fetch_session_close(b->sessions, session->id);
         fetch_session_end(b->sessions, session, now);
         return;
     }
