@@ -78,7 +78,7 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
 
 // Sets *end and finds the batch at `offset`. ERR_AGAIN: `range` or the whole log must be read from disk
 // first.
-static int locate(struct broker *b, struct partition *p, log_offset offset, log_offset *end,
+static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
                   struct plog_range *range)
 {
     if (!lock_soon(b, p))
@@ -90,7 +90,7 @@ static int locate(struct broker *b, struct partition *p, log_offset offset, log_
                                       .bound = p->state.high_watermark,
                                       .max_bytes = 1,
                                       .min_one = true,
-                                      .nowait = true};
+                                      .nowait = !wait};
         *end = args.bound;
         err = 0;
         if (args.offset < args.bound)
@@ -114,10 +114,12 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
     log_offset end = -1;
     *age_ms = -1;
     bool again = true;
+    bool read_ahead = false; // some file systems, such as overlayfs, never report pages as cached
     for (int i = 0; again && i < READS_MAX; i++) {
         struct plog_range range = {0};
         uint8_t header[BATCH_HEADER_BYTES];
-        int err = locate(b, p, offset, &end, &range);
+        int err = locate(b, p, offset, read_ahead, &end, &range);
+        read_ahead = err == ERR_AGAIN && range.file;
         again = false;
         if (err == ERR_AGAIN) {
             again = range.file ? plog_range_readahead(&range) == 0 : partition_load(p) == KE_NONE;
