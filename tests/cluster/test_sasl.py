@@ -247,7 +247,8 @@ def test_settings_that_cannot_work_are_refused(cluster, options, cases):
     node = sasl.single(cluster, {}, SASL='SASL_PLAINTEXT')
     for settings, advice in cases:
         overrides = [f'--override={key}={value}' for key, value in settings.items()]
-        done = subprocess.run([node.program, node.config, *options, *overrides], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=False)
+        done = subprocess.run([node.program, node.config, *options, *overrides],
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=False)
         assert done.returncode > 0 and advice in done.stdout and '-secret' not in done.stdout, done.stdout
 
 
