@@ -8,7 +8,7 @@
 //
 // Files of a segment: `%020d.log` (batches), `%020d.raftindex` (sidecar, see metadata_log_disk.c), and at
 // roll and close `%020d.index` and `%020d.timeindex` for stock readers. Beside them `raft-mark`
-// (storage/mark.h).
+// (storage/format/mark.h).
 #ifndef KRAFT_RAFT_METADATA_LOG_H
 #define KRAFT_RAFT_METADATA_LOG_H
 
@@ -18,7 +18,7 @@
 #include "core/base/logline.h"
 #include "core/base/node.h"
 #include "raft/entry_batch.h"
-#include "storage/mark.h"
+#include "storage/format/mark.h"
 #include "storage/vfs.h"
 
 #define MLOG_PATH_BYTES 1024

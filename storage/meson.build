@@ -1,47 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-storage_lib = static_library('storage', files(
-    'batch_scan.c',
-    'checkpoint.c',
-    'clean_mark.c',
-    'compaction.c',
-    'compaction_output.c',
-    'compaction_plan.c',
-    'compaction_rules.c',
-    'epoch_cache.c',
-    'file_cache.c',
-    'layout.c',
-    'log_append.c',
-    'log_config.c',
-    'log_dir.c',
-    'log_dir_sync.c',
-    'log_dir_checkpoint.c',
-    'log_dir_list.c',
-    'log_files.c',
-    'log_flush.c',
-    'log_future.c',
-    'log_gaps.c',
-    'log_open.c',
-    'log_producers.c',
-    'log_read.c',
-    'log_recover.c',
-    'log_retain.c',
-    'log_salvage.c',
-    'log_state.c',
-    'log_time.c',
-    'log_truncate.c',
-    'log_txn.c',
-    'manifest.c',
-    'mark.c',
-    'meta_properties.c',
-    'offset_map.c',
-    'partition_metadata.c',
-    'producer_snapshot.c',
-    'producer_state.c',
-    'segment.c',
-    'small_file.c',
-    'sparse_index.c',
-    'txn_index.c',
-    'vfs_posix.c',
-  ), include_directories: root_inc, dependencies: [base_dep, record_dep])
+# Each folder includes only the top and the folders listed before it.
+storage_sources = files(
+  'file_cache.c',
+  'layout.c',
+  'small_file.c',
+  'vfs_posix.c',
+)
+subdir('format')
+subdir('log')
+subdir('compaction')
+
+storage_lib = static_library('storage', storage_sources, include_directories: root_inc, dependencies: [base_dep, record_dep])
 storage_dep = declare_dependency(link_with: storage_lib, include_directories: root_inc,
   dependencies: [base_dep, record_dep])

@@ -3,7 +3,7 @@
 #ifndef KRAFT_CONTROLLER_DRAIN_H
 #define KRAFT_CONTROLLER_DRAIN_H
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 
 bool drain__marked(const struct image *img, broker_id id);

@@ -28,17 +28,13 @@ controller_lib = static_library('controller',
     'plan_runner.c',
     'plan_store.c',
     'plan_throttle.c',
-    'planner.c',
-    'planner_bytes.c',
-    'planner_counts.c',
-    'planner_layout.c',
     'private_state.c',
     'reassignment.c',
     'restart_risk.c',
-  'sessions.c',
+    'sessions.c',
     'topic_growth.c',
   ),
   include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep, planner_dep])
 controller_dep = declare_dependency(link_with: controller_lib, include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep])
+  dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, security_dep, planner_dep])

@@ -12,7 +12,7 @@
 #ifndef KRAFT_CONTROLLER_PLAN_STORE_H
 #define KRAFT_CONTROLLER_PLAN_STORE_H
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/controller/controller_moves.h"
 #include "core/controller/private_state.h"
 

@@ -5,7 +5,7 @@
 #ifndef KRAFT_CONTROLLER_REASSIGNMENT_H
 #define KRAFT_CONTROLLER_REASSIGNMENT_H
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 
 // A key for the partition in an HMAP_SLICE map.

@@ -4,7 +4,7 @@
 
 #include "core/controller/controller_moves.h"
 #include "core/controller/drain.h"
-#include "core/controller/planner.h"
+#include "core/planner/planner.h"
 #include "core/controller/private_state.h"
 #include "core/controller/reassignment.h"
 #include "core/metadata/topic_name.h"

@@ -4,7 +4,7 @@
 #define KRAFT_MONITOR_QUORUM_QUERY_H
 
 #include "core/protocol/gen/describe_quorum_response.h"
-#include "core/server/link/controller_channel.h"
+#include "core/server/controller_client/controller_channel.h"
 
 #define QUORUM_QUERY_MS 2000
 #define VOTER_BEHIND_MS 2000 // the default of controller.quorum.fetch.timeout.ms

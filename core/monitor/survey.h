@@ -12,7 +12,7 @@
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
 #include "core/monitor/quorum_query.h"
-#include "core/server/api/broker_stats.h"
+#include "core/server/api/cluster/broker_stats.h"
 
 #define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds
 #define UNKNOWN (-1)       // of any size, rate, offset or lag

@@ -11,6 +11,8 @@ server_sources = files(
 subdir('request')
 subdir('partition')
 subdir('link')
+subdir('controller_client')
+subdir('replication')
 subdir('active')
 subdir('coordinator')
 subdir('api')

@@ -15,9 +15,9 @@
 #include "core/group/group.h"
 #include "core/base/path.h"
 #include "core/security/tls_provider.h"
-#include "core/server/api/config_view.h"
+#include "core/server/api/config/config_view.h"
 #include "core/server/request/limits.h"
-#include "storage/log_dir.h"
+#include "storage/log/log_dir.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sets up the node's authorizer, and applies it to the quorum's connections, which carry no Kafka requests.
 #include "core/metadata/acl_index.h"
-#include "core/server/api/access.h"
+#include "core/server/api/security/access.h"
 #include "core/server/server_priv.h"
 
 void server_guard_listener(struct server *s, struct request_listener *listener)

@@ -13,7 +13,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/delta.h"
-#include "core/server/link/auto_topics.h"
+#include "core/server/controller_client/auto_topics.h"
 #include "core/server/partition/replica_manager.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own

@@ -7,7 +7,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/controller/planner.h"
+#include "core/planner/planner.h"
 
 enum { BROKERS = 100, PARTITIONS = 100000, FACTOR = 3 };
 

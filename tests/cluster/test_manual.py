@@ -14,7 +14,7 @@ def anchors(page):
 
 def test_no_link_is_dead():
     dead = []
-    for page in [TOP / 'README.md', TOP / 'raft/README.md', *TOP.glob('docs/*.md')]:
+    for page in [TOP / 'README.md', TOP / 'raft/README.md', *TOP.glob('docs/**/*.md')]:
         for path, anchor in re.findall(r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)', page.read_text()):
             target = page.parent / path if path else page
             if not target.exists() or (anchor and anchor not in anchors(target)):

@@ -35,19 +35,19 @@ BUGS = [
     # Syncs of partition logs and small files
     Bug('small-file-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync(f);', 'rc = 0;', LOG),
     Bug('small-file-name-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync_dir(fs, dir);', 'rc = 0;', LOG),
-    Bug('flush-skips-segment', 'storage/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),
-    Bug('flush-skips-epochs', 'storage/log_flush.c', 'if (f->result == 0 && f->epochs_behind) {', 'if (false) {', LOG),
-    Bug('flush-skips-segment-names', 'storage/log_flush.c', 'fs->ops->sync_dir(fs, f->sync_dir)', '0', LOG),
-    Bug('flush-skips-log-name', 'storage/log_flush.c', 'fs->ops->sync_dir(fs, log_dir_path(f->log->dir))', '0', LOG),
-    Bug('recovery-skips-names', 'storage/log_recover.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
-    Bug('salvaged-bytes-not-synced', 'storage/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
-    Bug('deletion-not-synced', 'storage/log_dir_list.c', 'rc = d->fs->ops->sync_dir(d->fs, d->path); if (rc == 0)', 'rc = 0; if (rc == 0)', LOG),
-    Bug('close-not-synced', 'storage/log_dir.c', 'int rc = log_dir_sync_all(d, msg);', 'int rc = 0;', LOG),
-    Bug('clean-mark-comes-back', 'storage/log_dir.c', 'd->fs->ops->sync_dir(d->fs, d->path); return rc ? err_set(msg, rc, "cannot remove',
+    Bug('flush-skips-segment', 'storage/log/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),
+    Bug('flush-skips-epochs', 'storage/log/log_flush.c', 'if (f->result == 0 && f->epochs_behind) {', 'if (false) {', LOG),
+    Bug('flush-skips-segment-names', 'storage/log/log_flush.c', 'fs->ops->sync_dir(fs, f->sync_dir)', '0', LOG),
+    Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'fs->ops->sync_dir(fs, log_dir_path(f->log->dir))', '0', LOG),
+    Bug('recovery-skips-names', 'storage/log/log_recover.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
+    Bug('salvaged-bytes-not-synced', 'storage/log/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
+    Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'rc = d->fs->ops->sync_dir(d->fs, d->path); if (rc == 0)', 'rc = 0; if (rc == 0)', LOG),
+    Bug('close-not-synced', 'storage/log/log_dir.c', 'int rc = log_dir_sync_all(d, msg);', 'int rc = 0;', LOG),
+    Bug('clean-mark-comes-back', 'storage/log/log_dir.c', 'd->fs->ops->sync_dir(d->fs, d->path); return rc ? err_set(msg, rc, "cannot remove',
         '0; return rc ? err_set(msg, rc, "cannot remove', LOG),
-    Bug('checkpoint-not-synced', 'storage/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
-    Bug('meta-properties-not-synced', 'storage/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
-    Bug('format-skips-names', 'storage/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
+    Bug('checkpoint-not-synced', 'storage/log/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
+    Bug('meta-properties-not-synced', 'storage/format/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
+    Bug('format-skips-names', 'storage/format/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
     Bug('group-flush-not-synced', 'core/server/partition/replica_flush.c', 'log_dir_sync_all(m->dirs[d].dir, NULL)', '0', FLUSHES),
 
     # Syncs of the metadata log
@@ -70,7 +70,7 @@ BUGS = [
     Bug('raft-falling-epoch-loaded', 'raft/metadata_log_load.c', 'if (e->epoch < s->epoch)', 'if (false)', RAFT_MODEL),
     Bug('raft-older-state-accepted', 'raft/quorum_load.c', 'had_file && q->state.term < last', 'false', RAFT_MODEL),
     Bug('deposed-controller-answers', 'core/server/active/controller_node.c', 'op->rq && !op->type->unconfirmed', 'false', ANSWERS),
-    Bug('voter-update-of-other-term', 'core/server/api/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
+    Bug('voter-update-of-other-term', 'core/server/api/cluster/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
 
     # Broker, leader, partition, producer and session epochs
     Bug('heartbeat-of-old-broker', 'core/controller/controller_heartbeat.c',
@@ -86,9 +86,9 @@ BUGS = [
     Bug('isr-takes-old-broker', 'core/controller/controller_alter_partition.c', 'epoch == -1 || epoch == b->epoch', 'true', PARTITIONS),
     Bug('old-leader-epoch-served', 'core/server/partition/partition.c', 'current_epoch < p->state.epoch', 'false', SIM),
     Bug('future-leader-epoch-served', 'core/server/partition/partition.c', 'current_epoch > p->state.epoch', 'false', SIM),
-    Bug('truncation-keeps-epochs', 'storage/log_truncate.c', 'epoch_cache_truncate_end(&l->epochs, end);', '', LOG),
-    Bug('old-producer-epoch-accepted', 'storage/producer_state.c', '} if (b->producer_epoch < e->producer_epoch)', '} if (false)', LOG),
-    Bug('duplicate-across-producer-epochs', 'storage/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
+    Bug('truncation-keeps-epochs', 'storage/log/log_truncate.c', 'epoch_cache_truncate_end(&l->epochs, end);', '', LOG),
+    Bug('old-producer-epoch-accepted', 'storage/format/producer_state.c', '} if (b->producer_epoch < e->producer_epoch)', '} if (false)', LOG),
+    Bug('duplicate-across-producer-epochs', 'storage/format/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
     Bug('session-epoch-unchecked', 'core/server/partition/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
 
     # Replication
@@ -105,7 +105,7 @@ BUGS = [
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'int err = plog_append_copied(',
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
-    Bug('follower-log-start-not-saved', 'core/server/link/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
+    Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
 
     # Consumer groups
@@ -113,11 +113,11 @@ BUGS = [
         'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
-    Bug('compaction-drops-latest-commits', 'storage/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
+    Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 
     # Transactions
-    Bug('open-transaction-is-read', 'storage/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
-    Bug('aborted-list-ends-early', 'storage/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
+    Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
+    Bug('aborted-list-ends-early', 'storage/log/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
     Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 ]

@@ -3,7 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_INVENTORY_H
 #define KRAFT_TOOLS_ADMIN_INVENTORY_H
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 #include "tools/kraft-admin/admin.h"

@@ -6,7 +6,7 @@
 #define KRAFT_TOOLS_ADMIN_MOVES_H
 
 #include "core/controller/controller_moves.h"
-#include "core/controller/planner.h"
+#include "core/planner/planner.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/describe_move_plan_response.h"
 #include "tools/kraft-admin/inventory.h"

@@ -3,7 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_QUORUM_H
 #define KRAFT_TOOLS_ADMIN_QUORUM_H
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/protocol/gen/describe_quorum_response.h"
 #include "tools/kraft-admin/admin.h"
 

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "raft/format.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tools/kraft-format/format.h"
 
 static void print_directory(struct vfs *fs, const struct meta_dir *m, bool metadata)

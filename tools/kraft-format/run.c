@@ -11,7 +11,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "raft/format.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tools/kraft-format/format.h"
 
 #define METADATA_DIR "__cluster_metadata-0"

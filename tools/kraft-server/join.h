@@ -4,7 +4,7 @@
 #define KRAFT_TOOLS_SERVER_JOIN_H
 
 #include "core/config/server_config.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 
 // Whether the node is only a broker and all its directories are empty or missing.
 bool join_applies(const struct server_config *config, const struct meta_dirs *dirs);

@@ -20,7 +20,7 @@
 #include "net/net.h"
 #include "net/sasl/posix.h"
 #include "raft/format.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/health.h"
 #include "tools/kraft-server/http.h"

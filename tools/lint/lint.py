@@ -14,11 +14,13 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'controller', 'replica', 'shard', 'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'replica', 'shard', 'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
     return ['core/' + n for n in names]
+
+STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/compaction']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -28,19 +30,26 @@ ROOMS = {
     'core/config': (core('base'), []),
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
-    'core/controller': (core(*DECIDERS), []),
+    'core/planner': (core('base'), []),
+    'core/controller': (core('planner', *DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
     'core/group': (core('shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
-    'storage': (core('protocol', 'record', 'base'), []),
     'net': (core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
-    'raft': (['storage'] + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
+    'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }
-# Each folder of core/server includes only those before it; the assembly at its top includes them all.
-SERVER = core('server/request', 'server/partition', 'server/link', 'server/active', 'server/coordinator', 'server/api', 'server')
-ROOMS.update((room, (['raft', 'storage'] + core(*ALL_CORE) + SERVER[:i], [])) for i, room in enumerate(SERVER))
-ROOMS['core/monitor'] = (['raft', 'storage'] + core(*ALL_CORE) + SERVER, ['jansson.h'])
+# Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
+# include each other, and the assembly at the top of core/server includes them all.
+ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
+BELOW_SERVER = ['raft'] + STORAGE + core(*ALL_CORE)
+SERVER = core('server/request', 'server/partition', 'server/link', 'server/controller_client', 'server/replication',
+              'server/active', 'server/coordinator', 'server/api')
+APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'config', 'security', 'cluster')))
+ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
+ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
+ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
+ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server'), ['jansson.h'])
 # one file's further right, with its reason
 EXTRA = {}
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Warnings about decisions that may lose records or need an operator.
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/controller/lost_logs.h"
 #include "core/server/active/controller_node_priv.h"
 

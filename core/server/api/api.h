@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The served APIs: each is defined in the file of its name, core/server/api/api_*.c.
+// The served APIs: each is defined in the file of its name, api_*.c in the folder of its subject.
 #ifndef KRAFT_SERVER_API_H
 #define KRAFT_SERVER_API_H
 

@@ -5,7 +5,7 @@
 #define KRAFT_SERVER_CONTROLLER_API_H
 
 #include "core/server/active/controller_node.h"
-#include "core/server/link/forward.h"
+#include "core/server/controller_client/forward.h"
 
 // `reply`, the operation type and `handle_on_controller` of the API whose messages are kp_<message>_request
 // and _response; the file defines `decide` and `fail` before.

@@ -13,7 +13,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/replica_internal.h"
-#include "storage/compaction.h"
+#include "storage/compaction/compaction.h"
 
 #define WORKERS_MAX 16            // upper bound of log.cleaner.threads
 #define STEP_BYTES_MAX (16 << 20) // I/O of one step: what a shutdown waits for

@@ -6,7 +6,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/server/partition/broker.h"
-#include "storage/log_dir.h"
+#include "storage/log/log_dir.h"
 
 struct append_run {
     struct partition *partition;       // one reference

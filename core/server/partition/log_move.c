@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/replica_internal.h"
-#include "storage/log_future.h"
+#include "storage/log/log_future.h"
 
 #define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while the partition is locked
 

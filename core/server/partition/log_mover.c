@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_internal.h"
-#include "storage/log_future.h"
+#include "storage/log/log_future.h"
 
 #define STEP_BYTES_MAX (1 << 20) // held in memory
 #define IDLE_PAUSE_MS 20         // between rounds in which no move advanced

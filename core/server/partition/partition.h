@@ -18,7 +18,7 @@
 #include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
 
 struct replica_manager;
 

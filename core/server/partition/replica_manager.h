@@ -13,7 +13,7 @@
 #include "core/base/uuid.h"
 #include "core/metadata/delta.h"
 #include "core/server/partition/partition.h"
-#include "storage/log_dir.h"
+#include "storage/log/log_dir.h"
 
 struct broker;
 struct node_pool;

@@ -3,7 +3,7 @@
 #include "core/base/mem.h"
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
-#include "storage/log_future.h"
+#include "storage/log/log_future.h"
 #include "core/server/partition/disk_stats.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum, not to us

@@ -7,7 +7,7 @@
 #include "core/base/slice.h"
 #include "core/record/validate.h"
 #include "core/server/partition/throttle.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
 
 struct broker_settings;
 struct image;

@@ -8,7 +8,7 @@
 #include "core/base/err.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/validate.h"
-#include "storage/producer_state.h"
+#include "storage/format/producer_state.h"
 
 enum kafka_error error_map(int err);                                // ERR_ code; 0 gives KE_NONE
 enum kafka_error error_map_validate(enum validate_verdict verdict); // outcome of a batch's checks

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/delta.h"
 #include "core/record/batch.h"
-#include "core/server/link/metadata_follower_priv.h"
+#include "core/server/controller_client/metadata_follower_priv.h"
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"

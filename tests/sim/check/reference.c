@@ -8,7 +8,7 @@
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
-#include "core/server/link/metadata_follower_priv.h"
+#include "core/server/controller_client/metadata_follower_priv.h"
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/check.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
 
 // ---- properties -----------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@
 #include "core/base/assert.h"
 #include "core/protocol/metadata_record.h"
 #include "raft/format.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 
 #define FEATURE_RECORD_BYTES 64
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
 
 #define CLOSE_US 50000 // between the end of the server's work and its files' being closed

@@ -6,7 +6,7 @@
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/replica_internal.h"
 #include "raft/quorum_impl.h"
-#include "storage/log_impl.h"
+#include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 
 const struct image *sim_node_image(struct sim_node *n)

@@ -3,7 +3,7 @@
 // controller.
 #include "core/controller/controller_moves.h"
 #include "core/controller/drain.h"
-#include "core/controller/planner.h"
+#include "core/planner/planner.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"

@@ -7,7 +7,7 @@
 #ifndef KRAFT_TESTS_SIM_LOG_BOOK_H
 #define KRAFT_TESTS_SIM_LOG_BOOK_H
 
-#include "storage/log.h"
+#include "storage/log/log.h"
 #include "tests/sim/log/lm_run.h"
 
 #define LM_RECORDS_MAX 8 // of a batch

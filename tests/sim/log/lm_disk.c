@@ -3,9 +3,9 @@
 // just the one name or page that was forgotten.
 #include <stdio.h>
 #include <string.h>
-#include "storage/epoch_cache.h"
+#include "storage/format/epoch_cache.h"
 #include "storage/layout.h"
-#include "storage/producer_state.h"
+#include "storage/format/producer_state.h"
 #include "tests/sim/log/lm_life.h"
 
 #define NAMES_MAX 512u // files of a log

@@ -3,7 +3,7 @@
 #ifndef KRAFT_TESTS_STORAGE_COMPACTION_FIXTURE_H
 #define KRAFT_TESTS_STORAGE_COMPACTION_FIXTURE_H
 
-#include "storage/compaction.h"
+#include "storage/compaction/compaction.h"
 
 struct log_owner {
     struct mutex io_lock, lock;

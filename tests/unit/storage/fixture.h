@@ -4,8 +4,8 @@
 #define KRAFT_TESTS_STORAGE_FIXTURE_H
 
 #include "core/record/builder.h"
-#include "storage/log.h"
-#include "storage/log_dir.h"
+#include "storage/log/log.h"
+#include "storage/log/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 // What a batch shall be; zero fields have the usual value.

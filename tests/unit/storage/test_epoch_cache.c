@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "storage/epoch_cache.h"
+#include "storage/format/epoch_cache.h"
 
 static struct epoch_cache make(void) // 1 from 0, 3 from 10, 7 from 25
 {

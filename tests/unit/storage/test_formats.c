@@ -6,15 +6,15 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
-#include "storage/checkpoint.h"
-#include "storage/clean_mark.h"
+#include "storage/format/checkpoint.h"
+#include "storage/format/clean_mark.h"
 #include "storage/layout.h"
-#include "storage/log_dir.h"
-#include "storage/manifest.h"
-#include "storage/mark.h"
-#include "storage/partition_metadata.h"
-#include "storage/sparse_index.h"
-#include "storage/txn_index.h"
+#include "storage/log/log_dir.h"
+#include "storage/format/manifest.h"
+#include "storage/format/mark.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/format/sparse_index.h"
+#include "storage/format/txn_index.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 // ---- names ------------------------------------------------------------------------------------------------

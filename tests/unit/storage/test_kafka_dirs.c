@@ -13,11 +13,11 @@
 #include <jansson.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log.h"
-#include "storage/log_dir.h"
-#include "storage/segment.h"
+#include "storage/log/log.h"
+#include "storage/log/log_dir.h"
+#include "storage/log/segment.h"
 #include "storage/small_file.h"
-#include "storage/txn_index.h"
+#include "storage/format/txn_index.h"
 
 #define LOGS_MAX 64
 #define PATH_BYTES 600

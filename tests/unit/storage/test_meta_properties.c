@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"

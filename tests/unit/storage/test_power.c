@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log_impl.h"
+#include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
 
 static void stop(struct store *s, struct partition_log *log)

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
-#include "storage/producer_state.h"
+#include "storage/format/producer_state.h"
 
 static struct producer_batch batch(int64_t id, int16_t epoch, int32_t sequence, int count, log_offset base)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log_impl.h"
+#include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 

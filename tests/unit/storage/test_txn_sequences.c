@@ -9,7 +9,7 @@
 #include <cmocka.h>
 #include <jansson.h>
 #include "core/base/mem.h"
-#include "storage/log_impl.h"
+#include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
 
 struct play {

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
-#include "storage/meta_properties.h"
+#include "storage/format/meta_properties.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/sim/log/lm_run.h"
 #include "tools/kraft-format/format.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-#include "core/controller/broker_list.h"
+#include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 #include "tests/unit/core/controller/cluster.h"
 

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <cmocka.h>
 
-#include "core/controller/planner.h"
+#include "core/planner/planner.h"
 #include "tests/unit/core/controller/cluster.h"
 
 #define SEEDS 400

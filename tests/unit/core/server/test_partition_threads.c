@@ -12,7 +12,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_wake.h"
 #include "storage/file_cache.h"
-#include "storage/log_dir.h"
+#include "storage/log/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 #define APPENDS 5000 // batches of each appender

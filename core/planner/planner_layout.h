@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// The planner's working copy of the cluster, with counters that say in constant time which moves exist.
+//
+// Brokers and racks are dense indexes here, not ids.
+#ifndef KRAFT_CONTROLLER_PLANNER_LAYOUT_H
+#define KRAFT_CONTROLLER_PLANNER_LAYOUT_H
+
+#include "core/planner/planner.h"
+
+#define LAYOUT_NONE (-1) // no broker
+
+enum layout_measure { LAYOUT_REPLICAS, LAYOUT_LEADERS, LAYOUT_MEASURES };
+// A planned replica does not exist yet, so sending it elsewhere costs nothing.
+enum layout_origin { LAYOUT_PLANNED, LAYOUT_EXISTING, LAYOUT_ORIGINS };
+
+struct layout_replica {
+    int32_t broker;            // where it is
+    int32_t rack;              // of that broker
+    int32_t position;          // in the broker's holding
+    enum layout_origin origin; // which holding
+};
+
+struct layout_topic {
+    struct layout_partition *partitions; // adjacent
+    int32_t count;                       // of them
+    int32_t *load[LAYOUT_MEASURES];      // by broker; NULL for a small topic, which is counted on demand
+};
+
+struct layout_partition {
+    struct layout_replica *replicas; // as planned so far
+    int32_t count;                   // of them
+    int32_t leader;                  // preferred; LAYOUT_NONE until all replicas are placed
+    int64_t size;                    // bytes of one replica
+    struct layout_topic *topic;      // whose
+    struct planner_partition *input; // as it is now
+};
+
+// The replicas of one origin on a broker.
+struct layout_holding {
+    struct layout_partition **items; // in no order
+    int32_t count, capacity;         // used, allocated
+    int32_t cursor;                  // where the next search begins
+    int32_t *barred_from_rack;       // by rack: items whose spread would suffer from a move there
+    int32_t *barred_from_broker;     // by broker: other items that have a replica there already
+};
+
+struct layout_broker {
+    bool open;                                      // PLANNER_OPEN
+    int32_t rack;                                   // index
+    int32_t load[LAYOUT_MEASURES];                  // replicas and preferred leaders
+    int64_t bytes;                                  // of its replicas
+    int32_t *followers;                             // by broker: partitions led here with a replica there
+    struct layout_holding holdings[LAYOUT_ORIGINS]; // its replicas
+};
+
+struct layout {
+    const struct planner_input *in;      // brokers and partitions have the same indexes there
+    struct arena *arena;                 // all memory
+    struct layout_broker *brokers;       // in->brokers_count of them
+    struct layout_partition *partitions; // in->partitions_count of them
+    int32_t racks_count;                 // distinct racks
+};
+
+void layout_init(struct layout *l, const struct planner_input *in, struct arena *arena);
+int32_t layout_broker_index(const struct layout *l, broker_id id);
+// Moves a replica. `from` LAYOUT_NONE adds one, `to` LAYOUT_NONE removes one. Only before a leader is set.
+void layout_move(struct layout *l, struct layout_partition *p, int32_t from, int32_t to);
+void layout_set_leader(struct layout *l, struct layout_partition *p, int32_t broker);
+int32_t layout_topic_load(const struct layout_topic *t, enum layout_measure measure, int32_t broker);
+
+static inline bool layout_holds(const struct layout_partition *p, int32_t broker)
+{
+    for (int32_t i = 0; i < p->count; i++)
+        if (p->replicas[i].broker == broker)
+            return true;
+    return false;
+}
+
+static inline int32_t layout_in_rack(const struct layout_partition *p, int32_t rack)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; i < p->count; i++)
+        count += p->replicas[i].rack == rack;
+    return count;
+}
+
+static inline bool layout_first_in_rack(const struct layout_partition *p, int32_t index)
+{
+    for (int32_t i = 0; i < index; i++)
+        if (p->replicas[i].rack == p->replicas[index].rack)
+            return false;
+    return true;
+}
+
+// Whether the replica on `from` can go to `to` without making the partition's spread over racks worse.
+static inline bool layout_may_move(const struct layout *l, const struct layout_partition *p, int32_t from,
+                                   int32_t to)
+{
+    int32_t old_rack = l->brokers[from].rack, new_rack = l->brokers[to].rack;
+    return !layout_holds(p, to) &&
+           (old_rack == new_rack || layout_in_rack(p, new_rack) < layout_in_rack(p, old_rack));
+}
+
+// Whether layout_may_move holds for any replica of this origin on `from`, which differs from `to`.
+static inline bool layout_any_may_move(const struct layout *l, enum layout_origin origin, int32_t from,
+                                       int32_t to)
+{
+    const struct layout_holding *h = &l->brokers[from].holdings[origin];
+    return h->count > h->barred_from_rack[l->brokers[to].rack] + h->barred_from_broker[to];
+}
+
+// planner_counts.c: evens out a measure between open brokers. Existing replicas move only if `may_copy`.
+void layout_level_counts(struct layout *l, enum layout_measure measure, bool may_copy);
+// planner_bytes.c: swaps large replicas for small ones; counts stay as they are.
+void layout_level_bytes(struct layout *l);
+
+#endif

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeBrokerStats (Kraft only): traffic, disks, replicas and groups of this broker.
+//
+// A collection visits the group shards on their loops, one per turn, and does the rest on a pool.
+#include "core/base/mem.h"
+#include "core/group/group.h"
+#include "core/group/summary.h"
+#include "core/server/api/api.h"
+#include "core/server/api/cluster/broker_stats.h"
+#include "core/server/coordinator/coordinator.h"
+#include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_sample.h"
+
+#define COLLECTIONS_MAX 64 // in progress
+#define LOW_DISK_PERCENT 10
+
+struct collection {
+    struct broker *broker;
+    const struct image *image; // one reference
+    struct arena arena;        // of `in` and `out`
+    struct kp_describe_broker_stats_request in;
+    struct kp_describe_broker_stats_response out;
+    struct group_summary groups;
+    partition_id shard; // being visited
+    struct node_task visit;
+    struct node_job job;
+    struct rope body; // `out`, encoded
+    void *data;
+    void (*done)(void *data, struct rope *body);
+};
+
+static void list_dirs(struct collection *c, struct broker_sample sample)
+{
+    struct replica_manager *m = c->broker->replicas;
+    c->out.dirs = arena_zalloc(&c->arena, replica_manager_dirs(m) * sizeof *c->out.dirs);
+    for (unsigned i = 0; i < replica_manager_dirs(m); i++) {
+        struct kp_describe_broker_stats_response_dir *d = &c->out.dirs[c->out.dirs_count++];
+        struct log_dir *dir = replica_manager_dir(m, i);
+        uint64_t available, total;
+        d->path = slice_str(replica_manager_dir_path(m, i));
+        d->free_bytes = d->total_bytes = -1;
+        if (!replica_manager_dir_is_online(m, i)) {
+            d->state = DISK_OFFLINE;
+            continue;
+        }
+        d->used_bytes = replica_sample_dir_bytes(sample, dir);
+        if (log_dir_space(dir, &available, &total) == 0) {
+            d->free_bytes = (int64_t)available;
+            d->total_bytes = (int64_t)total;
+            d->state = available < total / 100 * LOW_DISK_PERCENT ? DISK_LOW : DISK_FINE;
+        }
+        if (log_dir_is_full(dir))
+            d->state = DISK_FULL;
+    }
+}
+
+static void list_replicas(struct collection *c, struct broker_sample sample)
+{
+    c->out.topics = arena_zalloc(&c->arena, (size_t)sample.count * sizeof *c->out.topics);
+    for (int32_t i = 0; i < sample.count; i++) {
+        const struct topic_sample *from = &sample.topics[i];
+        struct kp_describe_broker_stats_response_topic *t = &c->out.topics[c->out.topics_count++];
+        t->topic_id = topic_id(from->topic);
+        t->bytes_in = from->traffic.of[TRAFFIC_BYTES_IN];
+        t->bytes_out = from->traffic.of[TRAFFIC_BYTES_OUT];
+        t->replicas = arena_alloc(&c->arena, (size_t)from->count * sizeof *t->replicas);
+        for (const struct replica_sample *r = from->replicas; r < from->replicas + from->count; r++)
+            if (r->measured)
+                t->replicas[t->replicas_count++] =
+                    (struct kp_describe_broker_stats_response_replica){.partition_index = r->index,
+                                                                       .size = r->size,
+                                                                       .log_start = r->log_start,
+                                                                       .high_watermark = r->high_watermark,
+                                                                       .moved_bytes = r->moved_bytes};
+    }
+}
+
+static void list_backlogs(struct collection *c)
+{
+    c->out.backlogs = arena_zalloc(&c->arena, (size_t)c->in.positions_count * sizeof *c->out.backlogs);
+    for (int32_t i = 0; i < c->in.positions_count; i++) {
+        const struct kp_describe_broker_stats_request_position *at = &c->in.positions[i];
+        struct kp_describe_broker_stats_response_backlog *to = &c->out.backlogs[c->out.backlogs_count++];
+        struct partition *p = replica_manager_find(c->broker->replicas, &at->topic_id, at->partition_index);
+        to->age_ms = -1;
+        to->end_offset = p ? replica_sample_backlog(c->broker, p, at->offset, &to->age_ms) : -1;
+        partition_unref(p);
+    }
+}
+
+static void read_replicas(struct node_job *j)
+{
+    struct collection *c = LIST_ENTRY(j, struct collection, job);
+    struct traffic_counts total = traffic_total(replica_manager_traffic(c->broker->replicas));
+    struct broker_sample sample = {0};
+    c->out.broker_id = c->broker->settings.id;
+    c->out.bytes_in = total.of[TRAFFIC_BYTES_IN];
+    c->out.bytes_out = total.of[TRAFFIC_BYTES_OUT];
+    c->out.records_in = total.of[TRAFFIC_RECORDS_IN];
+    if (c->in.details)
+        sample = replica_sample_all(c->broker, c->image, &c->arena);
+    if (c->in.summary)
+        list_dirs(c, sample);
+    list_replicas(c, sample);
+    list_backlogs(c);
+    if (kp_describe_broker_stats_response_encode(&c->out, &c->body, 0) != 0)
+        rope_clear(&c->body);
+    arena_fini(&c->arena);
+    image_unref(c->image);
+}
+
+static void read_replicas_cb(struct node_job *j)
+{
+    struct collection *c = LIST_ENTRY(j, struct collection, job);
+    c->broker->stats_collections--;
+    c->done(c->data, &c->body);
+    rope_clear(&c->body);
+    mem_free(c);
+}
+
+// A pool of its own, so that monitoring never delays a flush or a cold read.
+static struct node_pool *pool_of(struct broker *b)
+{
+    mutex_lock(&b->image_lock);
+    if (!b->pool_stats)
+        b->pool_stats = node_pool_create(b->node, "stats", 4);
+    mutex_unlock(&b->image_lock);
+    return b->pool_stats;
+}
+
+static void advance(struct collection *c)
+{
+    const struct image_topic *t = image_topic_named(c->image, slice_str(group_shard_type.topic));
+    while (c->in.summary && t && ++c->shard < topic_partition_count(t)) {
+        const struct image_partition *p = topic_partition(t, c->shard);
+        if (p && p->leader == c->broker->settings.id) {
+            node_loop_post(coordinator_loop_of(c->broker->groups, c->shard), &c->visit);
+            return;
+        }
+    }
+    node_pool_run(pool_of(c->broker), &c->job);
+}
+
+static void visit_cb(struct node_task *t)
+{
+    struct collection *c = LIST_ENTRY(t, struct collection, visit);
+    struct shard *s = coordinator_peek(c->broker->groups, c->shard);
+    if (s)
+        group_summarize(s, &c->groups);
+    advance(c);
+}
+
+bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,
+                          struct node_loop *loop, void *data, void (*done)(void *data, struct rope *body))
+{
+    if (b->stats_collections >= COLLECTIONS_MAX)
+        return false;
+    b->stats_collections++;
+    struct collection *c = mem_alloc(sizeof *c);
+    *c = (struct collection){.broker = b,
+                             .image = broker_image(b),
+                             .in = *in,
+                             .groups = {.out = &c->out,
+                                        .arena = &c->arena,
+                                        .offsets_left = in->rows_limit,
+                                        .members_left = in->details ? in->rows_limit : 0},
+                             .shard = -1,
+                             .visit.run = visit_cb,
+                             .job = {.work = read_replicas, .done = read_replicas_cb, .loop = loop},
+                             .data = data,
+                             .done = done};
+    arena_init(&c->arena);
+    rope_init(&c->body);
+    if (in->positions_count > 0)
+        c->in.positions =
+            arena_dup(&c->arena, in->positions, (size_t)in->positions_count * sizeof *in->positions);
+    advance(c);
+    return true;
+}
+
+static void handle_cb(void *data, struct rope *body)
+{
+    int err = body->len > 0 ? 0 : ERR_TOO_LARGE;
+    rope_move(request_reply_begin(data), body);
+    request_reply_end(data, err);
+}
+
+static void handle(struct request *rq)
+{
+    const struct kp_describe_broker_stats_request *in = REQUEST_DECODE(rq, describe_broker_stats_request);
+    struct kp_describe_broker_stats_response busy = {.error_code = KE_BROKER_NOT_AVAILABLE};
+    if (in && !broker_stats_collect(request_broker(rq), in, rq->loop->loop, rq, handle_cb))
+        REQUEST_REPLY(rq, describe_broker_stats_response, &busy);
+}
+
+const struct request_api api_describe_broker_stats = {
+    .key = KP_API_DESCRIBE_BROKER_STATS, .flags = REQUEST_CLUSTER_ACTION, .on_broker = handle};

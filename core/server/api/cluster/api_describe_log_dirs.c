@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeLogDirs: the log directories of this broker, their space and the partitions in them.
+#include <stdlib.h>
+#include "core/protocol/gen/describe_log_dirs_request.h"
+#include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/server/api/api.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/log_move.h"
+#include "core/server/partition/replica_manager.h"
+#include "storage/compaction/compaction.h"
+
+typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
+typedef struct kp_describe_log_dirs_response_describe_log_dirs_topic topic_answer;
+typedef struct kp_describe_log_dirs_response_describe_log_dirs_partition partition_answer;
+
+// A partition as it is now.
+struct found {
+    const struct log_dir *dir;   // where it is
+    struct slice topic;          // in the arena
+    partition_id index;          // which
+    int64_t size;                // bytes
+    bool future;                 // the copy that a move is making
+    int64_t lag;                 // offsets that such a copy is behind
+    struct kp_unknown_tags tags; // Kraft's own fields
+};
+
+// A partition that is asked for.
+struct wanted {
+    struct slice topic; // its name
+    partition_id index; // which
+};
+
+struct finding {
+    struct request *rq;    // the request
+    struct wanted *wanted; // in order; NULL: all
+    size_t wanted_count;   // number of them
+    struct found *found;   // what matches; grown by doubling in the arena
+    size_t count, cap;     // used, room
+};
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct wanted *x = a;
+    const struct wanted *y = b;
+    int c = slice_compare(x->topic, y->topic);
+    return c != 0 ? c : (x->index > y->index) - (x->index < y->index);
+}
+
+// Sorts what is asked for: every partition of this broker is looked up in it.
+static void list_wanted(struct finding *f, const struct kp_describe_log_dirs_request *in)
+{
+    if (in->topics_count < 0) {
+        return;
+    }
+    size_t all = 0;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        all += (size_t)in->topics[i].partitions_count;
+    }
+    f->wanted = arena_alloc(&f->rq->arena, all * sizeof *f->wanted);
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        for (int32_t k = 0; k < in->topics[i].partitions_count; k++) {
+            f->wanted[f->wanted_count++] = (struct wanted){in->topics[i].topic, in->topics[i].partitions[k]};
+        }
+    }
+    if (all > 0) {
+        qsort(f->wanted, all, sizeof *f->wanted, by_partition);
+    }
+}
+
+static bool is_wanted(const struct finding *f, struct slice topic, partition_id index)
+{
+    struct wanted key = {topic, index};
+    return f->wanted == NULL || (f->wanted_count > 0 &&
+                                 bsearch(&key, f->wanted, f->wanted_count, sizeof key, by_partition) != NULL);
+}
+
+static void look_at(void *data, struct partition *p)
+{
+    struct finding *f = data;
+    mutex_lock(&p->lock);
+    struct slice topic = p->log != NULL ? slice_str(plog_topic(p->log)) : SLICE_NULL;
+    if (p->log != NULL && is_wanted(f, topic, p->index)) {
+        if (f->count + 2 > f->cap) {
+            size_t cap = f->cap == 0 ? 64 : f->cap * 2;
+            struct found *more = arena_alloc(&f->rq->arena, cap * sizeof *more);
+            if (f->count > 0) {
+                memcpy(more, f->found, f->count * sizeof *more);
+            }
+            f->found = more;
+            f->cap = cap;
+        }
+        f->found[f->count++] = (struct found){.dir = plog_dir(p->log),
+                                              .topic = arena_dup_slice(&f->rq->arena, topic),
+                                              .index = p->index,
+                                              .size = (int64_t)plog_size(p->log)};
+        if (p->move != NULL && p->move->target != plog_dir(p->log)) {
+            int64_t lag = p->state.log_end - p->move->copied_end;
+            f->found[f->count] = (struct found){.dir = p->move->target,
+                                                .topic = f->found[f->count - 1].topic,
+                                                .index = p->index,
+                                                .size = (int64_t)p->move->copied_bytes,
+                                                .future = true,
+                                                .lag = lag > 0 ? lag : 0};
+            f->count++;
+        }
+        const char *uncleanable = compaction_failure(p->log);
+        if (uncleanable != NULL) {
+            kp_tag_add(&f->found[f->count - 1].tags, KP_TAG_UNCLEANABLE_REASON, slice_str(uncleanable),
+                       &f->rq->arena);
+        }
+    }
+    mutex_unlock(&p->lock);
+}
+
+static int by_topic(const void *a, const void *b)
+{
+    const struct found *x = a;
+    const struct found *y = b;
+    int c = slice_compare(x->topic, y->topic);
+    return c != 0 ? c : (x->index > y->index) - (x->index < y->index);
+}
+
+static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_answer *a)
+{
+    kp_describe_log_dirs_response_describe_log_dirs_result_init(a);
+    struct log_dir *dir = replica_manager_dir(b->replicas, index);
+    a->log_dir = slice_str(replica_manager_dir_path(b->replicas, index));
+    if (!replica_manager_dir_is_online(b->replicas, index)) {
+        a->error_code = KE_KAFKA_STORAGE_ERROR;
+        return;
+    }
+    a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
+    uint64_t free_bytes = 0;
+    uint64_t total_bytes = 0;
+    if (log_dir_space(dir, &free_bytes, &total_bytes) == 0) {
+        a->total_bytes = (int64_t)total_bytes;
+        a->usable_bytes = (int64_t)free_bytes;
+    }
+    a->topics = arena_alloc(&f->rq->arena, f->count * sizeof *a->topics);
+    partition_answer *parts = arena_alloc(&f->rq->arena, f->count * sizeof *parts);
+    for (size_t i = 0; i < f->count; i++) {
+        if (f->found[i].dir != dir) {
+            continue;
+        }
+        topic_answer *t = a->topics_count > 0 ? &a->topics[a->topics_count - 1] : NULL;
+        if (t == NULL || !slice_equal(t->name, f->found[i].topic)) {
+            t = &a->topics[a->topics_count++];
+            kp_describe_log_dirs_response_describe_log_dirs_topic_init(t);
+            t->name = f->found[i].topic;
+            t->partitions = parts;
+        }
+        kp_describe_log_dirs_response_describe_log_dirs_partition_init(parts);
+        parts->partition_index = f->found[i].index;
+        parts->partition_size = f->found[i].size;
+        parts->unknown_tags = f->found[i].tags;
+        parts->is_future_key = f->found[i].future;
+        parts->offset_lag = f->found[i].lag;
+        parts++;
+        t->partitions_count++;
+    }
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_describe_log_dirs_request *in = REQUEST_DECODE(rq, describe_log_dirs_request);
+    if (in == NULL) {
+        return;
+    }
+    struct kp_describe_log_dirs_response out;
+    kp_describe_log_dirs_response_init(&out);
+    out.throttle_time_ms = rq->throttle_ms;
+    struct broker *b = request_broker(rq);
+    struct finding f = {.rq = rq};
+    list_wanted(&f, in);
+    replica_manager_each(b->replicas, look_at, &f);
+    if (f.count > 0) {
+        qsort(f.found, f.count, sizeof *f.found, by_topic);
+    }
+    unsigned dirs = replica_manager_dirs(b->replicas);
+    out.results = arena_alloc(&rq->arena, dirs * sizeof *out.results);
+    for (unsigned i = 0; i < dirs; i++) {
+        answer_dir(&f, b, i, &out.results[out.results_count++]);
+    }
+    REQUEST_REPLY(rq, describe_log_dirs_response, &out);
+}
+
+const struct request_api api_describe_log_dirs = {.key = KP_API_DESCRIBE_LOG_DIRS,
+                                                  .version_min = KP_DESCRIBE_LOG_DIRS_REQUEST_MIN_VERSION,
+                                                  .version_max = KP_DESCRIBE_LOG_DIRS_REQUEST_MAX_VERSION,
+                                                  .advertised_min = KP_DESCRIBE_LOG_DIRS_REQUEST_MIN_VERSION,
+                                                  .on_broker = handle};

@@ -1,0 +1,321 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fetch: reads what is there, waits on the partitions for what is not, answers with file ranges.
+//
+// A fetch reads only the partitions of its session that may have something to report (fetch_slots.c). With
+// enough bytes, an error, a divergence or no time to wait it answers. Otherwise it parks on the session's
+// watches until enough bytes have come or its timer fires.
+//
+//   TRYING --enough--> answered          TRYING --too little--> PARKED --woken, timer--> TRYING
+//   TRYING --cold bytes--> READING --job done--> TRYING          any --connection gone--> ENDED or freed
+//
+// Enough is min_bytes, or what the limits allow, or all that one segment has (an answer goes no further).
+//
+// Logs that are not loaded and bytes that are not in the page cache are read by a job of the short pool, so
+// a cold reader never stalls the loop. The job runs exactly while READING (or ENDED after it).
+#include "core/base/assert.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/security/authorize.h"
+#include "core/server/api/api.h"
+#include "core/server/api/data/fetch_metadata.h"
+#include "core/server/partition/broker.h"
+#include "core/server/api/data/fetch_op.h"
+#include "core/server/api/data/nearest_replica.h"
+#include "core/server/request/quota_meter.h"
+
+#define REPLICA_STATE_FROM 15 // version with ReplicaState
+#define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
+#define PASSES_MAX 3          // over its partitions before a fetch lets the loop serve others
+#define NAME_GROWTH_MAX 16    // a valid name has under 256 bytes, and a requested partition at least 16
+#define SLOT_BYTES                                                                                           \
+    (3 * sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                       \
+     sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
+
+static void try_fetch(struct fetch_op *op, bool final);
+
+static mono_us now_of(const struct fetch_op *op)
+{
+    return node_now(op->rq->loop->loop);
+}
+
+static void unpark(struct fetch_op *op)
+{
+    MUST(op->state == FETCH_PARKED);
+    watch_set_unpark(&op->session->watches);
+    node_timer_stop(op->rq->loop->loop, &op->timer);
+    op->state = FETCH_TRYING;
+}
+
+// Gives everything back; the request is answered or abandoned by the caller afterwards.
+static void dispose(struct fetch_op *op)
+{
+    fetch_slots_end(op, !request_gone(op->rq) && !op->withheld);
+    fetch_session_end(op->broker->sessions, op->session, now_of(op));
+    op->session = NULL;
+}
+
+// Answers, once nothing can touch the operation any more.
+static void end(struct fetch_op *op)
+{
+    if (op->reading || atomic_load_explicit(&op->waiter.pushed, memory_order_acquire)) {
+        op->state = FETCH_ENDED; // the job's end or `wake` is still to come and ends it
+        return;
+    }
+    struct request *rq = op->rq;
+    if (request_gone(rq)) {
+        dispose(op);
+        request_abandon(rq);
+        return;
+    }
+    fetch_reply(op); // does not finish the request: the session is given back before
+    int err = op->encode_error;
+    dispose(op);
+    request_reply_end(rq, err);
+}
+
+static void cancel(struct request *rq)
+{
+    struct fetch_op *op = rq->state;
+    if (op->state == FETCH_PARKED) {
+        unpark(op);
+    }
+    end(op);
+}
+
+// ---- waiting --------------------------------------------------------------------------------------------
+
+static void wake(struct waiter *w)
+{
+    struct fetch_op *op = (struct fetch_op *)(void *)((char *)w - offsetof(struct fetch_op, waiter));
+    if (op->state == FETCH_ENDED) {
+        end(op);
+    } else if (op->state == FETCH_PARKED) {
+        unpark(op);
+        try_fetch(op, false);
+    }
+}
+
+static void timer_fired(struct node_timer *t)
+{
+    struct fetch_op *op = (struct fetch_op *)(void *)((char *)t - offsetof(struct fetch_op, timer));
+    unpark(op);
+    try_fetch(op, true);
+}
+
+// A follower sends another request when it has more partitions to fetch and needs the session back.
+static void interrupt(struct request *rq)
+{
+    struct fetch_op *op = rq->state;
+    op->deadline = 0;
+    if (op->state == FETCH_PARKED) {
+        timer_fired(&op->timer);
+    }
+}
+
+// True: it waits. False: something came in between, try again.
+static bool park(struct fetch_op *op, const struct fetch_tally *t)
+{
+    fetch_slots_release(op);
+    if (!watch_set_park(&op->session->watches, &op->waiter, op->min_bytes - t->counted)) {
+        return false;
+    }
+    op->state = FETCH_PARKED;
+    uint64_t left_ms = (op->deadline - now_of(op) + 999) / 1000;
+    if (t->throttled_ms > 0 && (uint64_t)t->throttled_ms < left_ms) {
+        left_ms = (uint64_t)t->throttled_ms;
+    }
+    op->timer.fire = timer_fired;
+    node_timer_start(op->rq->loop->loop, &op->timer, left_ms);
+    return true;
+}
+
+static void yield_over(struct node_timer *t)
+{
+    wake(&LIST_ENTRY(t, struct fetch_op, timer)->waiter);
+}
+
+// Other loops can change some partition during every pass, so that the fetch never gets to park.
+static void yield(struct fetch_op *op)
+{
+    op->state = FETCH_PARKED;
+    op->timer.fire = yield_over;
+    node_timer_start(op->rq->loop->loop, &op->timer, 1);
+}
+
+// ---- reading from disk ----------------------------------------------------------------------------------
+
+static void load_logs(struct node_job *j)
+{
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        struct partition *p = op->slots[i].item->partition;
+        if (p != NULL && partition_needs_load(p)) {
+            (void)partition_load(p); // the read reports the error
+        }
+    }
+}
+
+static void read_ahead(struct node_job *j)
+{
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        if (op->slots[i].read.cold) {
+            (void)plog_range_readahead(&op->slots[i].read.range);
+        }
+    }
+}
+
+static void reading_done(struct node_job *j)
+{
+    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    fetch_slots_release(op);
+    op->reading = false;
+    if (op->state == FETCH_ENDED) {
+        end(op);
+        return;
+    }
+    op->state = FETCH_TRYING;
+    try_fetch(op, op->waited);
+}
+
+static void start_reading(struct fetch_op *op, void (*work)(struct node_job *j))
+{
+    op->state = FETCH_READING;
+    op->reading = true;
+    op->job = (struct node_job){.work = work, .done = reading_done, .loop = op->rq->loop->loop};
+    node_pool_run(op->broker->pool_short, &op->job);
+}
+
+// ---- a try ----------------------------------------------------------------------------------------------
+
+// `final`: answer with whatever is there.
+static void try_fetch(struct fetch_op *op, bool final)
+{
+    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0;
+    for (int pass = 0; pass < PASSES_MAX; pass++) {
+        struct fetch_tally t = fetch_slots_read(op);
+        if (t.unloaded) {
+            op->loaded = true;
+            start_reading(op, load_logs);
+            return;
+        }
+        // What is cold is left to the next fetch where there is enough to tell now, but not if it comes
+        // first: what was served goes to the end, and a busy partition would keep it waiting for ever.
+        bool enough = final || t.urgent || t.counted >= op->min_bytes;
+        if (t.cold_first || (t.cold && !enough)) {
+            op->waited = true;
+            start_reading(op, read_ahead);
+            return;
+        }
+        if (enough) {
+            end(op);
+            return;
+        }
+        if (park(op, &t)) {
+            return;
+        }
+    }
+    yield(op);
+}
+
+// ---- taking in ------------------------------------------------------------------------------------------
+
+static void refuse(struct request *rq, int16_t error)
+{
+    struct kp_fetch_response out;
+    kp_fetch_response_init(&out);
+    out.error_code = error;
+    out.throttle_time_ms = rq->throttle_ms;
+    REQUEST_REPLY(rq, fetch_response, &out);
+}
+
+static size_t count_partitions(const struct kp_fetch_request *in)
+{
+    size_t n = 0;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        n += (size_t)in->topics[i].partitions_count;
+    }
+    return n;
+}
+
+// A session copies the topic name for each partition, before the topic is looked up or authorized.
+static bool names_fit(const struct request *rq, const struct kp_fetch_request *in)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        bytes += in->topics[i].topic.len * (size_t)in->topics[i].partitions_count;
+    }
+    return bytes <= NAME_GROWTH_MAX * rq->frame.len;
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
+    if (in == NULL || !request_has_room(rq, count_partitions(in), SLOT_BYTES)) {
+        return;
+    }
+    if (!names_fit(rq, in)) {
+        refuse(rq, KE_INVALID_REQUEST);
+        return;
+    }
+    struct broker *b = request_broker(rq);
+    struct fetch_op *op = arena_zalloc(&rq->arena, sizeof *op);
+    op->rq = rq;
+    op->broker = b;
+    op->in = in;
+    op->replica = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_id : in->replica_id;
+    op->replica_epoch = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_epoch : -1;
+    if (op->replica >= 0 && !authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        op->denied = true;
+        op->replica = -1; // it must not get a follower's privileged session either
+    }
+    rq->times.follower = op->replica >= 0;
+    op->committed = in->isolation_level == 1 && op->replica < 0;
+    op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
+    op->may_redirect = op->any_replica && nearest_replica_applies(b, in->rack_id);
+    op->max_bytes = in->max_bytes;
+    if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
+        op->max_bytes = b->settings.fetch_max_bytes;
+    }
+    op->metered = op->replica < 0 && quota_meter_limits_fetch(rq);
+    if (op->metered) {
+        op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
+    }
+    op->min_bytes = in->min_bytes < op->max_bytes ? in->min_bytes : op->max_bytes;
+    if (!slice_is_null(in->cluster_id) && !slice_equal_str(in->cluster_id, b->settings.cluster_id)) {
+        refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
+        return;
+    }
+    if (op->replica >= 0) {
+        quota_meter_exempt(rq);
+    }
+    mono_us now = node_now(rq->loop->loop);
+    // Randomness is a system call: only a session that is begun needs an id.
+    uint64_t random = in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
+    int16_t error = fetch_session_begin(b->sessions, in, rq->version, op->replica >= 0, now, random,
+                                        &op->session, &op->incremental);
+    if (error != KE_NONE) {
+        refuse(rq, error);
+        return;
+    }
+    struct fetch_session *session = op->session;
+    if (!request_has_room(rq, hmap_count(&session->by_key), SLOT_BYTES)) { // it grew fetch by fetch
+        fetch_session_close(b->sessions, session->id);
+        fetch_session_end(b->sessions, session, now);
+        return;
+    }
+    op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
+    op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
+    fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
+    fetch_slots_begin(op);
+    rq->state = op;
+    rq->cancel = cancel;
+    rq->interrupt = op->replica >= 0 ? interrupt : NULL;
+    try_fetch(op, false);
+}
+
+const struct request_api api_fetch = {.key = KP_API_FETCH,
+                                      .version_min = KP_FETCH_REQUEST_MIN_VERSION,
+                                      .version_max = KP_FETCH_REQUEST_MAX_VERSION,
+                                      .advertised_min = KP_FETCH_REQUEST_MIN_VERSION,
+                                      .on_broker = handle,
+                                      .on_controller = fetch_metadata_handle};

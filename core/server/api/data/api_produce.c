@@ -1,0 +1,519 @@
+// SPDX-License-Identifier: Apache-2.0
+// Produce: batches are checked where they lie in the frame, collected per partition, written at the end of
+// the turn.
+//
+// Happy path: the handler looks up each partition, checks its batch (header, CRC, records) and gives it to
+// the data plane; after the turn's write the operation goes on: acks=0 ends, acks=1 answers, acks=all waits
+// until the high watermark is above its batches (which it is at once where the leader is the whole ISR).
+// Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
+// error; acks=0 with any error closes the connection, as there is no answer to tell it by.
+#include "core/base/assert.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/security/authorize.h"
+#include "core/server/api/api.h"
+#include "core/server/partition/broker.h"
+#include "core/server/api/cluster_view.h"
+#include "core/server/coordinator/txn_verify.h"
+#include "core/server/partition/commit.h"
+#include "core/server/request/error_map.h"
+#include "core/server/api/data/leader_hints.h"
+#include "core/server/partition/preload.h"
+#include "core/server/request/quota_meter.h"
+#include "core/server/request/request_conn.h"
+#include "core/server/partition/traffic.h"
+
+#define TOPIC_IDS_FROM 13  // version with topic ids instead of names
+#define EPOCH_BUMP_FROM 12 // version that implies transaction version 2
+#define ABORTABLE_FROM 11  // version that knows TRANSACTION_ABORTABLE
+#define HINTS_FROM 10      // version with leader hints
+#define ZSTD_FROM 7        // version that may carry zstd
+#define ERRORS_FROM 8      // version with record errors and messages
+
+typedef struct kp_produce_response_topic_produce_response topic_answer;
+typedef struct kp_produce_response_partition_produce_response partition_answer;
+
+// One partition of the request.
+struct produce_part {
+    struct commit_part commit;   // the batch and its result
+    struct partition *partition; // borrowed while the handler runs
+    struct slice records;        // as sent
+    partition_answer *answer;    // its place in the answer
+    producer_guard guard;        // of a transactional batch
+    time_ms append_time;         // with LogAppendTime, else -1
+};
+
+struct produce_op {
+    struct commit commit;                  // writes the batches and waits
+    struct request *rq;                    // the request
+    struct produce_part *parts;            // those that went to the plane
+    int32_t parts_count;                   // number of them
+    struct preload preload;                // logs to load first
+    struct txn_verification *verification; // NULL without transactional batches
+    int16_t acks;                          // as asked
+    struct kp_produce_response out;        // the answer; zeros are its defaults
+    struct leader_hints hints;             // leaders to name in it
+};
+
+// The schema's defaults, without the codec's walk over the fields: there is one for every batch.
+static partition_answer new_answer(partition_id index)
+{
+    return (partition_answer){.index = index,
+                              .log_append_time_ms = -1,
+                              .log_start_offset = -1,
+                              .current_leader = {.leader_id = -1, .leader_epoch = -1}};
+}
+
+static void refuse(partition_answer *a, int16_t error)
+{
+    a->error_code = error;
+    a->base_offset = -1;
+    a->log_append_time_ms = -1;
+    a->log_start_offset = -1;
+}
+
+// ---- the answer -----------------------------------------------------------------------------------------
+
+static void add_endpoints(struct request *rq, struct produce_op *op)
+{
+    const struct image *image = request_image(rq);
+    op->out.node_endpoints =
+        arena_alloc(&rq->arena, (size_t)op->hints.count * sizeof *op->out.node_endpoints);
+    for (int32_t i = 0; i < op->hints.count; i++) {
+        const struct image_broker *b = image_broker(image, op->hints.ids[i]);
+        const struct image_endpoint *e = cluster_view_endpoint(b, rq->ctx->listener_name);
+        if (e == NULL) {
+            continue;
+        }
+        struct kp_produce_response_node_endpoint *n = &op->out.node_endpoints[op->out.node_endpoints_count++];
+        kp_produce_response_node_endpoint_init(n);
+        n->node_id = b->id;
+        n->host = arena_dup_slice(&rq->arena, e->host);
+        n->port = e->port;
+        n->rack = arena_dup_slice(&rq->arena, b->rack);
+    }
+}
+
+static bool has_error(const struct kp_produce_response *out)
+{
+    for (int32_t i = 0; i < out->responses_count; i++) {
+        for (int32_t k = 0; k < out->responses[i].partition_responses_count; k++) {
+            if (out->responses[i].partition_responses[k].error_code != KE_NONE) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void answer(struct produce_op *op)
+{
+    struct request *rq = op->rq;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        struct produce_part *part = &op->parts[i];
+        partition_answer *a = part->answer;
+        a->error_code = part->commit.error;
+        if (a->error_code != KE_NONE) {
+            int16_t error = a->error_code;
+            if (part->commit.entry.error != KE_NONE) { // else it is in the log, though not acknowledged
+                refuse(a, error);
+            } else {
+                a->base_offset = part->commit.entry.base_offset;
+            }
+            a->log_start_offset = part->commit.entry.log_start;
+            if (leader_hints_wanted(error) && rq->version >= HINTS_FROM) {
+                a->current_leader.leader_id = part->commit.entry.leader;
+                a->current_leader.leader_epoch = part->commit.entry.epoch;
+                leader_hints_add(rq, &op->hints, part->commit.entry.leader);
+            }
+        } else {
+            a->base_offset = part->commit.entry.base_offset;
+            a->log_start_offset = part->commit.entry.log_start;
+            bool stored = part->commit.entry.duplicate; // as in Kafka, also under CreateTime
+            a->log_append_time_ms = stored ? part->commit.entry.stored_time : part->append_time;
+        }
+    }
+    op->parts_count = 0;
+    if (rq->loop->stats != NULL) {
+        traffic_count_produce(rq, &op->out);
+    }
+    if (op->acks == 0) {
+        if (has_error(&op->out)) {
+            request_close(rq);
+        } else {
+            request_reply_none(rq);
+        }
+        return;
+    }
+    op->out.throttle_time_ms = rq->throttle_ms;
+    if (op->hints.count > 0) {
+        add_endpoints(rq, op);
+    }
+    REQUEST_REPLY(rq, produce_response, &op->out);
+}
+
+// ---- waiting --------------------------------------------------------------------------------------------
+
+static void committed(struct commit *c)
+{
+    struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
+    if (request_gone(op->rq)) {
+        request_abandon(op->rq);
+    } else {
+        answer(op);
+    }
+}
+
+static void cancel(struct request *rq)
+{
+    struct produce_op *op = rq->state;
+    commit_cancel(&op->commit);
+}
+
+// The frame ends with the turn: what the answer says must outlive it.
+static void keep_names(struct produce_op *op)
+{
+    struct request *rq = op->rq;
+    for (int32_t i = 0; i < op->out.responses_count; i++) {
+        op->out.responses[i].name = arena_dup_slice(&rq->arena, op->out.responses[i].name);
+    }
+}
+
+static void appended(struct commit *c)
+{
+    struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
+    if (op->rq->conn != NULL) {
+        op->rq->conn->appends--;
+    }
+    if (commit_will_wait(c)) {
+        keep_names(op);
+    }
+}
+
+// ---- taking in ------------------------------------------------------------------------------------------
+
+static void tell_record_errors(struct request *rq, partition_answer *a, const struct validate_rules *rules,
+                               const struct validate_result *v)
+{
+    if (rq->version < ERRORS_FROM) {
+        return;
+    }
+    a->error_message = arena_dup_slice(&rq->arena, slice_str(v->msg.text));
+    if (v->errors_count == 0) {
+        return;
+    }
+    int32_t n = v->errors_count < VALIDATE_RECORD_ERRORS_MAX ? v->errors_count : VALIDATE_RECORD_ERRORS_MAX;
+    a->record_errors = arena_alloc(&rq->arena, (size_t)n * sizeof *a->record_errors);
+    for (int32_t i = 0; i < n; i++) {
+        char text[256];
+        kp_produce_response_batch_index_and_error_message_init(&a->record_errors[i]);
+        validate_error_text(&v->errors[i], rules, text, sizeof text);
+        a->record_errors[i].batch_index = v->errors[i].index;
+        a->record_errors[i].batch_index_error_message = arena_dup_slice(&rq->arena, slice_str(text));
+    }
+    a->record_errors_count = n;
+}
+
+static void refuse_batch(partition_answer *a, int16_t error, log_offset log_start)
+{
+    refuse(a, error);
+    a->log_start_offset = error_map_tells_log_start(error) ? log_start : -1;
+}
+
+// Kafka ignores bytes after the batch that are too few to begin another one.
+static struct slice without_stray_bytes(struct slice records)
+{
+    size_t size = records.len >= BATCH_HEADER_BYTES ? batch_size(records.data) : records.len;
+    bool stray =
+        size >= BATCH_HEADER_BYTES && size < records.len && records.len - size < BATCH_OVERHEAD_BYTES;
+    return stray ? slice_of(records.data, size) : records;
+}
+
+// Checks one partition's batch; true: it is on its way.
+static bool take_part(struct produce_op *op, struct produce_part *part)
+{
+    struct partition *p = part->partition;
+    struct slice records = without_stray_bytes(part->records);
+    struct request *rq = op->rq;
+    struct data_plane *plane = rq->loop->data->data;
+    mutex_lock(&p->lock);
+    struct topic_rules *topic = topic_rules_ref(p->rules);
+    log_offset log_start = p->state.log_start;
+    mutex_unlock(&p->lock);
+    struct validate_rules rules = topic->batches;
+    rules.zstd_allowed = rq->version >= ZSTD_FROM;
+    rules.now = data_plane_wall(plane);
+    struct validate_result *v = &plane->validated;
+    validate_produce((uint8_t *)(uintptr_t)records.data, records.len, &rules, plane->codecs, v);
+    topic_rules_unref(topic);
+    if (v->verdict != VALIDATE_OK) {
+        traffic_add(p, TRAFFIC_BYTES_REJECTED, (int64_t)records.len);
+        bool one = records.len >= BATCH_HEADER_BYTES && batch_magic(records.data) == BATCH_MAGIC &&
+                   batch_size(records.data) == records.len; // else the request itself is at fault
+        refuse_batch(part->answer, (int16_t)error_map_validate(v->verdict), one ? log_start : -1);
+        tell_record_errors(rq, part->answer, &rules, v);
+        return false;
+    }
+    uint8_t *batch = v->rewritten != NULL ? v->rewritten->data : (uint8_t *)(uintptr_t)records.data;
+    bool lacks_sequence =
+        (batch_has_producer(batch) || batch_is_transactional(batch)) && batch_base_sequence(batch) < 0;
+    if (batch_is_control(batch) || lacks_sequence) {
+        chunk_unref(v->rewritten);
+        refuse_batch(part->answer, KE_INVALID_RECORD, log_start);
+        return false;
+    }
+    part->commit.entry = (struct append_entry){
+        .batch = batch, .size = v->size, .rewritten = v->rewritten, .guard = part->guard};
+    part->append_time = rules.timestamp == TIMESTAMP_APPEND ? rules.now : -1;
+    commit_add(&op->commit, &part->commit, p);
+    return true;
+}
+
+// Why there is no partition to write to.
+static void refuse_missing(struct produce_op *op, partition_answer *a, const struct image_topic *t,
+                           bool by_id)
+{
+    struct request *rq = op->rq;
+    const struct image_partition *ip = t != NULL && a->index >= 0 ? topic_partition(t, a->index) : NULL;
+    if (ip == NULL) {
+        refuse(a, t == NULL && by_id ? KE_UNKNOWN_TOPIC_ID : KE_UNKNOWN_TOPIC_OR_PARTITION);
+        return;
+    }
+    refuse(a, KE_NOT_LEADER_OR_FOLLOWER);
+    if (rq->version >= HINTS_FROM) {
+        leader_hints_of(ip, &a->current_leader.leader_id, &a->current_leader.leader_epoch);
+        leader_hints_add(rq, &op->hints, a->current_leader.leader_id);
+    }
+}
+
+#define ADMIN_CLIENT "__admin_client" // client id that may write to internal topics, as in Kafka
+
+// Why nothing may be written to this topic, or KE_NONE.
+static int16_t check_topic(struct request *rq, struct slice name)
+{
+    if (!authorize(rq->ctx, ACL_WRITE, ACL_TOPIC, name)) {
+        return KE_TOPIC_AUTHORIZATION_FAILED;
+    }
+    if (topic_name_is_internal(name) && !slice_equal_str(rq->client_id, ADMIN_CLIENT)) {
+        return KE_INVALID_TOPIC_EXCEPTION;
+    }
+    return KE_NONE;
+}
+
+static void take_topic(struct produce_op *op, const struct kp_produce_request_topic_produce_data *in,
+                       struct kp_produce_response_topic_produce_response *to)
+{
+    struct request *rq = op->rq;
+    const struct image *image = request_image(rq);
+    bool by_id = rq->version >= TOPIC_IDS_FROM;
+    const struct image_topic *t =
+        by_id ? image_topic(image, in->topic_id) : image_topic_named(image, in->name);
+    struct uuid id = t != NULL ? topic_id(t) : UUID_ZERO;
+    // An id that is not known reveals nothing: UNKNOWN_TOPIC_ID to everybody.
+    int16_t refused = by_id && t == NULL ? KE_NONE : check_topic(rq, by_id ? topic_name(t) : in->name);
+    *to = (topic_answer){.name = in->name, .topic_id = in->topic_id};
+    to->partition_responses_count = in->partition_data_count;
+    to->partition_responses =
+        arena_alloc(&rq->arena, (size_t)in->partition_data_count * sizeof *to->partition_responses);
+    for (int32_t i = 0; i < in->partition_data_count; i++) {
+        partition_answer *a = &to->partition_responses[i];
+        *a = new_answer(in->partition_data[i].index);
+        struct slice records = in->partition_data[i].records.bytes;
+        if (refused != KE_NONE) {
+            refuse(a, refused);
+            continue;
+        }
+        struct partition *p = t != NULL ? request_partition(rq, id, a->index) : NULL;
+        if (p == NULL) {
+            refuse_missing(op, a, t, by_id);
+            continue;
+        }
+        if (slice_is_null(records)) {
+            refuse(a, KE_INVALID_RECORD);
+            continue;
+        }
+        struct produce_part *part = &op->parts[op->parts_count++];
+        part->answer = a;
+        part->partition = p;
+        part->records = records;
+        preload_add(&op->preload, p);
+    }
+}
+
+// Keeps the parts whose batches are valid.
+static void take_parts(struct produce_op *op)
+{
+    int32_t kept = 0;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        if (kept < i) {
+            op->parts[kept] = op->parts[i];
+        }
+        kept += op->parts[kept].answer->error_code == KE_NONE && take_part(op, &op->parts[kept]);
+    }
+    op->parts_count = kept;
+}
+
+static void refuse_all(struct produce_op *op, const struct kp_produce_request *in, int16_t error)
+{
+    struct request *rq = op->rq;
+    for (int32_t i = 0; i < in->topic_data_count; i++) {
+        struct kp_produce_response_topic_produce_response *to = &op->out.responses[i];
+        kp_produce_response_topic_produce_response_init(to);
+        to->name = in->topic_data[i].name;
+        to->topic_id = in->topic_data[i].topic_id;
+        to->partition_responses_count = in->topic_data[i].partition_data_count;
+        to->partition_responses =
+            arena_alloc(&rq->arena, (size_t)to->partition_responses_count * sizeof *to->partition_responses);
+        for (int32_t k = 0; k < to->partition_responses_count; k++) {
+            kp_produce_response_partition_produce_response_init(&to->partition_responses[k]);
+            to->partition_responses[k].index = in->topic_data[i].partition_data[k].index;
+            refuse(&to->partition_responses[k], error);
+        }
+    }
+}
+
+static bool is_transactional(struct slice records)
+{
+    return records.len >= BATCH_HEADER_BYTES && batch_is_transactional(records.data);
+}
+
+static void refuse_unverified(struct produce_op *op, const struct produce_part *part, int16_t error)
+{
+    partition_answer *a = part->answer;
+    int16_t version = op->rq->version;
+    if (error == KE_NOT_LEADER_OR_FOLLOWER) {
+        refuse_missing(op, a, image_topic(request_image(op->rq), part->partition->topic_id), false);
+    } else if (error == KE_COORDINATOR_NOT_AVAILABLE ||
+               (error == KE_CONCURRENT_TRANSACTIONS && version < EPOCH_BUMP_FROM)) {
+        refuse(a, KE_NOT_ENOUGH_REPLICAS); // which every client retries
+        a->error_message = SLICE_LIT("The transaction coordinator cannot confirm the partition right now.");
+    } else if (error == KE_TRANSACTION_ABORTABLE && version < ABORTABLE_FROM) {
+        refuse(a, KE_INVALID_TXN_STATE);
+        a->error_message = SLICE_LIT("The partition was not added to the transaction.");
+    } else {
+        refuse(a, error);
+    }
+}
+
+static bool has_several_producers(const struct produce_op *op)
+{
+    const uint8_t *first = NULL;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        const uint8_t *batch = op->parts[i].records.data;
+        if (!is_transactional(op->parts[i].records)) {
+            continue;
+        }
+        first = first != NULL ? first : batch;
+        if (batch_producer_id(batch) != batch_producer_id(first) ||
+            batch_producer_epoch(batch) != batch_producer_epoch(first)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// True: the coordinator has to be asked first, and the handler will run again.
+static bool defer_for_verification(struct produce_op *op, struct slice transactional_id)
+{
+    struct request *rq = op->rq;
+    if (has_several_producers(op)) {
+        for (int32_t i = 0; i < op->parts_count; i++) {
+            refuse(op->parts[i].answer, KE_INVALID_PRODUCER_ID_MAPPING);
+            op->parts[i].answer->error_message =
+                SLICE_LIT("All transactional batches of a request must have the same producer id and epoch.");
+        }
+        return false;
+    }
+    const struct produce_op *first_run = rq->state;
+    op->verification = first_run != NULL ? first_run->verification
+                                         : txn_verify_begin(rq, transactional_id,
+                                                            rq->version >= EPOCH_BUMP_FROM, op->parts_count);
+    rq->state = op;
+    for (struct produce_part *part = op->parts; part < op->parts + op->parts_count; part++) {
+        const uint8_t *batch = part->records.data;
+        if (!is_transactional(part->records) || batch_magic(batch) != BATCH_MAGIC ||
+            batch_is_control(batch) || batch_base_sequence(batch) < 0) {
+            continue; // plain, or about to be refused as invalid
+        }
+        struct producer_batch header = {.producer_id = batch_producer_id(batch),
+                                        .producer_epoch = batch_producer_epoch(batch),
+                                        .base_sequence = batch_base_sequence(batch)};
+        int16_t error = txn_verify_partition(op->verification, part->partition, &header, &part->guard);
+        if (error != KE_NONE) {
+            refuse_unverified(op, part, error);
+        }
+    }
+    return txn_verify_defer(op->verification);
+}
+
+static bool has_transactional(const struct kp_produce_request *in)
+{
+    for (int32_t i = 0; i < in->topic_data_count; i++) {
+        for (int32_t k = 0; k < in->topic_data[i].partition_data_count; k++) {
+            if (is_transactional(in->topic_data[i].partition_data[k].records.bytes)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_produce_request *in = REQUEST_DECODE(rq, produce_request);
+    if (in == NULL) {
+        return;
+    }
+    int32_t parts = 0;
+    for (int32_t i = 0; i < in->topic_data_count; i++) {
+        parts += in->topic_data[i].partition_data_count;
+    }
+    if (!request_has_room(rq, (size_t)parts, sizeof(struct produce_part) + sizeof(partition_answer))) {
+        return;
+    }
+    struct produce_op *op = arena_zalloc(&rq->arena, sizeof *op);
+    op->rq = op->preload.rq = rq;
+    op->acks = in->acks;
+    if (in->acks == 0) {
+        quota_meter_exempt(rq);
+    }
+    commit_init(&op->commit, rq->loop->data->data, in->acks, in->timeout_ms, committed);
+    op->commit.appended = appended;
+    op->parts = arena_zalloc(&rq->arena, (size_t)parts * sizeof *op->parts);
+    op->out.responses_count = in->topic_data_count;
+    op->out.responses = arena_alloc(&rq->arena, (size_t)in->topic_data_count * sizeof *op->out.responses);
+    bool transactional = has_transactional(in);
+    if (in->acks < -1 || in->acks > 1) {
+        refuse_all(op, in, KE_INVALID_REQUIRED_ACKS);
+    } else if (transactional &&
+               (slice_is_null(in->transactional_id) ||
+                !authorize(rq->ctx, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id))) {
+        refuse_all(op, in, KE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    } else {
+        for (int32_t i = 0; i < in->topic_data_count; i++) {
+            take_topic(op, &in->topic_data[i], &op->out.responses[i]);
+        }
+    }
+    if (preload_defer(&op->preload) || (transactional && defer_for_verification(op, in->transactional_id))) {
+        return;
+    }
+    take_parts(op);
+    if (op->parts_count == 0) {
+        answer(op);
+        return;
+    }
+    rq->conn->appends++;
+    rq->state = op;
+    rq->cancel = cancel;
+    commit_submit(&op->commit);
+    request_resume_pipeline(rq);
+}
+
+const struct request_api api_produce = {.key = KP_API_PRODUCE,
+                                        .version_min = KP_PRODUCE_REQUEST_MIN_VERSION,
+                                        .version_max = KP_PRODUCE_REQUEST_MAX_VERSION,
+                                        .advertised_min =
+                                            0, // KAFKA-18659: old librdkafka decides its features by it
+                                        .flags = REQUEST_PIPELINED | REQUEST_IN_PLACE,
+                                        .on_broker = handle};

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+// The answer to a fetch: which partitions to tell, their bytes as file ranges or copies, leader hints.
+#include "core/base/assert.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/server/partition/broker.h"
+#include "core/server/api/cluster_view.h"
+#include "core/server/api/data/fetch_op.h"
+#include "core/server/api/data/leader_hints.h"
+#include "core/server/request/quota_meter.h"
+#include "core/server/partition/traffic.h"
+#include "core/server/request/request_stats.h"
+
+#define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
+#define HINTS_FROM 16                   // version with leader hints
+#define PARTITION_BYTES 42              // what quotas count for the fields of a partition
+
+typedef struct kp_fetch_response_partition_data partition_answer;
+
+// Takes the bytes of a range into the answer. A read error leaves it empty: the client asks again and sees
+// the directory's state.
+static void take_bytes(struct request *rq, const struct partition_read *r, partition_answer *a)
+{
+    const struct plog_range *range = &r->range;
+    struct rope *rope = arena_alloc(&rq->arena, sizeof *rope);
+    rope_init(rope);
+    if (r->memory != NULL) {
+        rope_add_chunk(rope, r->memory, range->pos, range->len);
+    } else if (range->len >= SENDFILE_FROM_BYTES) {
+        rope_add_file(rope, &range->file->rope, range->pos, range->len);
+    } else {
+        struct chunk *c = chunk_alloc(range->len);
+        if (plog_range_copy(range, c->data) == 0) {
+            rope_add_chunk(rope, c, 0, range->len);
+        } else {
+            a->error_code = KE_KAFKA_STORAGE_ERROR;
+        }
+        chunk_unref(c);
+    }
+    a->records.rope = rope;
+}
+
+static void list_aborted(struct request *rq, const struct partition_read *r, partition_answer *a)
+{
+    a->aborted_transactions_count = (int32_t)r->aborted_count;
+    a->aborted_transactions =
+        arena_alloc(&rq->arena, (r->aborted_count + 1) * sizeof *a->aborted_transactions);
+    for (unsigned i = 0; i < r->aborted_count; i++) {
+        kp_fetch_response_aborted_transaction_init(&a->aborted_transactions[i]);
+        a->aborted_transactions[i].producer_id = r->aborted[i].producer_id;
+        a->aborted_transactions[i].first_offset = r->aborted[i].first_offset;
+    }
+}
+
+static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
+{
+    struct request *rq = op->rq;
+    const struct partition_read *r = &s->read;
+    *a = (partition_answer){.partition_index = s->item->index,
+                            .error_code = r->error,
+                            .high_watermark = r->high_watermark,
+                            .last_stable_offset = r->last_stable,
+                            .log_start_offset = r->log_start,
+                            .diverging_epoch = {.epoch = r->diverging_epoch, .end_offset = r->diverging_end},
+                            .current_leader = {.leader_id = -1, .leader_epoch = -1},
+                            .snapshot_id = {.end_offset = -1, .epoch = -1},
+                            .aborted_transactions_count =
+                                s->item->partition != NULL || r->error == KE_NOT_LEADER_OR_FOLLOWER ? -1 : 0,
+                            .preferred_read_replica = r->error == KE_NONE ? s->preferred : -1,
+                            .records.bytes = slice_of("", 0)}; // empty, not null
+    if (rq->version >= HINTS_FROM && leader_hints_wanted(r->error)) {
+        a->current_leader.leader_id = r->leader;
+        a->current_leader.leader_epoch = r->epoch;
+        leader_hints_add(rq, hints, r->leader);
+    }
+    if (op->committed && r->error == KE_NONE) {
+        list_aborted(rq, r, a);
+    }
+    if (r->error == KE_NONE && fetch_slot_has_records(s)) {
+        take_bytes(rq, r, a);
+        traffic_add(s->item->partition, op->replica >= 0 ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
+                    (int64_t)r->range.len);
+    }
+    if (rq->loop->stats != NULL) {
+        request_stats_error(rq, a->error_code);
+        traffic_add(s->item->partition, TRAFFIC_FETCHES, 1);
+        traffic_add(s->item->partition, TRAFFIC_FAILED_FETCHES, a->error_code != KE_NONE);
+    }
+}
+
+// An incremental answer tells only what changed; what it tells is remembered.
+static bool to_tell(struct fetch_op *op, struct fetch_slot *s)
+{
+    struct fetch_item *item = s->item;
+    const struct partition_read *r = &s->read;
+    bool turned_away = r->error != KE_NONE || r->diverging_epoch >= 0 || s->preferred >= 0;
+    if (op->incremental && !turned_away && !fetch_slot_has_records(s) &&
+        r->high_watermark == item->sent_high_watermark && r->log_start == item->sent_log_start) {
+        return false;
+    }
+    // A fetcher that is turned away ignores the offsets, so they are sent again.
+    item->sent_high_watermark = turned_away ? -1 : r->high_watermark;
+    item->sent_log_start = turned_away ? -1 : r->log_start;
+    return true;
+}
+
+static bool same_topic(const struct fetch_item *a, const struct fetch_item *b)
+{
+    return uuid_equal(a->topic_id, b->topic_id) && slice_equal(a->topic, b->topic);
+}
+
+static void add_endpoints(struct request *rq, const struct leader_hints *hints, struct kp_fetch_response *out)
+{
+    const struct image *image = request_image(rq);
+    out->node_endpoints = arena_alloc(&rq->arena, (size_t)hints->count * sizeof *out->node_endpoints);
+    for (int32_t i = 0; i < hints->count; i++) {
+        const struct image_broker *b = image_broker(image, hints->ids[i]);
+        const struct image_endpoint *e = cluster_view_endpoint(b, rq->ctx->listener_name);
+        if (e != NULL) {
+            struct kp_fetch_response_node_endpoint *n = &out->node_endpoints[out->node_endpoints_count++];
+            kp_fetch_response_node_endpoint_init(n);
+            n->node_id = b->id;
+            n->host = e->host;
+            n->port = e->port;
+            n->rack = b->rack;
+        }
+    }
+}
+
+static void charge_quota(struct fetch_op *op)
+{
+    int64_t bytes = (int64_t)op->slots_count * PARTITION_BYTES;
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        bytes += fetch_slot_has_records(&op->slots[i]) ? (int64_t)op->slots[i].read.range.len : 0;
+    }
+    op->withheld = !quota_meter_charge_fetch(op->rq, bytes);
+}
+
+void fetch_reply(struct fetch_op *op)
+{
+    struct request *rq = op->rq;
+    struct kp_fetch_response out;
+    struct leader_hints hints = {NULL, 0, 0};
+    if (op->metered) {
+        charge_quota(op);
+    }
+    kp_fetch_response_init(&out);
+    out.throttle_time_ms = rq->throttle_ms;
+    out.session_id = op->session->id;
+    if (op->withheld && !op->incremental) { // clients do not start a session from an empty response
+        fetch_session_close(op->broker->sessions, op->session->id);
+        out.session_id = 0;
+    }
+    out.responses = arena_alloc(&rq->arena, (size_t)op->slots_count * sizeof *out.responses);
+    partition_answer *answers = arena_alloc(&rq->arena, (size_t)op->slots_count * sizeof *answers);
+    const struct fetch_item *last = NULL;
+    for (int32_t i = 0; i < op->slots_count && !op->withheld; i++) {
+        struct fetch_slot *s = &op->slots[i];
+        if (!to_tell(op, s)) {
+            continue;
+        }
+        if (last == NULL || !same_topic(last, s->item)) {
+            struct kp_fetch_response_fetchable_topic_response *t = &out.responses[out.responses_count++];
+            kp_fetch_response_fetchable_topic_response_init(t);
+            t->topic = s->item->topic;
+            t->topic_id = s->item->topic_id;
+            t->partitions = answers;
+        }
+        last = s->item;
+        out.responses[out.responses_count - 1].partitions_count++;
+        tell(op, s, answers++, &hints);
+    }
+    if (hints.count > 0 && rq->version >= HINTS_FROM) {
+        add_endpoints(rq, &hints, &out);
+    }
+    op->encode_error = kp_fetch_response_encode(&out, request_reply_begin(rq), rq->version);
+}

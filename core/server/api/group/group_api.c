@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decoding, authorizing, submitting and answering group requests.
+#include "core/server/api/group/group_api.h"
+
+struct exchange *group_api_begin(struct request *rq)
+{
+    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_REQUEST);
+    struct exchange *x = arena_alloc(&rq->arena, sizeof *x);
+    x->in = arena_alloc(&rq->arena, type->size);
+    if (!request_decoded(rq, kp_message_decode(type, x->in, &rq->reader, rq->version)))
+        return NULL;
+    x->out = arena_alloc(&rq->arena, kp_message_of_api(rq->api_key, KP_RESPONSE)->size);
+    rq->state = x;
+    group_api_reset(rq);
+    return x;
+}
+
+void group_api_reset(struct request *rq)
+{
+    struct exchange *x = rq->state;
+    kp_message_init(kp_message_of_api(rq->api_key, KP_RESPONSE), x->out);
+}
+
+void group_api_reply(struct request *rq)
+{
+    struct exchange *x = rq->state;
+    request_reply_end(rq, kp_message_encode(kp_message_of_api(rq->api_key, KP_RESPONSE), x->out,
+                                            request_reply_begin(rq), rq->version));
+}
+
+struct coordinator_item *group_api_items(struct request *rq, const struct slice *ids, int32_t count,
+                                         enum acl_operation operation, size_t answer_bytes)
+{
+    if (!request_has_room(rq, (size_t)count, sizeof(struct coordinator_item) + answer_bytes))
+        return NULL;
+    struct coordinator_item *items = arena_alloc(&rq->arena, (size_t)count * sizeof *items);
+    for (int32_t i = 0; i < count; i++) {
+        items[i] = coordinator_item_for(request_broker(rq)->groups, rq, ids[i]);
+        if (!authorize(rq->ctx, operation, ACL_GROUP, ids[i]))
+            items[i].error = KE_GROUP_AUTHORIZATION_FAILED;
+    }
+    return items;
+}
+
+void group_api_submit(struct request *rq, const struct coordinator_op *op, struct slice id,
+                      enum acl_operation operation, int16_t error)
+{
+    struct coordinator_item *item = group_api_items(rq, &id, 1, operation, 0);
+    if (!item)
+        return;
+    if (item->error == KE_NONE)
+        item->error = error;
+    coordinator_submit(request_broker(rq)->groups, rq, op, item, 1);
+}

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'access.c',
+  'api_alter_client_quotas.c',
+  'api_alter_user_scram_credentials.c',
+  'api_create_acls.c',
+  'api_delete_acls.c',
+  'api_describe_acls.c',
+  'api_describe_client_quotas.c',
+  'api_describe_user_scram_credentials.c',
+  'api_sasl.c',
+)

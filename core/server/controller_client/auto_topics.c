@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Auto-created topics: one CreateTopics request for all names. It carries the client's principal, except for
+// the internal topic of a coordinator, which the broker creates as itself.
+#include "core/server/controller_client/auto_topics.h"
+
+#include "core/base/bytes.h"
+#include "core/base/hmap.h"
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/create_topics_request.h"
+#include "core/protocol/gen/create_topics_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/protocol/header.h"
+#include "core/server/controller_client/forward.h"
+#include "core/server/controller_client/internal_topics.h"
+#include "core/server/link/outbound.h"
+
+#define CREATE_VERSION 5        // the last version of CreateTopics that a mutation quota never refuses
+#define CREATE_TIMEOUT_MS 30000 // what it says to the controller
+
+struct auto_creation {
+    void (*done)(struct request *rq, const int16_t *errors, unsigned count);
+    bool as_broker;       // sent without an Envelope
+    unsigned count;       // names
+    int16_t *errors;      // one a name; behind `names`
+    struct slice names[]; // copies
+};
+
+// Each name gets the error of its own topic; answers may come in any order.
+static void take_errors(struct auto_creation *c, const struct kp_create_topics_response *a)
+{
+    struct hmap by_name;
+    hmap_init_for_peers(&by_name, HMAP_SLICE);
+    for (unsigned i = 0; i < c->count; i++)
+        (void)hmap_put(&by_name, c->names[i], &c->errors[i]);
+    for (int32_t i = 0; i < a->topics_count; i++) {
+        int16_t *error = hmap_get(&by_name, a->topics[i].name);
+        if (error)
+            *error = a->topics[i].error_code;
+    }
+    hmap_fini(&by_name);
+}
+
+static void creation_done(struct request *rq, int16_t error, struct slice answer, void *data)
+{
+    struct auto_creation *c = data;
+    struct slice body = answer;
+    struct arena arena;
+    arena_init(&arena);
+    for (unsigned i = 0; i < c->count; i++)
+        c->errors[i] = error != KE_NONE ? error : KE_UNKNOWN_SERVER_ERROR;
+    if (!slice_is_null(answer) &&
+        (c->as_broker || outbound_response_body(answer, KP_API_CREATE_TOPICS, CREATE_VERSION, &body) == 0)) {
+        struct kp_create_topics_response a;
+        struct kp_reader reader;
+        kp_create_topics_response_init(&a);
+        kp_reader_init(&reader, body, &arena, NULL);
+        if (kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0)
+            take_errors(c, &a);
+    }
+    c->done(rq, c->errors, c->count);
+    arena_fini(&arena);
+    mem_free(c);
+}
+
+static bool not_controller(struct slice body)
+{
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_create_topics_response a;
+    arena_init(&arena);
+    kp_reader_init(&reader, body, &arena, NULL);
+    bool refused = kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0 && a.topics_count > 0 &&
+                   a.topics[0].error_code == KE_NOT_CONTROLLER;
+    arena_fini(&arena);
+    return refused;
+}
+
+static const struct own_request own_creation = {KP_API_CREATE_TOPICS, CREATE_VERSION, not_controller};
+
+// Broker defaults, but for the internal topics, which have keys of their own (KIP-590).
+static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const struct server_config *config,
+                       struct slice name, struct arena *arena)
+{
+    kp_create_topics_request_creatable_topic_init(t);
+    t->name = name;
+    t->num_partitions = config->num_partitions;
+    t->replication_factor = config->replication_factor;
+    internal_topic_configure(t, &config->values, arena);
+}
+
+void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,
+                        const struct slice *names, unsigned count,
+                        void (*done)(struct request *rq, const int16_t *errors, unsigned count))
+{
+    size_t text = 0;
+    for (unsigned i = 0; i < count; i++)
+        text += names[i].len;
+    struct auto_creation *c = mem_zalloc(sizeof *c + count * (sizeof *c->names + sizeof *c->errors) + text);
+    c->done = done;
+    c->as_broker = rq->api_key != KP_API_METADATA;
+    c->count = count;
+    c->errors = (int16_t *)(void *)(c->names + count);
+    uint8_t *at = (uint8_t *)(c->errors + count);
+    struct arena arena;
+    arena_init(&arena);
+    struct kp_create_topics_request q;
+    kp_create_topics_request_init(&q);
+    q.timeout_ms = CREATE_TIMEOUT_MS;
+    q.topics = arena_alloc(&arena, (count + 1) * sizeof *q.topics);
+    for (unsigned i = 0; i < count; i++) {
+        memcpy(at, names[i].data, names[i].len);
+        c->names[i] = slice_of(at, names[i].len);
+        at += names[i].len;
+        fill_topic(&q.topics[q.topics_count++], config, c->names[i], &arena);
+    }
+    struct kp_request_header h;
+    kp_request_header_init(&h);
+    h.request_api_key = KP_API_CREATE_TOPICS;
+    h.request_api_version = CREATE_VERSION;
+    h.correlation_id = rq->correlation_id;
+    h.client_id = rq->client_id;
+    struct rope bytes;
+    rope_init(&bytes);
+    int err = c->as_broker ? 0 : kp_header_write_request(&bytes, &h);
+    if (err == 0)
+        err = kp_create_topics_request_encode(&q, &bytes, CREATE_VERSION);
+    uint8_t *flat = arena_alloc(&arena, bytes.len + 1);
+    if (err == 0)
+        err = rope_flatten(&bytes, flat);
+    size_t len = err == 0 ? bytes.len : 0; // an empty one is refused by the controller
+    if (c->as_broker)
+        forward_as_broker(fw, rq, &own_creation, slice_of(flat, len), creation_done, c);
+    else
+        forward_bytes(fw, rq, slice_of(flat, len), creation_done, c);
+    rope_clear(&bytes);
+    arena_fini(&arena);
+}

@@ -1,0 +1,459 @@
+// SPDX-License-Identifier: Apache-2.0
+// The line to the active controller: states of the connection, the queue, and what to do when an answer is
+// missing.
+//
+//   IDLE --a request--> DIALING --line ready--> PROBING --active = this one--> READY
+//     ^                    |  line lost            | another one: DIALING (that one)
+//     |                    v                       | none yet
+//     +------------------ PAUSED <-----------------+
+#include "core/server/controller_client/controller_channel.h"
+
+#include <stdio.h>
+
+#include "core/base/arena.h"
+#include "core/base/assert.h"
+#include "core/base/list.h"
+#include "core/base/logline.h"
+#include "core/base/mem.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/server/link/outbound.h"
+#include "core/server/link/peer_line.h"
+
+#define CHANNEL_MAGIC 0x6368616eu
+#define CHANNEL_ENDPOINTS_MAX 32 // known controllers; more than any quorum has
+#define CHANNEL_PAUSE_MAX_MS 100 // so that a new leader is found well within a second
+#define CHANNEL_PROBE_MS 1000    // longest wait for ApiVersions and DescribeCluster
+
+enum channel_state { CH_IDLE, CH_DIALING, CH_PROBING, CH_READY, CH_PAUSED };
+enum request_place { IN_NONE, IN_QUEUE, IN_SENT };
+
+struct request_list {
+    struct channel_request *head;  // oldest
+    struct channel_request **tail; // where the next one goes
+};
+
+struct controller_channel {
+    uint32_t magic;                                          // CHANNEL_MAGIC
+    struct node_loop *loop;                                  // where everything happens
+    struct log_sink *log;                                    // may be NULL
+    void (*found)(void *data, node_id active);               // may be NULL
+    void *data;                                              // its first argument
+    char name[24];                                           // for log lines
+    char client_id[64];                                      // in request headers
+    struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX]; // places to ask
+    unsigned known_count;                                    // in use
+    unsigned next;                                           // which to ask next
+    struct controller_endpoint at;                           // the one dialed or connected
+    node_id active;                                          // last seen active controller; -1 none
+    node_id logged;                                          // the controller last logged as found; -1 none
+    enum channel_state state;                                // see above
+    struct peer_line line;                                   // to `at`
+    struct node_timer timer;                                 // ends PAUSED
+    uint32_t pause_ms;                                       // next pause
+    uint32_t answer_timeout_ms;                              // from the options
+    struct request_list queue, sent;                         // to be sent; waiting for an answer
+    bool closing;                                            // nothing goes out any more
+};
+
+static void channel_advance(struct controller_channel *ch);
+static void channel_timer_cb(struct node_timer *t);
+
+// ---- lists ----------------------------------------------------------------------------------------------
+static void requests_init(struct request_list *l)
+{
+    l->head = NULL;
+    l->tail = &l->head;
+}
+
+static void requests_add(struct request_list *l, struct channel_request *r)
+{
+    r->next = NULL;
+    *l->tail = r;
+    l->tail = &r->next;
+}
+
+static bool requests_remove(struct request_list *l, struct channel_request *r)
+{
+    for (struct channel_request **p = &l->head; *p; p = &(*p)->next) {
+        if (*p != r)
+            continue;
+        *p = r->next;
+        if (l->tail == &r->next)
+            l->tail = p;
+        r->next = NULL;
+        return true;
+    }
+    return false;
+}
+
+// Puts what was sent and not answered back before what waits, in the order of sending.
+static void requeue_sent(struct controller_channel *ch)
+{
+    for (struct channel_request *r = ch->sent.head; r; r = r->next)
+        r->where = IN_QUEUE;
+    if (!ch->sent.head)
+        return;
+    *ch->sent.tail = ch->queue.head;
+    if (!ch->queue.head)
+        ch->queue.tail = ch->sent.tail;
+    ch->queue.head = ch->sent.head;
+    requests_init(&ch->sent);
+}
+
+// ---- a request's end ------------------------------------------------------------------------------------
+static void request_forget(struct controller_channel *ch, struct channel_request *r)
+{
+    if (r->where != IN_NONE)
+        MUST(requests_remove(r->where == IN_QUEUE ? &ch->queue : &ch->sent, r));
+    r->where = IN_NONE;
+    node_timer_stop(ch->loop, &r->timer);
+}
+
+static void request_fail(struct controller_channel *ch, struct channel_request *r, int err)
+{
+    request_forget(ch, r);
+    (void)r->answer(r, err, 0, SLICE_NULL);
+}
+
+static void request_deadline_cb(struct node_timer *t)
+{
+    struct channel_request *r =
+        (struct channel_request *)((char *)t - offsetof(struct channel_request, timer));
+    request_fail(r->channel, r, ERR_TIMEOUT);
+}
+
+// ---- connection -----------------------------------------------------------------------------------------
+static void channel_drop(struct controller_channel *ch)
+{
+    peer_line_close(&ch->line);
+    node_timer_stop(ch->loop, &ch->timer);
+    requeue_sent(ch);
+}
+
+static void channel_pause(struct controller_channel *ch)
+{
+    ch->state = CH_PAUSED;
+    node_timer_start(ch->loop, &ch->timer, ch->pause_ms);
+    ch->pause_ms += ch->pause_ms / 4 + 1; // grows slowly: most elections take a few milliseconds
+    if (ch->pause_ms > CHANNEL_PAUSE_MAX_MS)
+        ch->pause_ms = CHANNEL_PAUSE_MAX_MS;
+}
+
+static void channel_lost(struct controller_channel *ch)
+{
+    bool was_ready = ch->state == CH_READY;
+    channel_drop(ch);
+    ch->active = -1;
+    channel_pause(ch);
+    if (was_ready && ch->found)
+        ch->found(ch->data, -1);
+}
+
+// Makes controller `id`, if its address is known, the next one to be dialed.
+static void try_next(struct controller_channel *ch, node_id id)
+{
+    for (unsigned i = 0; i < ch->known_count; i++)
+        if (ch->known[i].id == id)
+            ch->next = i;
+}
+
+static void send_probe(struct controller_channel *ch)
+{
+    struct kp_describe_cluster_request q;
+    kp_describe_cluster_request_init(&q);
+    q.endpoint_type = 2; // controllers
+    struct rope body;
+    rope_init(&body);
+    MUST(kp_describe_cluster_request_encode(&q, &body, 1) == 0);
+    ch->state = CH_PROBING;
+    (void)peer_line_send(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &body);
+    peer_line_expect(&ch->line, CHANNEL_PROBE_MS);
+}
+
+static void send_request(struct controller_channel *ch, struct channel_request *r)
+{
+    MUST(requests_remove(&ch->queue, r));
+    r->where = IN_NONE;
+    int16_t version = peer_line_version(&ch->line, r->api, r->version_min, r->version_max);
+    struct rope body;
+    rope_init(&body);
+    if (version < 0 || r->encode(r, version, &body) != 0) {
+        rope_clear(&body);
+        request_fail(ch, r, ERR_UNSUPPORTED);
+        return;
+    }
+    r->correlation = peer_line_send(&ch->line, r->api, version, &body);
+    r->sent_version = version;
+    r->where = IN_SENT;
+    requests_add(&ch->sent, r);
+}
+
+static void send_all(struct controller_channel *ch)
+{
+    if (!ch->sent.head && ch->queue.head)
+        peer_line_expect(&ch->line, ch->answer_timeout_ms);
+    // `answer` of one that cannot be sent may queue or cancel others, hence the look at the head each time.
+    while (ch->state == CH_READY && ch->queue.head)
+        send_request(ch, ch->queue.head);
+}
+
+// ---- answers --------------------------------------------------------------------------------------------
+// Learns all controllers; says where the active one is. False: the answer is of no use.
+static bool take_probe(struct controller_channel *ch, struct kp_reader *r, struct controller_endpoint *active)
+{
+    struct kp_describe_cluster_response a;
+    kp_describe_cluster_response_init(&a);
+    if (kp_describe_cluster_response_decode(&a, r, 1) != 0 || a.error_code != 0)
+        return false;
+    active->id = -1;
+    for (int32_t i = 0; i < a.brokers_count; i++) {
+        struct controller_endpoint e = {.id = a.brokers[i].broker_id, .port = (uint16_t)a.brokers[i].port};
+        if (a.brokers[i].host.len == 0 || a.brokers[i].host.len >= sizeof e.host)
+            continue;
+        memcpy(e.host, a.brokers[i].host.data, a.brokers[i].host.len);
+        for (unsigned k = 0; k < ch->known_count; k++)
+            if (ch->known[k].fixed && ch->known[k].id == e.id)
+                e = ch->known[k];
+        controller_channel_learn(ch, &e);
+        if (e.id == a.controller_id)
+            *active = e;
+    }
+    return true;
+}
+
+static void dial(struct controller_channel *ch, const struct controller_endpoint *to);
+
+static void after_probe(struct controller_channel *ch, const struct controller_endpoint *active)
+{
+    if (active->id < 0) { // an election is going on: ask again soon, somebody else
+        channel_lost(ch);
+        return;
+    }
+    if (strcmp(active->host, ch->at.host) != 0 || active->port != ch->at.port) {
+        channel_drop(ch);
+        dial(ch, active);
+        return;
+    }
+    if (ch->logged != active->id)
+        log_info(ch->log, "channel", "found the active controller",
+                 "channel=%s controller=%d host=%s port=%u", ch->name, active->id, active->host,
+                 active->port);
+    ch->active = ch->logged = active->id;
+    ch->at.id = active->id;
+    try_next(ch, active->id); // should this connection merely break
+    ch->state = CH_READY;
+    send_all(ch);
+    if (ch->found && ch->state == CH_READY)
+        ch->found(ch->data, active->id);
+}
+
+static int take_answer(struct controller_channel *ch, int32_t correlation, struct slice frame)
+{
+    struct channel_request *r = ch->sent.head;
+    while (r && r->correlation != correlation)
+        r = r->next;
+    if (!r)
+        return 0; // its sender has given up
+    struct slice body;
+    if (outbound_response_body(frame, r->api, r->sent_version, &body) != 0)
+        return ERR_MALFORMED;
+    MUST(requests_remove(&ch->sent, r));
+    r->where = IN_NONE;
+    // The timer is out of the wheel while `answer` runs, which may free or reuse the request.
+    node_timer_stop(ch->loop, &r->timer);
+    uint32_t timeout_ms = r->timeout_ms;
+    enum channel_verdict v = r->answer(r, 0, r->sent_version, body);
+    if (v == CHANNEL_DONE || ch->closing)
+        return 0;
+    mono_us now = node_now(ch->loop);
+    if (timeout_ms)
+        node_timer_start(ch->loop, &r->timer, r->deadline > now ? (r->deadline - now) / 1000 : 0);
+    r->where = IN_QUEUE;
+    requests_add(&ch->queue, r);
+    return v == CHANNEL_ELSEWHERE ? ERR_NOTLEADER : ERR_AGAIN;
+}
+
+static int take_probe_frame(struct controller_channel *ch, struct slice frame)
+{
+    struct slice body;
+    if (outbound_response_body(frame, KP_API_DESCRIBE_CLUSTER, 1, &body) != 0)
+        return ERR_MALFORMED;
+    struct arena arena;
+    struct kp_reader r;
+    struct controller_endpoint active;
+    arena_init(&arena);
+    arena.limit = ch->line.opts.frame_bytes_max;
+    kp_reader_init(&r, body, &arena, NULL);
+    bool valid = take_probe(ch, &r, &active);
+    arena_fini(&arena);
+    if (valid)
+        after_probe(ch, &active);
+    return valid ? 0 : ERR_MALFORMED;
+}
+
+static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+{
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (ch->state == CH_PROBING)
+        return correlation == l->correlation ? take_probe_frame(ch, frame) : ERR_MALFORMED;
+    int verdict = take_answer(ch, correlation, frame);
+    if (verdict == ERR_MALFORMED)
+        return ERR_MALFORMED;
+    if (l->state != PEER_LINE_READY)
+        return 0;
+    if (verdict == 0)
+        ch->pause_ms = 0;
+    if (verdict != 0) // not the active one, or later: what was sent is sent again, in order
+        channel_lost(ch);
+    else if (ch->sent.head)
+        peer_line_expect(l, ch->answer_timeout_ms);
+    return 0;
+}
+
+static void line_ready(struct peer_line *l)
+{
+    send_probe(LIST_ENTRY(l, struct controller_channel, line));
+}
+
+static void line_lost(struct peer_line *l, int err, bool was_ready)
+{
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (err == ERR_TIMEOUT) {
+        log_warn(ch->log, "channel", "controller does not answer, looking for another",
+                 "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
+        ch->logged = -1;
+    }
+    channel_lost(ch);
+}
+
+static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+
+static void dial(struct controller_channel *ch, const struct controller_endpoint *to)
+{
+    if (to != &ch->at)
+        ch->at = *to;
+    ch->state = CH_DIALING;
+    peer_line_dial(&ch->line, ch->at.host, ch->at.port);
+}
+
+static void channel_advance(struct controller_channel *ch)
+{
+    if (ch->closing)
+        return;
+    if (ch->state == CH_READY)
+        send_all(ch);
+    else if (ch->state == CH_IDLE && ch->known_count > 0)
+        dial(ch, &ch->known[ch->next++ % ch->known_count]);
+}
+
+static void channel_timer_cb(struct node_timer *t)
+{
+    struct controller_channel *ch =
+        (struct controller_channel *)((char *)t - offsetof(struct controller_channel, timer));
+    ch->state = CH_IDLE;
+    if (ch->queue.head)
+        channel_advance(ch);
+}
+
+// ---- public ---------------------------------------------------------------------------------------------
+struct controller_channel *controller_channel_open(const struct controller_channel_opts *opts)
+{
+    struct controller_channel *ch = mem_zalloc(sizeof *ch);
+    ch->magic = CHANNEL_MAGIC;
+    ch->loop = opts->loop;
+    ch->log = opts->log;
+    ch->found = opts->found;
+    ch->data = opts->data;
+    snprintf(ch->name, sizeof ch->name, "%s", opts->name);
+    snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
+    ch->active = ch->logged = -1;
+    ch->answer_timeout_ms = opts->answer_timeout_ms;
+    peer_line_init(&ch->line, &(struct peer_line_opts){.loop = opts->loop,
+                                                       .security = opts->security,
+                                                       .ops = &line_ops,
+                                                       .client_id = ch->client_id,
+                                                       .connect_timeout_ms = opts->connect_timeout_ms,
+                                                       .versions_timeout_ms = CHANNEL_PROBE_MS,
+                                                       .frame_bytes_max = opts->frame_bytes_max});
+    ch->timer.fire = channel_timer_cb;
+    requests_init(&ch->queue);
+    requests_init(&ch->sent);
+    for (unsigned i = 0; i < opts->bootstrap_count; i++)
+        controller_channel_learn(ch, &opts->bootstrap[i]);
+    return ch;
+}
+
+void controller_channel_send(struct controller_channel *ch, struct channel_request *r)
+{
+    MUST(ch->magic == CHANNEL_MAGIC);
+    MUST(r->where == IN_NONE);
+    if (ch->closing) {
+        (void)r->answer(r, ERR_CANCELED, 0, SLICE_NULL);
+        return;
+    }
+    r->channel = ch;
+    r->timer.fire = request_deadline_cb;
+    r->deadline = node_now(ch->loop) + (mono_us)r->timeout_ms * 1000;
+    if (r->timeout_ms)
+        node_timer_start(ch->loop, &r->timer, r->timeout_ms);
+    r->where = IN_QUEUE;
+    requests_add(&ch->queue, r);
+    channel_advance(ch);
+}
+
+void controller_channel_cancel(struct controller_channel *ch, struct channel_request *r)
+{
+    if (r->where != IN_NONE)
+        request_forget(ch, r);
+}
+
+void controller_channel_learn(struct controller_channel *ch, const struct controller_endpoint *at)
+{
+    for (unsigned i = 0; i < ch->known_count; i++) {
+        struct controller_endpoint *k = &ch->known[i];
+        bool same_place = k->port == at->port && strcmp(k->host, at->host) == 0;
+        if ((at->id >= 0 && k->id == at->id) || same_place) {
+            if (!k->fixed)
+                *k = *at;
+            return;
+        }
+    }
+    if (ch->known_count < CHANNEL_ENDPOINTS_MAX)
+        ch->known[ch->known_count++] = *at;
+}
+
+void controller_channel_follow(struct controller_channel *ch, node_id active)
+{
+    if (ch->closing || ch->state != CH_READY || active < 0 || ch->active == active)
+        return;
+    log_info(ch->log, "channel", "another controller is active now", "channel=%s controller=%d", ch->name,
+             active);
+    ch->pause_ms = 0;
+    try_next(ch, active);
+    channel_lost(ch);
+}
+
+node_id controller_channel_active(const struct controller_channel *ch)
+{
+    return ch->active;
+}
+
+void controller_channel_close(struct controller_channel *ch)
+{
+    MUST(ch->magic == CHANNEL_MAGIC && !ch->closing);
+    ch->closing = true;
+    channel_drop(ch);
+    while (ch->queue.head)
+        request_fail(ch, ch->queue.head, ERR_CANCELED);
+}
+
+void controller_channel_free(struct controller_channel *ch)
+{
+    if (!ch)
+        return;
+    MUST(ch->magic == CHANNEL_MAGIC);
+    ch->magic = 0;
+    mem_free(ch);
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+// Forwarding: the Envelope's life between the client's loop and the broker loop.
+//
+// A forwarded request is one block of memory. The client's loop makes it, posts it to the broker loop
+// (`hop`), which gives it to the channel; the answer is stored and posted back to the client's loop, which
+// reads and frees it. NOT_CONTROLLER in the Envelope makes the channel look for the active controller and
+// send again, until the deadline.
+#include "core/server/controller_client/forward.h"
+
+#include "core/base/bytes.h"
+#include "core/base/mem.h"
+#include "core/protocol/codec_table.h"
+#include "core/protocol/gen/envelope_request.h"
+#include "core/protocol/gen/envelope_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/base/address.h"
+#include "core/security/principal.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/image_applier.h"
+#include "core/server/controller_client/controller_channel.h"
+#include "core/server/link/outbound.h"
+#include "core/server/request/limits.h"
+
+struct forwarder {
+    struct node_loop *loop;        // of the channel
+    struct controller_channel *ch; // to the active controller
+    struct image_applier *applier; // answers wait for it
+    uint32_t timeout_ms;           // request.timeout.ms
+    uint32_t request_bytes_max;    // longest frame that a controller takes
+};
+
+struct forwarded {
+    struct channel_request channel; // first member; on the broker loop
+    struct node_task hop;           // brings it there and back
+    struct image_barrier barrier;   // holds the answer back
+    struct forwarder *fw;           // whose
+    struct request *rq;             // on its own loop
+    struct slice envelope;          // encoded body of the Envelope
+    const struct own_request *own;  // if set, `envelope` is the body of this request instead
+    int16_t api, version;           // of the request inside; -1 if it has no header
+    int16_t error;                  // outcome
+    uint8_t *answer;                // header and body; may be NULL
+    size_t answer_len;              // bytes of it
+    void (*done)(struct request *rq, int16_t error, struct slice answer, void *data);
+    void *data;
+    uint8_t bytes[]; // of `envelope`
+};
+
+struct forwarder *forwarder_create(struct node_loop *loop, struct controller_channel *ch,
+                                   struct image_applier *applier, uint32_t timeout_ms,
+                                   uint32_t request_bytes_max)
+{
+    struct forwarder *fw = mem_zalloc(sizeof *fw);
+    fw->loop = loop;
+    fw->ch = ch;
+    fw->applier = applier;
+    fw->timeout_ms = timeout_ms;
+    fw->request_bytes_max = request_bytes_max;
+    return fw;
+}
+
+void forwarder_free(struct forwarder *fw)
+{
+    mem_free(fw);
+}
+
+// ---- back on the client's loop --------------------------------------------------------------------------
+static bool starts_with_throttle_time(int16_t api, int16_t version)
+{
+    const struct kp_message_type *t = kp_message_of_api(api, KP_RESPONSE);
+    if (!t || !kp_message_has_version(t, version))
+        return false;
+    const struct kp_program *program = &t->programs[t->by_version[version - t->min_version]];
+    return program->plain > 0 &&
+           strcmp(kp_names + t->fields[t->ops[program->first].field].name, "throttleTimeMs") == 0;
+}
+
+// The client waits for the longer of the broker's and the controller's throttle times.
+static void merge_throttle_time(struct forwarded *f, struct slice answer)
+{
+    struct slice body;
+    if (!f->answer || f->own || !starts_with_throttle_time(f->api, f->version) ||
+        outbound_response_body(answer, f->api, f->version, &body) != 0 || body.len < 4)
+        return;
+    int32_t ms = (int32_t)bytes_load_be32(body.data);
+    if (ms > f->rq->throttle_ms)
+        f->rq->throttle_ms = ms;
+    bytes_store_be32(f->answer + (body.data - answer.data), (uint32_t)f->rq->throttle_ms);
+}
+
+static void come_back(struct node_task *t)
+{
+    struct forwarded *f = (struct forwarded *)(void *)((char *)t - offsetof(struct forwarded, hop));
+    struct slice answer = f->answer ? slice_of(f->answer, f->answer_len) : SLICE_NULL;
+    merge_throttle_time(f, answer);
+    f->done(f->rq, f->error, answer, f->data);
+    mem_free(f->answer);
+    mem_free(f);
+}
+
+// ---- on the broker loop ---------------------------------------------------------------------------------
+static int encode(struct channel_request *r, int16_t version, struct rope *out)
+{
+    struct forwarded *f = (struct forwarded *)r;
+    rope_write(out, f->envelope.data, f->envelope.len);
+    return 0;
+}
+
+static void send_back(struct image_barrier *b)
+{
+    struct forwarded *f = LIST_ENTRY(b, struct forwarded, barrier);
+    f->hop.run = come_back;
+    node_loop_post(f->rq->loop->loop, &f->hop);
+}
+
+// The answer must not overtake metadata that arrived before it: the client's next request expects the change.
+static void wait_for_metadata(struct node_task *t)
+{
+    struct forwarded *f = LIST_ENTRY(t, struct forwarded, hop);
+    f->barrier.passed = send_back;
+    image_applier_wait(f->fw->applier, &f->barrier);
+}
+
+static enum channel_verdict take_answer(struct channel_request *r, int err, int16_t version,
+                                        struct slice body)
+{
+    struct forwarded *f = (struct forwarded *)r;
+    f->error = err == 0 ? KE_NONE : err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_REQUEST_TIMED_OUT;
+    if (err == 0 && f->own) {
+        if (f->own->not_controller(body))
+            return CHANNEL_ELSEWHERE;
+        f->answer = mem_dup(body.data, body.len);
+        f->answer_len = body.len;
+    } else if (err == 0) {
+        struct arena arena;
+        arena_init(&arena);
+        struct kp_reader reader;
+        struct kp_envelope_response a;
+        kp_reader_init(&reader, body, &arena, NULL);
+        kp_envelope_response_init(&a);
+        if (kp_envelope_response_decode(&a, &reader, version) != 0)
+            f->error = KE_UNKNOWN_SERVER_ERROR;
+        else
+            f->error = a.error_code;
+        if (f->error == KE_NONE && !slice_is_null(a.response_data) && a.response_data.len >= 4) {
+            f->answer = mem_dup(a.response_data.data, a.response_data.len);
+            f->answer_len = a.response_data.len;
+        } else if (f->error == KE_NONE) {
+            f->error = KE_UNKNOWN_SERVER_ERROR;
+        }
+        arena_fini(&arena);
+        if (f->error == KE_NOT_CONTROLLER)
+            return CHANNEL_ELSEWHERE;
+    }
+    if (f->error != KE_NONE) {
+        send_back(&f->barrier);
+        return CHANNEL_DONE;
+    }
+    f->hop.run = wait_for_metadata; // queued behind any image that this node's controller has posted
+    node_loop_post(f->fw->loop, &f->hop);
+    return CHANNEL_DONE;
+}
+
+static void go_out(struct node_task *t)
+{
+    struct forwarded *f = (struct forwarded *)(void *)((char *)t - offsetof(struct forwarded, hop));
+    f->channel.api = f->own ? f->own->api : KP_API_ENVELOPE;
+    f->channel.version_min = f->channel.version_max = f->own ? f->own->version : 0;
+    f->channel.timeout_ms = f->fw->timeout_ms;
+    f->channel.encode = encode;
+    f->channel.answer = take_answer;
+    controller_channel_send(f->fw->ch, &f->channel);
+}
+
+// ---- on the client's loop -------------------------------------------------------------------------------
+static struct slice address_bytes(struct request *rq)
+{
+    uint8_t *bytes = arena_zalloc(&rq->arena, 16);
+    size_t n = address_parse(rq->ctx->client_host, bytes); // of something else: all zero
+    return slice_of(bytes, n == 4 ? 4 : 16);
+}
+
+void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
+                   void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
+                   void *data)
+{
+    struct kp_envelope_request e;
+    kp_envelope_request_init(&e);
+    e.request_data = bytes;
+    e.request_principal = principal_serialize(rq->ctx, &rq->arena);
+    e.client_host_address = address_bytes(rq);
+    size_t size = kp_envelope_request_size(&e, 0);
+    struct forwarded *f = mem_alloc(sizeof *f + size);
+    memset(f, 0, sizeof *f);
+    (void)kp_message_encode_into(&kp_envelope_request_type, &e, f->bytes, 0);
+    f->envelope = slice_of(f->bytes, size);
+    f->fw = fw;
+    f->rq = rq;
+    f->api = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data) : -1);
+    f->version = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data + 2) : -1);
+    f->done = done;
+    f->data = data;
+    // The controller closes the line on a frame that is too long. All that waits would be sent again, this
+    // too.
+    bool fits = size + FORWARD_FRAME_BYTES <= fw->request_bytes_max;
+    f->error = fits ? KE_NONE : KE_MESSAGE_TOO_LARGE;
+    f->hop.run = fits ? go_out : come_back;
+    node_loop_post(fits ? fw->loop : rq->loop->loop, &f->hop);
+}
+
+void forward_as_broker(struct forwarder *fw, struct request *rq, const struct own_request *type,
+                       struct slice body,
+                       void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
+                       void *data)
+{
+    struct forwarded *f = mem_alloc(sizeof *f + body.len);
+    *f = (struct forwarded){.hop.run = go_out, .fw = fw, .rq = rq, .own = type, .done = done, .data = data};
+    f->envelope = slice_of(memcpy(f->bytes, body.data, body.len), body.len);
+    node_loop_post(fw->loop, &f->hop);
+}
+
+static void handler_done(struct request *rq, int16_t error, struct slice answer, void *data)
+{
+    if (!slice_is_null(answer)) {
+        request_reply_raw(rq, answer);
+        return;
+    }
+    log_warn(request_broker(rq)->log, "forward", "a request could not be forwarded", "api=%s error=%s",
+             kp_apis[KP_API_SLOT(rq->api_key)].name, kafka_error_name(error));
+    request_close(rq); // the client tries again elsewhere
+}
+
+void forward_handler(struct request *rq)
+{
+    forward_bytes(request_broker(rq)->forwarder, rq, rq->frame, handler_done, NULL);
+}

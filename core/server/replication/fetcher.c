@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+// A replica fetcher's connection: dialing, the one request in flight, and backoff.
+#include "core/server/replication/fetcher.h"
+
+#include <stdio.h>
+
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/apis.h"
+#include "core/server/link/outbound.h"
+
+#define CONNECT_TIMEOUT_MS 5000 // a new attempt finds a repaired network sooner than TCP's retransmissions
+#define QUIET_FAILURES 8        // about 250 ms of attempts: ordinary during a failover
+#define LOG_PERIOD_US 30000000  // a fetcher logs LOG_LINES warnings in this time
+#define LOG_LINES 5
+#define HEADERS_BYTES_MAX (256U << 20) // of a response without its batches: a million partitions, decoded
+
+// A Kafka broker requires the timeout to exceed the wait; adding the two makes every setting work.
+static uint32_t response_timeout_ms(const struct fetcher *f)
+{
+    const struct server_config *c = f->broker->config;
+    int64_t ms = (int64_t)c->replica_socket_timeout_ms + c->replica_fetch_wait_ms_max;
+    return ms > 0 ? (uint32_t)ms : 1;
+}
+
+bool fetcher__may_log(struct fetcher *f)
+{
+    return log_limit_allow(&f->log_limit, node_now(f->loop), LOG_PERIOD_US, LOG_LINES, NULL);
+}
+
+void fetcher__back_off(struct fetcher *f, const char *reason)
+{
+    if (++f->failures > QUIET_FAILURES && fetcher__may_log(f))
+        log_warn(f->broker->log, "replica", "cannot fetch from the leader, retrying",
+                 "leader=%d host=%s port=%u reason=%s", f->leader, f->host ? f->host : "", f->port, reason);
+    node_timer_start(f->loop, &f->backoff,
+                     follower_backoff_ms(f->failures, (uint32_t)f->broker->config->replica_fetch_backoff_ms));
+}
+
+void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body)
+{
+    MUST(!f->pending.active);
+    f->pending.active = true;
+    f->pending.outdated = f->pending.interrupted = false;
+    f->pending.api = api;
+    f->pending.version = version;
+    f->pending.correlation = peer_line_send(&f->line, api, version, body);
+    peer_line_expect(&f->line, response_timeout_ms(f));
+    arena_reset(&f->arena);
+}
+
+// A Kraft leader ends a follower's long poll when another request arrives behind it. Without that, a
+// partition that just failed over would wait for up to replica.fetch.wait.max.ms.
+static void interrupt_long_poll(struct fetcher *f)
+{
+    struct rope empty;
+    rope_init(&empty);
+    (void)peer_line_send(&f->line, KP_API_API_VERSIONS, 0, &empty);
+    f->pending.interrupted = true;
+}
+
+void fetcher_advance(struct fetcher *f)
+{
+    if (f->line.state == PEER_LINE_READY && !f->pending.active)
+        fetcher__apply_throttle(f);
+    bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START);
+    if (node_timer_running(&f->backoff) || (!asks && !fetcher__has(f, FOLLOWED_FETCHING)))
+        return;
+    if (f->line.state == PEER_LINE_CLOSED && f->host)
+        peer_line_dial(&f->line, f->host, f->port);
+    else if (f->line.state == PEER_LINE_CLOSED)
+        fetcher__back_off(f, "it does not advertise the listener named by inter.broker.listener.name");
+    else if (f->line.state != PEER_LINE_READY)
+        return;
+    else if (!f->pending.active && asks)
+        fetcher__send_list_offsets(f);
+    else if (!f->pending.active)
+        fetcher__send_fetch(f);
+    else if (f->pending.outdated && !f->pending.interrupted)
+        interrupt_long_poll(f);
+}
+
+static void backoff_cb(struct node_timer *t)
+{
+    fetcher_advance(LIST_ENTRY(t, struct fetcher, backoff));
+}
+
+static void disconnect(struct fetcher *f)
+{
+    peer_line_close(&f->line);
+    f->pending.active = false;
+    f->session_epoch = 0;
+}
+
+static void line_ready(struct peer_line *l)
+{
+    fetcher_advance(LIST_ENTRY(l, struct fetcher, line));
+}
+
+static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+{
+    struct fetcher *f = LIST_ENTRY(l, struct fetcher, line);
+    if (!f->pending.active)
+        return 0;
+    if (correlation != f->pending.correlation) { // the response to an interruption
+        peer_line_expect(l, response_timeout_ms(f));
+        return 0;
+    }
+    struct slice body;
+    struct kp_reader reader;
+    if (outbound_response_body(frame, f->pending.api, f->pending.version, &body) != 0)
+        return ERR_MALFORMED;
+    kp_reader_init(&reader, body, &f->arena, NULL);
+    int err = f->pending.api == KP_API_FETCH ? fetcher__read_fetch(f, &reader)
+                                             : fetcher__read_list_offsets(f, &reader);
+    arena_reset(&f->arena);
+    if (err == 0) {
+        f->pending.active = false;
+        fetcher_advance(f);
+    }
+    return err;
+}
+
+static void line_lost(struct peer_line *l, int err, bool was_ready)
+{
+    struct fetcher *f = LIST_ENTRY(l, struct fetcher, line);
+    disconnect(f);
+    fetcher__back_off(f, err_text(err));
+}
+
+static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+
+void fetcher_locate(struct fetcher *f, const struct image *image)
+{
+    const struct image_broker *leader = image_broker(image, f->leader);
+    if (!leader || leader->epoch == f->leader_registration)
+        return;
+    disconnect(f); // the connection may lead to a machine that is gone
+    node_timer_stop(f->loop, &f->backoff);
+    f->failures = 0;
+    f->leader_registration = leader->epoch;
+    mem_free(f->host);
+    f->host = NULL;
+    for (int32_t i = 0; i < leader->endpoints_count && !f->host; i++) {
+        if (slice_equal_str(leader->endpoints[i].name, f->broker->config->inter_broker_listener)) {
+            f->host = slice_dup_str(leader->endpoints[i].host);
+            f->port = leader->endpoints[i].port;
+        }
+    }
+}
+
+struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)
+{
+    struct fetcher *f = mem_alloc(sizeof *f);
+    *f = (struct fetcher){.broker = home->broker,
+                          .home = home,
+                          .loop = home->requests.loop,
+                          .leader = leader,
+                          .leader_registration = -1,
+                          .backoff.fire = backoff_cb};
+    (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-fetcher-%u", f->broker->settings.id, lane);
+    // The first batch is returned whole even if it exceeds the limit of the response.
+    const struct server_config *c = f->broker->config;
+    uint64_t frame_bytes =
+        (uint64_t)c->replica_fetch_response_max_bytes + c->request_bytes_max + HEADERS_BYTES_MAX;
+    struct peer_line_opts opts = {.loop = f->loop,
+                                  .ops = &line_ops,
+                                  .security = f->broker->peer_security,
+                                  .client_id = f->client_id,
+                                  .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                  .versions_timeout_ms = CONNECT_TIMEOUT_MS,
+                                  .frame_bytes_max =
+                                      frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
+    peer_line_init(&f->line, &opts);
+    hmap_init(&f->partitions, HMAP_SLICE);
+    for (unsigned i = 0; i < FOLLOWED_STATES; i++)
+        list_init(&f->in_state[i]);
+    list_init(&f->changed);
+    list_init(&f->catching_up);
+    arena_init(&f->arena);
+    f->arena.limit = HEADERS_BYTES_MAX;
+    return f;
+}
+
+void fetcher_destroy(struct fetcher *f)
+{
+    disconnect(f);
+    node_timer_stop(f->loop, &f->backoff);
+    node_timer_stop(f->loop, &f->throttle_timer);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&f->partitions, &at)) != NULL;)
+        followed__free(slot->value);
+    hmap_fini(&f->partitions);
+    arena_fini(&f->arena);
+    mem_free(f->host);
+    mem_free(f);
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// A fetcher's work that waits for the disk: loading, truncating and checkpoints on the pool, and flushing.
+#include "core/server/replication/fetcher.h"
+
+#include "core/base/mem.h"
+
+// It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
+struct disk_task {
+    struct followed *owner;        // NULL once abandoned
+    struct partition *partition;   // one reference
+    struct errmsg failure;         // empty on success
+    struct node *node;             // for the clock
+    struct node_job job;           // carries out `action`
+    struct follower_position at;   // where `action` was decided
+    struct follower_action action; // its records are in `records`
+    struct waiter waiter;          // woken by the flush
+    struct partition_ack flush;    // waits for the flush
+    uint8_t records[];             // a copy, since the response is gone after the turn
+};
+
+static struct disk_task *task_new(struct followed *e, size_t records_bytes)
+{
+    e->task = mem_zalloc(sizeof *e->task + records_bytes);
+    e->task->owner = e;
+    e->task->partition = partition_ref(e->partition);
+    return e->task;
+}
+
+static void task_free(struct disk_task *t)
+{
+    partition_unref(t->partition);
+    mem_free(t);
+}
+
+static void task_finish(struct disk_task *t)
+{
+    struct followed *e = t->owner;
+    if (e) {
+        e->task = NULL;
+        if (t->failure.text[0])
+            followed__retry(e, t->failure.text);
+        else
+            followed__resume(e);
+        fetcher_advance(e->fetcher);
+    }
+    task_free(t);
+}
+
+static void blocking_work(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    struct wake_list wl = {.count = 0};
+    if (partition_follow_blocking(t->partition, &t->at, &t->action, node_wall(t->node), &wl, &t->failure) !=
+        FOLLOW_FAILED)
+        t->failure.text[0] = '\0';
+    wake_list_send(&wl);
+}
+
+static void blocking_done(struct node_job *j)
+{
+    task_finish(LIST_ENTRY(j, struct disk_task, job));
+}
+
+void followed__start_blocking(struct followed *e, const struct follower_action *a)
+{
+    // Records are fetched again instead of being copied, so that thousands of logs that wait to be loaded
+    // hold no memory. Only the batch that a restarted log begins with cannot be asked for afterwards.
+    size_t kept = a->step == FOLLOWER_RESTART && a->records.len > 0 ? batch_size(a->records.data) : 0;
+    struct disk_task *t = task_new(e, kept);
+    if (kept > 0)
+        memcpy(t->records, a->records.data, kept);
+    t->node = e->fetcher->broker->node;
+    t->at = e->at;
+    if (a->step == FOLLOWER_RESTART && a->offset < e->saved_start)
+        e->saved_start = a->offset; // the restart lowers the checkpoint to the base of the first batch
+    t->action = *a;
+    t->action.records = slice_of(t->records, kept);
+    t->job = (struct node_job){.work = blocking_work, .done = blocking_done, .loop = e->fetcher->loop};
+    node_pool_run(e->fetcher->broker->pool_short, &t->job);
+}
+
+static void checkpoint_work(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (partition_persist_log_start(t->partition) != KE_NONE)
+        (void)err_set(&t->failure, ERR_IO, "the log start offset cannot be saved");
+}
+
+static void checkpoint_done(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (t->owner && !t->failure.text[0])
+        t->owner->saved_start = t->owner->at.log_start;
+    task_finish(t);
+}
+
+void followed__start_checkpoint(struct followed *e)
+{
+    struct disk_task *t = task_new(e, 0);
+    t->job = (struct node_job){.work = checkpoint_work, .done = checkpoint_done, .loop = e->fetcher->loop};
+    node_pool_run(e->fetcher->broker->pool_short, &t->job);
+}
+
+static void flush_done(struct waiter *w)
+{
+    struct disk_task *t = LIST_ENTRY(w, struct disk_task, waiter);
+    if (t->flush.error != KE_NONE)
+        (void)err_set(&t->failure, ERR_IO, "the flush failed: %s", kafka_error_name(t->flush.error));
+    task_finish(t);
+}
+
+void followed__start_flush(struct followed *e)
+{
+    struct disk_task *t = task_new(e, 0);
+    t->waiter = (struct waiter){.home = e->fetcher->home->data, .wake = flush_done};
+    t->flush = (struct partition_ack){.waiter = &t->waiter,
+                                      .partition = t->partition,
+                                      .last_offset = e->at.log_end - 1,
+                                      .epoch = e->at.epoch};
+    if (!partition_await_flush(t->partition, &t->flush)) {
+        struct wake_list wl = {.count = 0};
+        waiter_push(&t->waiter, &wl);
+        wake_list_send(&wl);
+    }
+}
+
+void followed__abandon_task(struct followed *e)
+{
+    struct disk_task *t = e->task;
+    e->task = NULL;
+    t->owner = NULL;
+    if (!t->flush.waiter)
+        return;
+    partition_forget_ack(t->partition, &t->flush);
+    if (!atomic_load(&t->waiter.pushed))
+        task_free(t);
+}

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+// Moves a fetcher's partitions between their states; fetcher.h has the diagram.
+#include "core/server/replication/fetcher.h"
+
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/metadata/image.h"
+#include "core/server/partition/data_plane.h"
+#include "core/server/partition/replica_manager.h"
+
+#define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
+#define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
+
+static void end_waits(struct followed *e)
+{
+    node_timer_stop(e->fetcher->loop, &e->timer);
+    if (e->task)
+        followed__abandon_task(e);
+}
+
+static struct throttle *throttle_of(const struct fetcher *f)
+{
+    return replica_manager_throttle(f->broker->replicas, THROTTLE_FOLLOWER);
+}
+
+// A replica that has reached the high watermark is about to join the ISR, and producers wait for it.
+static bool is_throttled(const struct followed *e)
+{
+    return e->at.throttled && e->behind;
+}
+
+// Also from FETCHING to FETCHING, when the position has moved.
+static void enter(struct followed *e, enum followed_state state)
+{
+    struct fetcher *f = e->fetcher;
+    end_waits(e);
+    e->state = (uint8_t)state;
+    list_remove(&e->link);
+    list_add_tail(&f->in_state[state], &e->link);
+    if (!list_is_linked(&e->change_link))
+        list_add_tail(&f->changed, &e->change_link);
+    if (state == FOLLOWED_FETCHING)
+        f->pending.outdated = true;
+    list_remove(&e->throttle_link);
+    if (state == FOLLOWED_FETCHING && is_throttled(e))
+        list_add_tail(&f->catching_up, &e->throttle_link);
+}
+
+static void warn(struct followed *e, const char *reason)
+{
+    struct fetcher *f = e->fetcher;
+    const struct image_topic *topic = image_topic(f->home->image, e->key.topic_id);
+    if (topic && fetcher__may_log(f))
+        log_warn(f->broker->log, "replica", "cannot replicate the partition, retrying",
+                 "log=" SLICE_FMT "-%d leader=%d epoch=%d offset=%lld reason=%s",
+                 SLICE_ARG(topic_name(topic)), e->key.index, f->leader, e->at.epoch, (long long)e->at.log_end,
+                 reason);
+}
+
+static void delay(struct followed *e, uint32_t ms)
+{
+    enter(e, FOLLOWED_DELAYED);
+    node_timer_start(e->fetcher->loop, &e->timer, ms);
+}
+
+// A first failure is not logged: it is ordinary while a topic is being deleted.
+void followed__retry(struct followed *e, const char *reason)
+{
+    uint32_t backoff_ms = (uint32_t)e->fetcher->broker->config->replica_fetch_backoff_ms;
+    if (e->failures < UINT8_MAX)
+        e->failures++;
+    if (e->failures > (e->accepted ? 1 : QUIET_FAILURES))
+        warn(e, reason);
+    delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
+}
+
+static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
+{
+    if (result == FOLLOW_READY && e->at.log_start > e->saved_start) {
+        enter(e, FOLLOWED_ON_DISK); // the fetch that reports a new log start acknowledges DeleteRecords
+        followed__start_checkpoint(e);
+    } else if (result == FOLLOW_READY) {
+        e->saved_start = e->at.log_start;
+        enter(e, FOLLOWED_FETCHING);
+    } else if (result == FOLLOW_UNFLUSHED) {
+        enter(e, FOLLOWED_ON_DISK);
+        followed__start_flush(e);
+    } else if (result == FOLLOW_FAILED) {
+        followed__retry(e, why->text);
+    } else {
+        enter(e, FOLLOWED_STOPPED);
+    }
+}
+
+void followed__resume(struct followed *e)
+{
+    struct errmsg why = {""};
+    proceed(e, partition_follow_position(e->partition, &e->at, &why), &why);
+}
+
+static void delay_cb(struct node_timer *t)
+{
+    struct followed *e = LIST_ENTRY(t, struct followed, timer);
+    followed__resume(e);
+    fetcher_advance(e->fetcher);
+}
+
+static void throttle_cb(struct node_timer *t)
+{
+    struct fetcher *f = LIST_ENTRY(t, struct fetcher, throttle_timer);
+    LIST_FOR_EACH_SAFE(node, &f->in_state[FOLLOWED_THROTTLED])
+    {
+        followed__resume(LIST_ENTRY(node, struct followed, link));
+    }
+    fetcher_advance(f);
+}
+
+void fetcher__apply_throttle(struct fetcher *f)
+{
+    if (list_is_empty(&f->catching_up))
+        return;
+    struct throttle_grant grant = throttle_ask(throttle_of(f), node_now(f->loop));
+    int32_t count = 0;
+    LIST_FOR_EACH_SAFE(node, &f->catching_up)
+    {
+        count++;
+        if (grant.wait_ms > 0)
+            enter(LIST_ENTRY(node, struct followed, throttle_link), FOLLOWED_THROTTLED);
+    }
+    f->throttled_bytes_max = count > 0 && grant.bytes > count ? grant.bytes / count : 1;
+    f->throttle_timer.fire = throttle_cb;
+    if (grant.wait_ms > 0)
+        node_timer_start(f->loop, &f->throttle_timer, (uint64_t)grant.wait_ms);
+}
+
+static void change_log(struct followed *e, const struct follower_action *a, struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    struct follower_position before = e->at;
+    enum follow_result result =
+        partition_follow(e->partition, &e->at, a, data_plane_wall(e->fetcher->home->data), &wl, why);
+    wake_list_send(&wl);
+    if (list_is_linked(&e->throttle_link))
+        throttle_charge(throttle_of(e->fetcher), (int64_t)a->records.len);
+    e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
+    if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
+        e->failures = 0;
+    if (result == FOLLOW_WOULD_BLOCK) {
+        enter(e, FOLLOWED_ON_DISK);
+        followed__start_blocking(e, a);
+    } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
+               e->at.log_start != before.log_start || is_throttled(e) != list_is_linked(&e->throttle_link)) {
+        proceed(e, result, why);
+    }
+}
+
+void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why)
+{
+    switch (a->step) {
+    case FOLLOWER_APPEND:
+    case FOLLOWER_RESTART:
+    case FOLLOWER_TRUNCATE:
+        change_log(e, a, why);
+        break;
+    case FOLLOWER_ASK_END:
+        enter(e, FOLLOWED_ASKING_END);
+        break;
+    case FOLLOWER_ASK_START:
+        enter(e, FOLLOWED_ASKING_START);
+        break;
+    case FOLLOWER_RETRY:
+        followed__retry(e, why->text);
+        break;
+    case FOLLOWER_REJECT:
+        warn(e, why->text);
+        delay(e, REJECT_PAUSE_MS);
+        break;
+    case FOLLOWER_STOP:
+        enter(e, FOLLOWED_STOPPED);
+        break;
+    }
+}
+
+struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index)
+{
+    struct partition_key key = {topic_id, index};
+    return hmap_get(&f->partitions, partition_key_bytes(&key));
+}
+
+// An idle partition would not notice that its directory failed, and its fetches would keep it in the ISR.
+static void check_health(struct followed *e)
+{
+    struct errmsg why = {""};
+    struct follower_position at = e->at;
+    if (e->state == FOLLOWED_FETCHING && partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
+        followed__retry(e, why.text);
+}
+
+void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
+{
+    struct followed *e = fetcher__find(f, p->topic_id, p->index);
+    if (!e) {
+        e = mem_alloc(sizeof *e);
+        *e = (struct followed){
+            .key = {p->topic_id, p->index}, .fetcher = f, .saved_start = INT64_MAX, .timer.fire = delay_cb};
+        (void)hmap_put(&f->partitions, partition_key_bytes(&e->key), e);
+    }
+    if (e->partition == p && e->at.epoch == epoch) {
+        check_health(e);
+        return;
+    }
+    f->count += e->partition == NULL;
+    partition_unref(e->partition);
+    e->partition = partition_ref(p);
+    e->at.epoch = epoch;
+    e->failures = 0;
+    e->accepted = false;
+    e->behind = true;
+    followed__resume(e);
+    f->failures = 0; // a broker that was just elected is probably reachable
+    node_timer_stop(f->loop, &f->backoff);
+}
+
+void fetcher_unfollow(struct fetcher *f, const struct partition_key *key)
+{
+    struct followed *e = fetcher__find(f, key->topic_id, key->index);
+    if (!e || e->state == FOLLOWED_REMOVED)
+        return;
+    enter(e, FOLLOWED_REMOVED);
+    partition_unref(e->partition);
+    e->partition = NULL;
+    f->count--;
+    if (!e->in_session)
+        followed__free(e);
+}
+
+void followed__free(struct followed *e)
+{
+    end_waits(e);
+    list_remove(&e->link);
+    list_remove(&e->change_link);
+    list_remove(&e->throttle_link);
+    (void)hmap_remove(&e->fetcher->partitions, partition_key_bytes(&e->key));
+    partition_unref(e->partition);
+    mem_free(e);
+}

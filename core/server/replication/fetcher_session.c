@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// A fetcher's Fetch requests and responses. Within a session (KIP-227) both name only what changed.
+#include "core/server/replication/fetcher.h"
+
+#include "core/config/server_config.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+
+#define VERSION_MIN 13         // topic ids
+#define HIGH_WATERMARK_FROM 18 // the version that carries the follower's high watermark (KIP-1166)
+#define REPLICA_STATE_FROM 15  // the version that carries the broker epoch
+#define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
+
+struct fetch_builder {
+    struct kp_fetch_request request;                         // so far
+    struct kp_fetch_request_fetch_partition *next_partition; // unused room
+    int32_t *next_forgotten;                                 // unused room
+    bool with_high_watermark; // consumers read here, so the leader should report a new one at once
+};
+
+static void add_partition(struct fetch_builder *b, const struct followed *e)
+{
+    struct kp_fetch_request *r = &b->request;
+    if (r->topics_count == 0 || !uuid_equal(r->topics[r->topics_count - 1].topic_id, e->key.topic_id)) {
+        struct kp_fetch_request_fetch_topic *topic = &r->topics[r->topics_count++];
+        kp_fetch_request_fetch_topic_init(topic);
+        topic->topic_id = e->key.topic_id;
+        topic->partitions = b->next_partition;
+    }
+    r->topics[r->topics_count - 1].partitions_count++;
+    struct kp_fetch_request_fetch_partition *p = b->next_partition++;
+    kp_fetch_request_fetch_partition_init(p);
+    p->partition = e->key.index;
+    p->current_leader_epoch = e->at.epoch;
+    p->fetch_offset = e->at.log_end;
+    p->last_fetched_epoch = e->at.last_epoch;
+    p->log_start_offset = e->at.log_start;
+    p->partition_max_bytes = e->fetcher->broker->config->replica_fetch_max_bytes;
+    if (list_is_linked(&e->throttle_link) && e->fetcher->throttled_bytes_max < p->partition_max_bytes)
+        p->partition_max_bytes = e->fetcher->throttled_bytes_max;
+    if (b->with_high_watermark)
+        p->high_watermark = e->at.high_watermark;
+}
+
+static void forget_partition(struct fetch_builder *b, const struct followed *e)
+{
+    struct kp_fetch_request_forgotten_topic *topics = b->request.forgotten_topics_data;
+    int32_t *count = &b->request.forgotten_topics_data_count;
+    if (*count == 0 || !uuid_equal(topics[*count - 1].topic_id, e->key.topic_id)) {
+        struct kp_fetch_request_forgotten_topic *topic = &topics[(*count)++];
+        kp_fetch_request_forgotten_topic_init(topic);
+        topic->topic_id = e->key.topic_id;
+        topic->partitions = b->next_forgotten;
+    }
+    topics[*count - 1].partitions_count++;
+    *b->next_forgotten++ = e->key.index;
+}
+
+// A new session names every partition, in the order in which they should be served.
+static void mark_all_changed(struct fetcher *f)
+{
+    LIST_FOR_EACH(node, &f->in_state[FOLLOWED_FETCHING])
+    {
+        struct followed *e = LIST_ENTRY(node, struct followed, link);
+        list_remove(&e->change_link);
+        list_add_tail(&f->changed, &e->change_link);
+    }
+}
+
+static void add_changes(struct fetcher *f, struct fetch_builder *b)
+{
+    size_t room = 0;
+    LIST_FOR_EACH(node, &f->changed)
+    {
+        room++;
+    }
+    b->request.topics = arena_alloc(&f->arena, room * sizeof *b->request.topics);
+    b->request.forgotten_topics_data =
+        arena_alloc(&f->arena, room * sizeof *b->request.forgotten_topics_data);
+    b->next_partition = arena_alloc(&f->arena, room * sizeof *b->next_partition);
+    b->next_forgotten = arena_alloc(&f->arena, room * sizeof *b->next_forgotten);
+    while (!list_is_empty(&f->changed)) {
+        struct followed *e = LIST_ENTRY(list_pop(&f->changed), struct followed, change_link);
+        if (e->state == FOLLOWED_FETCHING)
+            add_partition(b, e);
+        else if (e->in_session && f->session_epoch > 0)
+            forget_partition(b, e);
+        e->in_session = e->state == FOLLOWED_FETCHING;
+        if (e->state == FOLLOWED_REMOVED)
+            followed__free(e);
+    }
+}
+
+static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int16_t version)
+{
+    const struct server_config *c = f->broker->config;
+    kp_fetch_request_init(r);
+    if (version >= REPLICA_STATE_FROM) {
+        r->replica_state.replica_id = c->id;
+        r->replica_state.replica_epoch = atomic_load(&f->broker->epoch);
+    } else {
+        r->replica_id = c->id;
+    }
+    r->max_wait_ms = c->replica_fetch_wait_ms_max;
+    if ((fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
+        r->max_wait_ms > SHORT_WAIT_MS)
+        r->max_wait_ms = SHORT_WAIT_MS;
+    r->min_bytes = c->replica_fetch_min_bytes;
+    r->max_bytes = c->replica_fetch_response_max_bytes;
+    r->session_id = f->session_id;
+    r->session_epoch = f->session_epoch;
+}
+
+void fetcher__send_fetch(struct fetcher *f)
+{
+    int16_t version = peer_line_version(&f->line, KP_API_FETCH, VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
+    if (version < 0) {
+        fetcher__back_off(f, "it does not serve Fetch with topic ids");
+        return;
+    }
+    struct fetch_builder b = {.with_high_watermark =
+                                  version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
+    fill_header(f, &b.request, version);
+    if (f->session_epoch == 0)
+        mark_all_changed(f);
+    add_changes(f, &b);
+    struct rope body;
+    rope_init(&body);
+    int err = kp_fetch_request_encode(&b.request, &body, version);
+    MUST(err == 0);
+    fetcher__send(f, KP_API_FETCH, version, &body);
+}
+
+static void read_partition(struct fetcher *f, struct uuid topic_id,
+                           const struct kp_fetch_response_partition_data *p)
+{
+    struct followed *e = fetcher__find(f, topic_id, p->partition_index);
+    if (!e || e->state != FOLLOWED_FETCHING || list_is_linked(&e->change_link))
+        return;
+    e->accepted |= p->error_code == KE_NONE;
+    struct follower_response response = {.error = p->error_code,
+                                         .high_watermark = p->high_watermark,
+                                         .log_start = p->log_start_offset,
+                                         .diverging_epoch = p->diverging_epoch.epoch,
+                                         .diverging_end = p->diverging_epoch.end_offset,
+                                         .records = p->records.bytes};
+    struct errmsg why;
+    why.text[0] = '\0';
+    struct follower_action action = follower_on_fetch(&e->at, &response, &why);
+    followed__act(e, &action, &why);
+}
+
+int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
+{
+    struct kp_fetch_response response;
+    kp_fetch_response_init(&response);
+    if (kp_fetch_response_decode(&response, body, f->pending.version) != 0)
+        return ERR_MALFORMED;
+    if (response.error_code != KE_NONE) {
+        if (response.error_code == KE_FETCH_SESSION_ID_NOT_FOUND)
+            f->session_id = 0;
+        f->session_epoch = 0;
+        fetcher__back_off(f, kafka_error_name(response.error_code));
+        return 0;
+    }
+    f->failures = 0;
+    f->session_id = response.session_id;
+    f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
+    for (int32_t t = 0; t < response.responses_count; t++)
+        for (int32_t i = 0; i < response.responses[t].partitions_count; i++)
+            read_partition(f, response.responses[t].topic_id, &response.responses[t].partitions[i]);
+    return 0;
+}

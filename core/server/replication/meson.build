@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'fetcher.c',
+  'fetcher_disk.c',
+  'fetcher_offsets.c',
+  'fetcher_partition.c',
+  'fetcher_session.c',
+  'isr_proposals.c',
+  'replica_fetchers.c',
+)

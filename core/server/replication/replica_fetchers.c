@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns each image into changes for the fetchers and posts them to the data loops.
+//
+// A leader has num.replica.fetchers lanes. Each lane that has partitions is one fetcher on a fixed loop.
+#include "core/server/replication/replica_fetchers.h"
+
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/server/replication/fetcher.h"
+#include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_observer.h"
+
+struct change {
+    struct partition_key key;    // which partition
+    uint64_t fetcher_id;         // leader * lanes + lane
+    struct partition *partition; // one reference; NULL: it leaves that fetcher
+    leader_epoch epoch;          // to follow in
+};
+
+// What one image changes on one loop.
+struct update {
+    struct node_task task;        // to that loop
+    struct loop_fetchers *target; // whose
+    const struct image *image;    // one reference
+    struct change *changes;       // in order
+    size_t count, capacity;       // of `changes`
+};
+
+struct loop_fetchers {
+    struct broker_loop *home;   // the loop
+    struct hmap fetchers;       // fetcher id -> fetcher; on the loop
+    bool stopped;               // on the loop
+    struct node_task stop_task; // sets `stopped`
+    struct update *draft;       // not posted yet; on the thread that applies images
+};
+
+struct replica_fetchers {
+    struct replica_observer observer; // of the replica manager
+    struct broker *broker;            // whose
+    unsigned loops_count;             // of `loops`
+    struct loop_fetchers loops[];     // one for each data loop
+};
+
+static uint64_t lanes(const struct broker *b)
+{
+    return (uint64_t)b->config->replica_fetchers;
+}
+
+// ---- on a data loop -------------------------------------------------------------------------------------
+
+static void apply_change(struct loop_fetchers *l, const struct change *c)
+{
+    struct fetcher *f = hmap_get_u64(&l->fetchers, c->fetcher_id);
+    if (!f && c->partition) {
+        uint64_t n = lanes(l->home->broker);
+        f = fetcher_create(l->home, (broker_id)(c->fetcher_id / n), (unsigned)(c->fetcher_id % n));
+        (void)hmap_put_u64(&l->fetchers, c->fetcher_id, f);
+    }
+    if (c->partition)
+        fetcher_follow(f, c->partition, c->epoch);
+    else if (f)
+        fetcher_unfollow(f, &c->key);
+}
+
+static void update_cb(struct node_task *t)
+{
+    struct update *u = LIST_ENTRY(t, struct update, task);
+    struct loop_fetchers *l = u->target;
+    for (size_t i = 0; i < u->count; i++) {
+        if (!l->stopped)
+            apply_change(l, &u->changes[i]);
+        partition_unref(u->changes[i].partition);
+    }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&l->fetchers, &at)) != NULL;) {
+        struct fetcher *f = slot->value;
+        if (f->count == 0) {
+            fetcher_destroy(hmap_remove_u64(&l->fetchers, slot->key.u64));
+        } else {
+            fetcher_locate(f, u->image);
+            fetcher_advance(f);
+        }
+    }
+    image_unref(u->image);
+    mem_free(u->changes);
+    mem_free(u);
+}
+
+static void stop_cb(struct node_task *t)
+{
+    struct loop_fetchers *l = LIST_ENTRY(t, struct loop_fetchers, stop_task);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&l->fetchers, &at)) != NULL;)
+        fetcher_destroy(slot->value);
+    hmap_clear(&l->fetchers);
+    l->stopped = true;
+}
+
+// ---- on the thread that applies images ------------------------------------------------------------------
+
+static struct update *draft_for(struct loop_fetchers *l)
+{
+    if (!l->draft) {
+        l->draft = mem_alloc(sizeof *l->draft);
+        *l->draft = (struct update){.task.run = update_cb, .target = l};
+    }
+    return l->draft;
+}
+
+static void add_change(struct replica_fetchers *all, broker_id leader, struct change c)
+{
+    uint64_t n = lanes(all->broker);
+    uint64_t spread = hash_bytes_seeded(&c.key.topic_id, sizeof c.key.topic_id, (uint64_t)c.key.index);
+    c.fetcher_id = (uint64_t)leader * n + spread % n;
+    struct update *u = draft_for(&all->loops[c.fetcher_id % all->loops_count]);
+    if (u->count == u->capacity) {
+        u->capacity = u->capacity ? 2 * u->capacity : 16;
+        u->changes = mem_realloc(u->changes, u->capacity * sizeof *u->changes);
+    }
+    u->changes[u->count++] = c;
+}
+
+// The broker that `self` fetches the partition from; -1 none.
+static broker_id source(const struct image_partition *p, broker_id self)
+{
+    return p && p->leader != self && partition_has_replica(p, self) ? p->leader : -1;
+}
+
+static void route(struct replica_fetchers *all, const struct delta_partition *d)
+{
+    struct broker *b = all->broker;
+    struct change c = {.key = {topic_id(d->topic), d->index}};
+    broker_id before = source(d->before, b->settings.id);
+    broker_id after = source(d->after, b->settings.id);
+    if (before >= 0 && before != after)
+        add_change(all, before, c);
+    if (after >= 0) {
+        c.partition = replica_manager_find(b->replicas, &c.key.topic_id, d->index);
+        c.epoch = d->after->epoch;
+        add_change(all, after, c);
+    }
+}
+
+static void applied_cb(struct replica_observer *o, const struct image *image, const struct image_delta *delta)
+{
+    struct replica_fetchers *all = LIST_ENTRY(o, struct replica_fetchers, observer);
+    for (int64_t i = 0; i < delta->partitions_count; i++)
+        route(all, &delta->partitions[i]);
+    for (struct loop_fetchers *l = all->loops; l < all->loops + all->loops_count; l++) {
+        if (!l->draft && delta->brokers_count == 0)
+            continue;
+        draft_for(l)->image = image_ref(image);
+        node_loop_post(l->home->requests.loop, &l->draft->task);
+        l->draft = NULL;
+    }
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+
+struct replica_fetchers *replica_fetchers_start(struct broker *b)
+{
+    struct replica_fetchers *all = mem_zalloc(sizeof *all + b->loops_count * sizeof *all->loops);
+    all->observer.applied = applied_cb;
+    all->broker = b;
+    all->loops_count = b->loops_count;
+    for (unsigned i = 0; i < all->loops_count; i++) {
+        all->loops[i].home = &b->loops[i];
+        all->loops[i].stop_task.run = stop_cb;
+        hmap_init(&all->loops[i].fetchers, HMAP_U64);
+    }
+    replica_manager_observe(b->replicas, &all->observer);
+    return all;
+}
+
+void replica_fetchers_stop(struct replica_fetchers *all)
+{
+    for (unsigned i = 0; i < all->loops_count; i++)
+        node_loop_post(all->loops[i].home->requests.loop, &all->loops[i].stop_task);
+}
+
+void replica_fetchers_free(struct replica_fetchers *all)
+{
+    for (unsigned i = 0; all && i < all->loops_count; i++)
+        hmap_fini(&all->loops[i].fetchers);
+    mem_free(all);
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+// The life of a compaction pass and its walk over the segments.
+//
+//   PREPARE  flush the segments, record that they may have gaps, read the transaction indexes
+//   MAP      walk the dirty segments until they end or the offset map is full
+//   COPY     walk all segments up to there; swap the output in whenever the next segment may not fit into it
+//   DONE     the clean offset has moved
+//
+// Outputs are swapped in oldest first. A pass that stops early thus never leaves a value whose tombstone is
+// gone, or transactional data whose marker is.
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/compaction/compaction_impl.h"
+
+#define RETRY_MS_MIN 100
+#define RETRY_MS_MAX 600000
+#define SKIP_BYTES_MIN 8192 // batches this large are read one by one, so that dropped ones are not read
+
+struct partition_log *compaction__log(struct compaction *c)
+{
+    mutex_lock(c->options.lock);
+    struct partition_log *log = compaction__log_locked(c);
+    if (log && (log->loaded->compaction_canceled || !log->config->cleanup_compact))
+        log = NULL;
+    mutex_unlock(c->options.lock);
+    return log_dir_is_offline(c->log_dir) ? NULL : log;
+}
+
+// ---- begin ------------------------------------------------------------------------------------------------
+static void note_aborted(struct compaction *c, const struct txn_index *index)
+{
+    for (unsigned i = 0; i < index->count; i++)
+        if (index->list[i].first_offset < c->plan.first_uncleanable)
+            txn_index_add(&c->aborted, &index->list[i]);
+}
+
+static void note_producers(struct compaction *c, const struct producer_states *states)
+{
+    c->producers_count = states ? producer_states_count(states) : 0;
+    c->producers = mem_calloc(c->producers_count, sizeof *c->producers);
+    for (unsigned i = 0; i < c->producers_count; i++) {
+        const struct producer_entry *e = producer_states_at(states, i);
+        log_offset last = e->batches_count ? e->batches[e->batches_count - 1].last_offset : -1;
+        c->producers[i] = (struct compaction_producer){e->producer_id, e->producer_epoch, last};
+    }
+}
+
+struct compaction *compaction_begin(const struct compaction_plan *plan, const struct compaction_options *o)
+{
+    struct partition_log *log = *o->log;
+    struct log_loaded *l = log->loaded;
+    MUST(!l->compaction);
+    struct compaction *c = mem_zalloc(sizeof *c);
+    c->options = *o;
+    c->plan = *plan;
+    c->config = log_config_ref(log->config);
+    c->log_dir = log->dir;
+    plog__place(log, c->dir, &c->at);
+    c->sources_count = l->count - 1;
+    c->sources = mem_calloc(c->sources_count, sizeof *c->sources);
+    for (unsigned i = 0; i < c->sources_count; i++) {
+        const struct segment *s = l->segments[i];
+        c->sources[i] =
+            (struct compaction_source){s->base, plog__segment_end(log, i), s->size, s->has_aborted};
+    }
+    note_producers(c, l->producers);
+    note_aborted(c, &l->aborted);
+    c->source = plog__segment_index(log, plan->first_dirty);
+    c->mapped_to = plan->first_uncleanable;
+    hmap_init_for_peers(&c->transactions, HMAP_U64);
+    l->compaction = c;
+    l->compaction_canceled = false;
+    return c;
+}
+
+// ---- prepare ----------------------------------------------------------------------------------------------
+// A record may only go when its successor is on disk: a power failure must not lose both. Under `io_lock`.
+static int flush_sources(struct compaction *c, struct partition_log *log, struct errmsg *msg)
+{
+    int rc = 0;
+    struct plog_flush flush;
+    mutex_lock(c->options.lock);
+    while (rc == 0 && !plog__is_flushed_below(log, c->plan.first_uncleanable) &&
+           plog_flush_begin(log, &flush)) {
+        mutex_unlock(c->options.lock);
+        (void)plog_flush_run(&flush, NULL);
+        mutex_lock(c->options.lock);
+        rc = plog_flush_end(&flush, msg);
+    }
+    log_offset gap_limit = plog_recovery_point(log);
+    if (rc == 0)
+        log->loaded->gap_limit = gap_limit;
+    mutex_unlock(c->options.lock);
+    return rc ? rc : plog__gap_limit_write(log, gap_limit, true, msg);
+}
+
+static int prepare(struct compaction *c, struct errmsg *msg)
+{
+    mutex_lock(c->options.io_lock);
+    struct partition_log *log = compaction__log(c);
+    int rc = log ? flush_sources(c, log, msg) : ERR_CANCELED;
+    mutex_unlock(c->options.io_lock);
+    for (unsigned i = 0; i < c->sources_count && rc == 0; i++) {
+        struct txn_index index = {0};
+        if (c->sources[i].has_aborted)
+            rc = txn_index_load(&index, c->at.fs, c->dir, c->sources[i].base, msg);
+        note_aborted(c, &index);
+        txn_index_fini(&index);
+    }
+    compaction__sort_lookups(c);
+    offset_map_init(&c->map, c->options.map_bytes, c->options.map_load_factor);
+    c->codecs = codec_cache_create();
+    c->phase = COMPACTION_MAP;
+    return rc;
+}
+
+// ---- reading ----------------------------------------------------------------------------------------------
+// Opens by name and without a lock. If the name has come to mean another file, the pass is canceled, and
+// finds that out before it changes anything.
+static int source_open(struct compaction *c, struct errmsg *msg)
+{
+    const struct compaction_source *s = &c->sources[c->source];
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_file *file;
+    if (!layout_path(path, c->dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", c->dir);
+    int rc = c->at.fs->ops->open(c->at.fs, path, VFS_READ, &file, msg);
+    if (rc)
+        return rc;
+    batch_scan_init(&c->scan, file, 0, s->size, NULL, c->options.buffer_bytes);
+    c->source_cached = c->phase == COMPACTION_COPY && s->size && c->at.fs->ops->cached(file, 0, s->size);
+    c->next_offset = s->base;
+    return 0;
+}
+
+static void source_close(struct compaction *c)
+{
+    if (!c->scan.file)
+        return;
+    vfs_file_unref(c->scan.file);
+    batch_scan_fini(&c->scan);
+    c->scan.file = NULL;
+}
+
+static bool sources_left(const struct compaction *c)
+{
+    return c->source < c->sources_count && c->sources[c->source].base < c->mapped_to;
+}
+
+static int scan_failed(int rc, struct errmsg *msg)
+{
+    if (rc == ERR_AGAIN || rc == ERR_CORRUPT)
+        return err_set(msg, ERR_CORRUPT, "the batch is damaged or cut off");
+    return err_set(msg, rc, "%s", err_text(rc));
+}
+
+int compaction__read_batch(struct compaction *c, const uint8_t **batch, struct errmsg *msg)
+{
+    size_t size;
+    int rc = batch_scan_whole(&c->scan, batch, &size);
+    return rc ? scan_failed(rc, msg) : batch_check_crc(*batch, msg);
+}
+
+// The base offset is outside the checksum, and a wrong one would supersede the wrong records.
+static int read_header(struct compaction *c, const uint8_t **header, size_t *size, struct errmsg *msg)
+{
+    int rc = batch_scan_header(&c->scan, header, size);
+    if (rc)
+        return scan_failed(rc, msg);
+    log_offset base = batch_base_offset(*header);
+    if (base < c->next_offset || batch_last_offset_delta(*header) >= c->sources[c->source].end - base)
+        return err_set(msg, ERR_CORRUPT, "offset %lld is out of order", (long long)base);
+    c->next_offset = batch_next_offset(*header);
+    return 0;
+}
+
+static int process_batch(struct compaction *c, struct errmsg *msg)
+{
+    const uint8_t *header;
+    size_t size, buffered = c->output.buffer.len;
+    int rc = read_header(c, &header, &size, msg);
+    c->scan.no_readahead = c->source_cached && size >= SKIP_BYTES_MIN;
+    if (rc == 0)
+        rc = c->phase == COMPACTION_MAP ? compaction__map_batch(c, header, msg)
+                                        : compaction__copy_batch(c, header, msg);
+    if (rc) {
+        err_prefix(msg, "%s/%020lld.log at byte %llu", c->dir, (long long)c->sources[c->source].base,
+                   (unsigned long long)c->scan.pos);
+        return rc;
+    }
+    batch_scan_skip(&c->scan, size);
+    c->io_bytes += size;
+    return c->output.buffer.len > buffered ? compaction__output_added(c, buffered, msg) : 0;
+}
+
+// ---- the two walks ----------------------------------------------------------------------------------------
+static int advance_map(struct compaction *c, struct errmsg *msg)
+{
+    if (!c->scan.file)
+        return source_open(c, msg);
+    if (c->scan.pos < c->scan.end && c->next_offset < c->mapped_to)
+        return process_batch(c, msg);
+    source_close(c);
+    c->source++;
+    if (!sources_left(c)) {
+        offset_map_seal(&c->map, c->plan.first_dirty, c->mapped_to);
+        hmap_clear(&c->transactions);
+        c->source = 0;
+        c->phase = COMPACTION_COPY;
+    }
+    return 0;
+}
+
+// Whether the output could take all of the current source. Indexes hold offsets as 31-bit differences.
+static bool source_fits(const struct compaction *c)
+{
+    const struct compaction_source *s = &c->sources[c->source];
+    const struct segment *out = c->output.segment;
+    bool room = out->size == 0 || out->size + s->size <= (uint64_t)c->config->segment_bytes;
+    return s->size == 0 || (room && s->end - 1 - out->base <= INT32_MAX);
+}
+
+static int complete(struct compaction *c)
+{
+    mutex_lock(c->options.io_lock);
+    struct partition_log *log = compaction__log(c);
+    if (log) {
+        plog__store(&log->clean_offset, c->mapped_to);
+        log_dir__touch(log->dir, false);
+        c->phase = COMPACTION_DONE;
+    }
+    mutex_unlock(c->options.io_lock);
+    return log ? 0 : ERR_CANCELED;
+}
+
+static int advance_copy(struct compaction *c, struct plog_doomed *replaced, struct errmsg *msg)
+{
+    if (!c->output.segment)
+        return sources_left(c) ? compaction__output_open(c, msg) : complete(c);
+    if (!c->scan.file)
+        return source_open(c, msg);
+    if (c->scan.pos < c->scan.end)
+        return process_batch(c, msg);
+    source_close(c);
+    c->stats.bytes_before += c->sources[c->source++].size;
+    if (sources_left(c) && source_fits(c))
+        return 0;
+    c->stats.bytes_after += c->output.segment->size;
+    if (c->output.differs || c->source - c->output.first_source > 1)
+        return compaction__output_swap(c, replaced, msg);
+    compaction__output_discard(c);
+    return 0;
+}
+
+int compaction_step(struct compaction *c, uint64_t io_bytes, struct compaction_step *out, struct errmsg *msg)
+{
+    *out = (struct compaction_step){0};
+    struct errmsg why = {""};
+    c->io_bytes = 0;
+    int rc = compaction__log(c) ? 0 : ERR_CANCELED;
+    if (rc == 0 && c->phase == COMPACTION_PREPARE)
+        rc = prepare(c, &why);
+    while (rc == 0 && c->phase != COMPACTION_DONE && c->io_bytes < io_bytes && out->replaced.count == 0)
+        rc = c->phase == COMPACTION_MAP ? advance_map(c, &why) : advance_copy(c, &out->replaced, &why);
+    out->io_bytes = c->io_bytes;
+    if (rc == 0)
+        return c->phase == COMPACTION_DONE ? 0 : ERR_AGAIN;
+    if (rc == ERR_CANCELED || (!compaction__log(c) && !log_dir_is_offline(c->log_dir)))
+        return ERR_CANCELED; // the files may have changed under the step
+    (void)err_set(&c->failure, rc, "%s", why.text[0] ? why.text : err_text(rc));
+    return err_set(msg, rc == ERR_AGAIN ? ERR_IO : rc, "%s", c->failure.text);
+}
+
+// ---- end --------------------------------------------------------------------------------------------------
+static void note_outcome(const struct compaction *c, struct log_loaded *l, time_ms now)
+{
+    int64_t wait = l->compaction_failure ? 2 * l->compaction_failure->wait_ms : c->options.retry_ms;
+    wait = wait < RETRY_MS_MIN ? RETRY_MS_MIN : wait;
+    wait = wait > RETRY_MS_MAX ? RETRY_MS_MAX : wait;
+    struct compaction_failure failure = {c->failure, wait, now + wait};
+    mem_free(l->compaction_failure);
+    l->compaction_failure = c->failure.text[0] ? mem_dup(&failure, sizeof failure) : NULL;
+    l->compaction = NULL;
+}
+
+struct compaction_stats compaction_end(struct compaction *c, time_ms now)
+{
+    source_close(c);
+    compaction__output_discard(c);
+    mutex_lock(c->options.lock);
+    struct partition_log *log = compaction__log_locked(c);
+    if (log)
+        note_outcome(c, log->loaded, now);
+    mutex_unlock(c->options.lock);
+    struct compaction_stats stats = c->stats;
+    stats.clean_offset = c->mapped_to;
+    stats.keys = c->map.keys;
+    offset_map_fini(&c->map);
+    hmap_fini(&c->transactions);
+    codec_cache_destroy(c->codecs);
+    txn_index_fini(&c->aborted);
+    strbuf_fini(&c->output.buffer);
+    log_config_unref(c->config);
+    mem_free(c->kept);
+    mem_free(c->producers);
+    mem_free(c->sources);
+    mem_free(c);
+    return stats;
+}

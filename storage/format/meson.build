@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+storage_sources += files(
+  'batch_scan.c',
+  'checkpoint.c',
+  'clean_mark.c',
+  'epoch_cache.c',
+  'manifest.c',
+  'mark.c',
+  'meta_properties.c',
+  'partition_metadata.c',
+  'producer_snapshot.c',
+  'producer_state.c',
+  'sparse_index.c',
+  'txn_index.c',
+)

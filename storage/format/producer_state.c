@@ -1,0 +1,414 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sequences, epochs and open transactions of a partition's producers.
+#include "storage/format/producer_state.h"
+#include "core/base/assert.h"
+#include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/base/mem.h"
+
+struct producer_slot {
+    struct producer_entry e; // first: the public part
+    unsigned index;          // in `list`
+    struct list_node open;   // in the list of open transactions
+};
+
+// A producer whose first batch of a transaction awaits the coordinator's confirmation.
+struct verification {
+    producer_guard guard;
+    time_ms started;
+    int32_t lowest_sequence; // seen in `epoch`; a later batch must not overtake one that has to be retried
+    int16_t epoch;
+    bool bumps_epoch; // transaction version 2
+};
+
+#define DECIDED_PRUNE_MIN 256
+
+// A transaction that was decided by a marker which may not have reached the high watermark yet.
+struct decided_txn {
+    log_offset first; // first offset of the transaction
+    log_offset last;  // of the marker
+};
+
+struct producer_states {
+    struct hmap by_id;           // producer id -> struct producer_slot
+    struct producer_slot **list; // the same in an array; order changes when one is removed
+    unsigned count, cap;         // used, room
+    struct list open;            // slots with an open transaction, by first offset
+    struct hmap verifications;   // producer id -> struct verification
+    producer_guard last_guard;
+    struct decided_txn *decided; // in order of their markers
+    unsigned decided_count, decided_cap;
+    log_offset end; // everything below is in the state
+};
+
+struct producer_states *producer_states_new(void)
+{
+    struct producer_states *p = mem_zalloc(sizeof(*p));
+    hmap_init_for_peers(&p->by_id, HMAP_U64);
+    hmap_init_for_peers(&p->verifications, HMAP_U64);
+    list_init(&p->open);
+    return p;
+}
+
+static void drop_verifications(struct producer_states *p, time_ms started_until)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&p->verifications, &at));)
+        if (((struct verification *)slot->value)->started <= started_until)
+            mem_free(hmap_remove_u64(&p->verifications, slot->key.u64));
+}
+
+void producer_states_clear(struct producer_states *p)
+{
+    for (unsigned i = 0; i < p->count; i++)
+        mem_free(p->list[i]);
+    hmap_fini(&p->by_id);
+    hmap_init_for_peers(&p->by_id, HMAP_U64);
+    drop_verifications(p, INT64_MAX);
+    list_init(&p->open);
+    p->count = p->decided_count = 0;
+    p->end = 0;
+}
+
+void producer_states_free(struct producer_states *p)
+{
+    if (!p)
+        return;
+    producer_states_clear(p);
+    hmap_fini(&p->by_id);
+    hmap_fini(&p->verifications);
+    mem_free(p->list);
+    mem_free(p->decided);
+    mem_free(p);
+}
+
+// ---- entries ----------------------------------------------------------------------------------------------
+const struct producer_entry *producer_states_find(const struct producer_states *p, int64_t producer_id)
+{
+    struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
+    return s ? &s->e : NULL;
+}
+
+static struct producer_entry *obtain(struct producer_states *p, int64_t producer_id, int16_t epoch)
+{
+    struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
+    if (s)
+        return &s->e;
+    if (p->count == p->cap) {
+        p->cap = p->cap ? p->cap * 2 : 4;
+        p->list = mem_realloc(p->list, p->cap * sizeof(*p->list));
+    }
+    s = mem_zalloc(sizeof(*s));
+    s->index = p->count;
+    s->e.producer_id = producer_id;
+    s->e.producer_epoch = epoch;
+    s->e.coordinator_epoch = -1;
+    s->e.txn_first_offset = -1;
+    s->e.last_timestamp = -1;
+    p->list[p->count++] = s;
+    (void)hmap_put_u64(&p->by_id, (uint64_t)producer_id, s);
+    return &s->e;
+}
+
+static void forget(struct producer_states *p, struct producer_slot *s)
+{
+    struct producer_slot *last = p->list[--p->count];
+    p->list[s->index] = last;
+    last->index = s->index;
+    list_remove(&s->open);
+    (void)hmap_remove_u64(&p->by_id, (uint64_t)s->e.producer_id);
+    mem_free(s);
+}
+
+unsigned producer_states_count(const struct producer_states *p)
+{
+    return p->count;
+}
+
+const struct producer_entry *producer_states_at(const struct producer_states *p, unsigned i)
+{
+    MUST(i < p->count);
+    return &p->list[i]->e;
+}
+
+unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
+{
+    unsigned gone = 0;
+    drop_verifications(p, now - expiration_ms);
+    for (unsigned i = 0; i < p->count;) {
+        const struct producer_entry *e = &p->list[i]->e;
+        if (e->txn_first_offset < 0 && now - e->last_timestamp >= expiration_ms) {
+            forget(p, p->list[i]);
+            gone++;
+        } else {
+            i++;
+        }
+    }
+    return gone;
+}
+
+log_offset producer_states_end(const struct producer_states *p)
+{
+    return p->end;
+}
+void producer_states_set_end(struct producer_states *p, log_offset end)
+{
+    p->end = end;
+}
+
+// ---- sequences --------------------------------------------------------------------------------------------
+// First
+// sequence of a remembered batch: sequences wrap from INT32_MAX to 0.
+static int32_t first_sequence(const struct producer_batch_meta *m)
+{
+    int64_t first = (int64_t)m->last_sequence - m->offset_delta;
+    return (int32_t)(first < 0 ? first + INT32_MAX + 1 : first);
+}
+
+static const struct producer_batch_meta *find_duplicate(const struct producer_entry *e,
+                                                        const struct producer_batch *b)
+{
+    if (e->producer_epoch != b->producer_epoch)
+        return NULL;
+    for (int i = 0; i < e->batches_count; i++) {
+        const struct producer_batch_meta *m = &e->batches[i];
+        if (m->last_sequence == b->last_sequence && first_sequence(m) == b->base_sequence)
+            return m;
+    }
+    return NULL;
+}
+
+static bool follows(int32_t last, int32_t next)
+{
+    return (int64_t)last + 1 == next || (last == INT32_MAX && next == 0);
+}
+
+#define NO_EPOCH (-1) // of a producer that was given none
+
+enum producer_verdict producer_states_check(const struct producer_states *p, const struct producer_batch *b,
+                                            struct producer_duplicate *dup)
+{
+    if (b->producer_id < 0)
+        return PRODUCER_OK;
+    const struct producer_entry *e = producer_states_find(p, b->producer_id);
+    if (!e) // not known (any more): any sequence is a beginning, and any epoch that can be one
+        return b->producer_epoch < NO_EPOCH ? PRODUCER_FENCED : PRODUCER_OK;
+    if (b->control)
+        return b->producer_epoch < e->producer_epoch ? PRODUCER_FENCED : PRODUCER_OK;
+    const struct producer_batch_meta *m = find_duplicate(e, b);
+    if (m) {
+        *dup = (struct producer_duplicate){m->last_offset - m->offset_delta, m->last_offset, m->timestamp};
+        return PRODUCER_DUPLICATE;
+    }
+    if (b->producer_epoch < e->producer_epoch)
+        return PRODUCER_FENCED;
+    if (b->producer_epoch != e->producer_epoch)
+        return b->base_sequence == 0 ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER;
+    int32_t last = e->batches_count ? e->batches[e->batches_count - 1].last_sequence : -1;
+    return follows(last, b->base_sequence) ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER;
+}
+
+static void set_epoch(struct producer_entry *e, int16_t epoch)
+{
+    if (e->producer_epoch != epoch) {
+        e->producer_epoch = epoch;
+        e->batches_count = 0;
+    }
+}
+
+static void open_transaction(struct producer_states *p, struct producer_entry *e, log_offset first)
+{
+    struct list_node *link = &LIST_ENTRY(e, struct producer_slot, e)->open;
+    list_remove(link); // a snapshot may name a producer twice
+    struct list_node *before = p->open.head.prev;
+    while (before != &p->open.head &&
+           LIST_ENTRY(before, struct producer_slot, open)->e.txn_first_offset > first)
+        before = before->prev;
+    list_insert_between(link, before, before->next);
+    e->txn_first_offset = first;
+}
+
+void producer_states_append(struct producer_states *p, const struct producer_batch *b)
+{
+    if (b->producer_id < 0)
+        return;
+    struct producer_entry *e = obtain(p, b->producer_id, b->producer_epoch);
+    set_epoch(e, b->producer_epoch);
+    if (e->batches_count == PRODUCER_BATCHES) {
+        memmove(e->batches, e->batches + 1, (PRODUCER_BATCHES - 1) * sizeof(e->batches[0]));
+        e->batches_count--;
+    }
+    e->batches[e->batches_count++] = (struct producer_batch_meta){
+        .last_sequence = b->last_sequence,
+        .offset_delta = (int32_t)(b->last_offset - b->base_offset),
+        .last_offset = b->last_offset,
+        .timestamp = b->max_timestamp,
+    };
+    e->last_timestamp = b->max_timestamp;
+    if (b->transactional && e->txn_first_offset < 0)
+        open_transaction(p, e, b->base_offset);
+    if (b->transactional)
+        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
+}
+
+void producer_states_restore(struct producer_states *p, int64_t producer_id, int16_t epoch,
+                             const struct producer_batch_meta *last, int32_t coordinator_epoch,
+                             log_offset txn_first_offset)
+{
+    struct producer_entry *e = obtain(p, producer_id, epoch);
+    if (last->last_offset >= 0) {
+        e->batches[0] = *last;
+        e->batches_count = 1;
+    }
+    e->last_timestamp = last->timestamp;
+    e->coordinator_epoch = coordinator_epoch;
+    if (txn_first_offset >= 0)
+        open_transaction(p, e, txn_first_offset);
+}
+
+// ---- transactions -----------------------------------------------------------------------------------------
+bool producer_states_marker(struct producer_states *p, const struct producer_batch *b, bool commit,
+                            int32_t coordinator_epoch, log_offset *txn_first)
+{
+    *txn_first = -1;
+    if (b->producer_id < 0)
+        return false;
+    struct producer_entry *e = obtain(p, b->producer_id, b->producer_epoch);
+    set_epoch(e, b->producer_epoch);
+    e->coordinator_epoch = coordinator_epoch;
+    e->last_timestamp = b->max_timestamp;
+    // In version 2 the next transaction has the marker's epoch, and its verification may have begun.
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))
+        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
+    if (e->txn_first_offset < 0)
+        return false;
+    *txn_first = e->txn_first_offset;
+    e->txn_first_offset = -1;
+    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->open);
+    if (p->decided_count == p->decided_cap) {
+        p->decided_cap = p->decided_cap ? p->decided_cap * 2 : 4;
+        p->decided = mem_realloc(p->decided, p->decided_cap * sizeof(*p->decided));
+    }
+    p->decided[p->decided_count++] = (struct decided_txn){*txn_first, b->last_offset};
+    return true;
+}
+
+static log_offset first_open_but(const struct producer_states *p, int64_t except)
+{
+    LIST_FOR_EACH(it, &p->open)
+    {
+        const struct producer_entry *e = &LIST_ENTRY(it, struct producer_slot, open)->e;
+        if (e->producer_id != except)
+            return e->txn_first_offset;
+    }
+    return -1;
+}
+
+log_offset producer_states_first_open(const struct producer_states *p)
+{
+    return first_open_but(p, -1);
+}
+
+log_offset producer_states_stable_after(const struct producer_states *p, int64_t producer_id,
+                                        log_offset marker)
+{
+    log_offset first = first_open_but(p, producer_id);
+    return first >= 0 ? first : marker + 1;
+}
+
+bool producer_states_decided_from(const struct producer_states *p, log_offset offset)
+{
+    for (unsigned i = 0; i < p->decided_count; i++)
+        if (p->decided[i].last >= offset)
+            return true;
+    return false;
+}
+
+log_offset producer_states_first_unstable(struct producer_states *p, log_offset high_watermark)
+{
+    unsigned kept = 0;
+    log_offset first = producer_states_first_open(p);
+    for (unsigned i = 0; i < p->decided_count; i++) {
+        if (p->decided[i].last < high_watermark)
+            continue; // its marker is below: stable for good
+        p->decided[kept++] = p->decided[i];
+        if (first < 0 || p->decided[i].first < first)
+            first = p->decided[i].first;
+    }
+    p->decided_count = kept;
+    return first;
+}
+
+void producer_states_prune(struct producer_states *p, log_offset high_watermark)
+{
+    if (p->decided_count >= DECIDED_PRUNE_MIN && p->decided[p->decided_count / 2].last < high_watermark)
+        (void)producer_states_first_unstable(p, high_watermark);
+}
+
+// ---- what a leader checks of transactions
+
+enum producer_verdict producer_states_check_guard(const struct producer_states *p, int64_t producer_id,
+                                                  int16_t epoch, producer_guard guard)
+{
+    const struct producer_entry *e = producer_states_find(p, producer_id);
+    if (e && epoch < e->producer_epoch)
+        return PRODUCER_FENCED;
+    if (guard == PRODUCER_GUARD_WAIVED || (e && e->txn_first_offset >= 0 && epoch == e->producer_epoch))
+        return PRODUCER_OK;
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)producer_id);
+    return v && v->guard == guard ? PRODUCER_OK : PRODUCER_UNVERIFIED;
+}
+
+enum producer_verdict producer_states_guard(struct producer_states *p, const struct producer_batch *b,
+                                            bool bumps_epoch, time_ms now, producer_guard *guard)
+{
+    *guard = PRODUCER_GUARD_NONE;
+    enum producer_verdict verdict = producer_states_check_guard(p, b->producer_id, b->producer_epoch, *guard);
+    if (verdict != PRODUCER_UNVERIFIED)
+        return verdict;
+    struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (!v) {
+        v = mem_alloc(sizeof *v);
+        *v = (struct verification){++p->last_guard, now, b->base_sequence, b->producer_epoch, bumps_epoch};
+        (void)hmap_put_u64(&p->verifications, (uint64_t)b->producer_id, v);
+    } else if (b->producer_epoch > v->epoch ||
+               (b->producer_epoch == v->epoch && b->base_sequence < v->lowest_sequence)) {
+        v->epoch = b->producer_epoch;
+        v->lowest_sequence = b->base_sequence;
+    }
+    *guard = v->guard;
+    return PRODUCER_OK;
+}
+
+enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
+                                            producer_guard guard, struct producer_duplicate *dup)
+{
+    enum producer_verdict verdict = producer_states_check(p, b, dup);
+    if (verdict == PRODUCER_DUPLICATE || verdict == PRODUCER_FENCED)
+        return verdict;
+    if (b->transactional &&
+        producer_states_check_guard(p, b->producer_id, b->producer_epoch, guard) != PRODUCER_OK)
+        return PRODUCER_UNVERIFIED;
+    if (verdict != PRODUCER_OK || (list_is_empty(&p->open) && hmap_count(&p->verifications) == 0))
+        return verdict;
+    const struct producer_entry *e = producer_states_find(p, b->producer_id);
+    const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
+    if (v && (b->base_sequence > v->lowest_sequence || (v->bumps_epoch && !e && b->base_sequence != 0)))
+        return PRODUCER_OUT_OF_ORDER;
+    return !b->transactional && e && e->txn_first_offset >= 0 ? PRODUCER_IN_TXN : PRODUCER_OK;
+}
+
+enum producer_verdict producer_states_check_marker(const struct producer_states *p,
+                                                   const struct txn_marker *marker)
+{
+    const struct producer_entry *e = producer_states_find(p, marker->producer_id);
+    if (!e)
+        return PRODUCER_OK;
+    // A late copy of the previous transaction's marker must not end the open one (KIP-1228).
+    bool late = marker->bumps_epoch && marker->producer_epoch == e->producer_epoch &&
+                e->txn_first_offset >= 0 && marker->producer_epoch != INT16_MAX;
+    if (late || marker->producer_epoch < e->producer_epoch)
+        return PRODUCER_FENCED;
+    return marker->coordinator_epoch < e->coordinator_epoch ? PRODUCER_OLD_MARKER : PRODUCER_OK;
+}

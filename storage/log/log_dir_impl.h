@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Inside of a log directory: its struct, and what logs ask of it.
+#ifndef KRAFT_STORAGE_LOG_DIR_IMPL_H
+#define KRAFT_STORAGE_LOG_DIR_IMPL_H
+
+#include <stdatomic.h>
+#include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/base/mutex.h"
+#include "storage/log/log_dir.h"
+#include "storage/layout.h"
+#include "storage/format/manifest.h"
+
+#define LOG_DIR_LOCK_NAME ".lock"
+#define LOG_DIR_RESERVE_NAME ".kraft-reserve"
+#define LOG_DIR_DOUBT_NAME ".kraft-doubt"
+#define LOG_DIR_NAME_BYTES 300 // "TOPIC-N.UUID-delete" before it is capped, with its NUL
+
+// What was checkpointed for a partition, or what it was when it was closed.
+struct log_dir_saved {
+    char *name;       // "TOPIC-N"; mem_alloc; key of the map
+    size_t topic_len; // bytes of TOPIC in it
+    partition_id partition;
+    log_offset recovery, watermark, start; // -1: not in that file
+    log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
+    bool manifest;                         // the rest is known as well
+    bool changed;                          // written to since the directory was opened
+    struct uuid topic_id;                  // zero: not known
+    log_offset end;
+    log_offset first_base; // -1 not known
+    uint64_t size;
+    leader_epoch last_epoch;
+};
+
+// A log that was retired: its entries stay in the checkpoint files until they are written next.
+struct log_dir_gone {
+    bool left_out; // of the checkpoint that is being written
+    char name[];   // "TOPIC-N"; key of the map
+};
+
+struct log_dir {
+    struct vfs *fs;
+    char *path;               // mem_alloc
+    struct file_cache *files; // the node's
+    struct uuid id;           // directory.id
+    struct vfs_file *lock;    // held while the directory is open
+    void (*offline)(void *data, struct log_dir *dir, const char *reason);
+    void *data;
+    struct mutex mutex;              // around the lists and maps below
+    struct list logs;                // open logs
+    struct hmap saved;               // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;              // the same, as logs were closed
+    struct hmap gone;                // name -> struct log_dir_gone: the checkpoint files may still have it
+    bool rewritten;                  // the checkpoint files are no longer those of the start
+    bool was_clean;                  // the clean-stop mark was there
+    bool was_blank;                  // no server had used it before this start
+    bool has_manifest;               // `saved` has what its partitions hold: no need to look at them
+    bool in_doubt;                   // the page cache may hold what the disk never got
+    bool checkpoint_bad;             // the recovery points could not be read
+    bool loaded;                     // log_dir_loaded was called
+    bool close_unsynced;             // closed logs wrote files that were not synced
+    bool close_failed;               // a log was not closed cleanly
+    struct mutex writer;             // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;           // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;           // of the mark; -1 none
+    struct errmsg warning;           // what was wrong with the files at the start; "" nothing
+    uint64_t reserve_bytes;          // size of the reserve file; 0 none
+    atomic_bool reserve_there;       // it exists
+    uint64_t keep_free_bytes;        // free space that appends leave; 0 no limit
+    _Atomic int64_t room;            // bytes that may be appended before the file system is asked again
+    uint64_t device;                 // file system that it is on
+    atomic_bool fs_lost;             // that one could not be synced
+    atomic_bool is_offline;          // for the life of the process
+    atomic_bool reason_set;          // `reason` is being or was written
+    struct errmsg reason;            // why
+    atomic_bool full;                // the last write found no space
+    atomic_bool touched_hw, touched; // checkpointed values have changed
+};
+
+struct file_cache *log_dir__files(const struct log_dir *d);
+void log_dir__attach(struct log_dir *d, struct partition_log *log);
+void log_dir__detach(struct log_dir *d, struct partition_log *log);
+void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
+                          bool good);                                 // for the checkpoints and the manifest
+int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
+void log_dir__note_full(struct log_dir *d, bool full);
+// May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
+bool log_dir__has_room(struct log_dir *d, uint64_t bytes);
+bool log_dir__give_reserve(struct log_dir *d); // unlinks the reserve file; false: there is none (left)
+void log_dir__touch(struct log_dir *d, bool watermark_only); // a checkpointed value has changed
+// Copy of what is known of a partition; NULL-named where nothing is. `name` is not to be freed.
+void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition, struct log_dir_saved *out);
+struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t topic_len,
+                                      partition_id partition);
+void log_dir__map_clear(struct hmap *map);
+void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that is no longer in the list
+// Before a new log of this name comes to be: the checkpoint files must not have an older one's entries, which
+// the next start would take for its own. Writes them where they may, so all that are there must be open.
+int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg);
+int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
+void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
+int log_dir__read_checkpoints(struct log_dir *d,
+                              struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad
+int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg);
+
+#endif

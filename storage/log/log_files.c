@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+// Listing a partition's directory and clearing up what a crash left in it.
+//
+// Compaction writes *.cleaned, renames them all to *.swap, takes the old files away (*.deleted) and strips
+// .swap. So: a .cleaned that is left means that not all were renamed: drop the .cleaned and every .swap at or
+// above the lowest of them; .swap without .cleaned is a complete set: old segments in its range go, and .swap
+// is stripped.
+#include "storage/log/log_files.h"
+#include <stdlib.h>
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/format/batch_scan.h"
+#include "storage/log/segment.h"
+
+struct found {
+    struct layout_name what; // parsed
+    char *name;              // mem_alloc
+};
+struct listing {
+    struct found *list; // every file of a segment, whatever its state
+    unsigned count, cap;
+    bool has_gap_limit;
+};
+
+static int collect(void *data, const char *name, bool is_dir)
+{
+    struct listing *l = data;
+    struct layout_name what = layout_parse(name);
+    l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
+    if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
+        return 0;
+    if (l->count == l->cap) {
+        l->cap = l->cap ? l->cap * 2 : 16;
+        l->list = mem_realloc(l->list, l->cap * sizeof(*l->list));
+    }
+    l->list[l->count++] = (struct found){what, mem_strdup(name)};
+    return 0;
+}
+
+static void listing_fini(struct listing *l)
+{
+    for (unsigned i = 0; i < l->count; i++)
+        mem_free(l->list[i].name);
+    mem_free(l->list);
+}
+
+static int remove_file(struct vfs *fs, const char *dir, struct found *f, bool *changed, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    if (!layout_join(path, dir, f->name))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+    int rc = fs->ops->unlink(fs, path);
+    f->what.kind = LAYOUT_OTHER;
+    *changed = true;
+    return rc && rc != ERR_NOTFOUND ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
+}
+
+// Offset after the last whole batch of a swap file.
+static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_offset *end,
+                    struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    if (!layout_join(path, dir, f->name))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+    struct vfs_file *file;
+    uint64_t size = 0;
+    int rc = fs->ops->open(fs, path, VFS_READ, &file, msg);
+    if (rc)
+        return rc;
+    rc = fs->ops->size(file, &size);
+    *end = f->what.offset + 1; // an empty one still replaces the segment of its name
+    struct batch_scan scan;
+    batch_scan_init(&scan, file, 0, size, NULL, BATCH_SCAN_LONG_BYTES);
+    const uint8_t *b;
+    size_t len;
+    while (rc == 0 && (rc = batch_scan_header(&scan, &b, &len)) == 0) {
+        *end = batch_next_offset(b);
+        batch_scan_skip(&scan, len);
+    }
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    return rc == ERR_IO ? err_set(msg, rc, "cannot read %s: %s", path, err_text(rc)) : 0;
+}
+
+// Removes the old segments that a .log.swap replaces. Later ones of which nothing had survived may stay;
+// the next compaction removes them again.
+static int remove_replaced(const struct segment_place *at, struct listing *l, const struct found *swap,
+                           bool *changed, struct errmsg *msg)
+{
+    log_offset end = -1;
+    int rc = swap_end(at->fs, at->dir, swap, &end, msg);
+    if (rc == 0) // the process may have died before the commit was on disk
+        rc = segment_sync_names(at, msg);
+    for (unsigned i = 0; i < l->count && rc == 0; i++) {
+        const struct layout_name *w = &l->list[i].what;
+        if (w->kind < LAYOUT_SNAPSHOT && w->state == LAYOUT_PLAIN && w->offset >= swap->what.offset &&
+            w->offset < end)
+            rc = remove_file(at->fs, at->dir, &l->list[i], changed, msg);
+    }
+    return rc ? rc : segment_sync_names(at, msg);
+}
+
+// The .log goes first: after another crash, indexes beside a .log.swap would be taken for old ones.
+static int finish_swaps(const struct segment_place *at, struct listing *l, bool *changed, struct errmsg *msg)
+{
+    for (unsigned kind = LAYOUT_LOG; kind < LAYOUT_KINDS; kind++) {
+        for (struct found *f = l->list; f < l->list + l->count; f++) {
+            if (f->what.kind != kind || f->what.state != LAYOUT_SWAP)
+                continue;
+            int rc = kind == LAYOUT_LOG ? remove_replaced(at, l, f, changed, msg) : 0;
+            if (rc == 0)
+                rc = segment_rename_file(f->what.offset, at, f->what.kind, LAYOUT_SWAP, LAYOUT_PLAIN, msg);
+            if (rc)
+                return rc;
+            f->what.state = LAYOUT_PLAIN;
+            *strrchr(f->name, '.') = '\0';
+            *changed = true;
+        }
+    }
+    return 0;
+}
+
+// They must be gone from the disk before the .cleaned file that marks them as incomplete is.
+static int drop_incomplete_swaps(const struct segment_place *at, struct listing *l, struct errmsg *msg)
+{
+    log_offset lowest_cleaned = INT64_MAX;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct layout_name *w = &l->list[i].what;
+        if (w->kind != LAYOUT_OTHER && w->state == LAYOUT_CLEANED && w->offset < lowest_cleaned)
+            lowest_cleaned = w->offset;
+    }
+    int rc = 0;
+    bool removed = false;
+    for (unsigned i = 0; i < l->count && rc == 0; i++)
+        if (l->list[i].what.state == LAYOUT_SWAP && l->list[i].what.offset >= lowest_cleaned)
+            rc = remove_file(at->fs, at->dir, &l->list[i], &removed, msg);
+    return rc == 0 && removed ? segment_sync_names(at, msg) : rc;
+}
+
+static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *changed, struct errmsg *msg)
+{
+    if (l->count == 0)
+        return 0;
+    struct segment_place at = {.fs = fs, .dir = dir};
+    int rc = drop_incomplete_swaps(&at, l, msg);
+    for (unsigned i = 0; i < l->count && rc == 0; i++) {
+        enum layout_state state = l->list[i].what.state;
+        if (state == LAYOUT_DELETE || state == LAYOUT_CLEANED || state == LAYOUT_TMP)
+            rc = remove_file(fs, dir, &l->list[i], changed, msg);
+    }
+    return rc ? rc : finish_swaps(&at, l, changed, msg);
+}
+
+static int by_base(const void *a, const void *b)
+{
+    const struct log_file_set *x = a, *y = b;
+    return x->base < y->base ? -1 : x->base > y->base;
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    log_offset x = *(const log_offset *)a, y = *(const log_offset *)b;
+    return x < y ? -1 : x > y;
+}
+
+static struct log_file_set *find_set(struct log_files *f, log_offset base)
+{
+    struct log_file_set key = {.base = base};
+    return f->sets_count ? bsearch(&key, f->sets, f->sets_count, sizeof(key), by_base) : NULL;
+}
+
+int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struct errmsg *msg)
+{
+    *out = (struct log_files){0};
+    struct listing l = {0};
+    int rc = fs->ops->list(fs, dir, collect, &l);
+    if (rc)
+        rc = err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
+    else
+        rc = clear_up(fs, dir, &l, &out->changed, msg);
+    out->has_gap_limit = l.has_gap_limit;
+    out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
+    out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));
+    for (unsigned i = 0; i < l.count; i++) {
+        const struct layout_name *w = &l.list[i].what;
+        if (w->kind == LAYOUT_LOG)
+            out->sets[out->sets_count++].base = w->offset;
+        else if (w->kind == LAYOUT_SNAPSHOT)
+            out->snapshots[out->snapshots_count++] = w->offset;
+    }
+    qsort(out->sets, out->sets_count, sizeof(*out->sets), by_base);
+    qsort(out->snapshots, out->snapshots_count, sizeof(*out->snapshots), by_offset);
+    for (unsigned i = 0; i < l.count && rc == 0; i++) {
+        struct found *f = &l.list[i];
+        if (f->what.kind == LAYOUT_OTHER || f->what.kind == LAYOUT_SNAPSHOT)
+            continue;
+        struct log_file_set *set = find_set(out, f->what.offset);
+        if (set)
+            set->has[f->what.kind] = true;
+        else
+            rc = remove_file(fs, dir, f, &out->changed, msg); // an index without its log
+    }
+    listing_fini(&l);
+    if (rc)
+        log_files_fini(out);
+    return rc;
+}
+
+void log_files_fini(struct log_files *f)
+{
+    mem_free(f->sets);
+    mem_free(f->snapshots);
+    *f = (struct log_files){0};
+}

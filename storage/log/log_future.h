@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// A future log: the growing copy of a log that moves to another log directory.
+//
+// It lives in TOPIC-N.ID-future, where ID is the topic id in hex. It is never recovered: after a restart its
+// name only tells that the move is to be made again. One thread owns it; the calls block unless noted.
+#ifndef KRAFT_STORAGE_LOG_FUTURE_H
+#define KRAFT_STORAGE_LOG_FUTURE_H
+
+#include "storage/log/log.h"
+
+// An empty copy of `source` in memory only. With the source's lock; does not block.
+struct partition_log *plog_future_new(const struct partition_log *source, struct log_dir *dir);
+// Creates its directory durably, in place of what an interrupted move left there.
+int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *msg);
+// Verifies and appends a range of the source (may be empty), and takes over the source's log start.
+int plog_future_extend(struct partition_log *future, const struct plog_range *range, log_offset log_start,
+                       time_ms now, struct errmsg *msg);
+// Makes it durable and renames it to TOPIC-N: it is an ordinary log from then on. With the source's lock.
+// ERR_AGAIN: it does not end where the source ends.
+int plog_future_promote(struct partition_log *future, const struct partition_log *source, struct errmsg *msg);
+void plog_future_discard(struct partition_log *future); // frees it and removes its files
+void plog_future_release(struct partition_log *future); // frees it and leaves its files
+
+// Whether `name` is a future log made by Kraft, and of which topic. Kafka names its own at random.
+bool log_dir_identify_future(struct log_dir *d, const char *name, struct uuid *topic_id);
+void log_dir_remove_future(struct log_dir *d, const char *name);
+
+bool plog_is_being_compacted(const struct partition_log *log); // with its lock; does not block
+
+#endif

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+// Retention: which segments go, how they leave the log, and the removal of their files.
+//
+// A segment leaves the log at once; its files are renamed to *.deleted, so that readers that hold them go on,
+// and unlinked after file.delete.delay.ms. A crash in between leaves *.deleted files, which the next load
+// removes.
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "storage/log/log_impl.h"
+
+// How many segments, oldest first, does a rule want to go?
+struct retention {
+    struct partition_log *log;
+    time_ms now;
+    log_offset high_watermark;
+};
+
+// May segment i go at all: all of it is below the high watermark, and it is not an empty active one.
+static bool may_go(const struct retention *r, unsigned i)
+{
+    const struct log_loaded *l = r->log->loaded;
+    if (i + 1 == l->count && l->segments[i]->size == 0)
+        return false;
+    return plog__segment_end(r->log, i) <= r->high_watermark;
+}
+
+static unsigned count_by_start(const struct retention *r)
+{
+    const struct log_loaded *l = r->log->loaded;
+    unsigned n = 0;
+    while (n + 1 < l->count && l->segments[n + 1]->base <= plog__load(&r->log->start) && may_go(r, n))
+        n++;
+    return n;
+}
+
+static time_ms newest_of(const struct retention *r, unsigned i)
+{
+    time_ms newest = plog__segment_time(r->log, i);
+    return newest < 0 ? r->log->loaded->segments[i]->created : newest; // its records have no timestamps
+}
+
+static unsigned count_by_time(const struct retention *r, unsigned n)
+{
+    const struct log_loaded *l = r->log->loaded;
+    int64_t keep = r->log->config->retention_ms;
+    if (keep < 0 || !r->log->config->cleanup_delete)
+        return n;
+    while (n < l->count && may_go(r, n)) {
+        if (r->now - newest_of(r, n) <= keep)
+            break;
+        n++;
+    }
+    return n;
+}
+
+static unsigned count_by_size(const struct retention *r, unsigned n)
+{
+    const struct log_loaded *l = r->log->loaded;
+    int64_t keep = r->log->config->retention_bytes;
+    if (keep < 0 || !r->log->config->cleanup_delete)
+        return n;
+    uint64_t size = r->log->size;
+    for (unsigned i = 0; i < n; i++)
+        size -= l->segments[i]->size;
+    while (n + 1 < l->count && may_go(r, n) && size - (l->segments[n]->size) >= (uint64_t)keep) {
+        size -= l->segments[n]->size;
+        n++;
+    }
+    return n;
+}
+
+// Nothing is taken now. As long as nobody uses the log or changes its configuration, only time can change
+// that.
+static time_ms rest_of(const struct retention *r)
+{
+    int64_t keep = r->log->config->retention_ms;
+    if (r->high_watermark < plog__load(&r->log->end))
+        return 0;
+    if (r->log->loaded->count == 0 || keep < 0 || !r->log->config->cleanup_delete)
+        return INT64_MAX;
+    time_ms newest = newest_of(r, 0);
+    return newest > INT64_MAX - keep ? INT64_MAX : newest + keep;
+}
+
+// `*gone`: its .log has the new name. Side files that keep the old one are removed at the next load.
+static int rename_files(const struct segment_place *at, log_offset base, bool *gone, struct errmsg *msg)
+{
+    *gone = false;
+    for (int k = 0; k < LAYOUT_KINDS; k++) {
+        int rc = segment_rename_file(base, at, (enum layout_kind)k, LAYOUT_PLAIN, LAYOUT_DELETE, msg);
+        if (rc && rc != ERR_NOTFOUND)
+            return rc;
+        *gone = true; // the .log is the first
+    }
+    return 0;
+}
+_Static_assert(LAYOUT_LOG == 0, "a segment goes with its .log");
+
+static int take_out(struct partition_log *log, unsigned count, struct plog_doomed *out, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    MUST(count < l->count);
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    log_offset first = l->segments[count]->base;
+    if (first > plog__load(&log->start)) {
+        plog__store(&log->start, first);
+        epoch_cache_truncate_start(&l->epochs, first);
+    }
+    log->changed = true;
+    log_dir__touch(log->dir, false);
+    *out = (struct plog_doomed){
+        .fs = at.fs, .dir_path = mem_strdup(dir), .delay_ms = log->config->file_delete_delay_ms};
+    out->bases = mem_calloc(count, sizeof(*out->bases));
+    int rc = 0;
+    unsigned done = 0;
+    for (; done < count && rc == 0; done++) {
+        struct segment *s = l->segments[done];
+        bool gone;
+        rc = rename_files(&at, s->base, &gone, msg);
+        if (!gone)
+            break;
+        plog__snapshot_forget(log, s->base);
+        if (s->index_unsynced) // with it goes the one that would sync the producer snapshot at its end
+            l->segments[done + 1]->index_unsynced = true;
+        out->bases[out->count++] = s->base;
+        out->bytes += s->size;
+        log->size -= s->size;
+        segment_free(s, at.files);
+    }
+    memmove(l->segments, l->segments + done, (l->count - done) * sizeof(struct segment *));
+    l->count -= done;
+    plog__store(&log->first_base, -1); // until its name is on the disk: a crash may bring the others back
+    l->compaction_canceled = true;
+    l->generation++;
+    l->names_changed++;
+    if (rc) {
+        plog_doomed_fini(out);
+        return plog__failed(log, rc, msg, "retention failed");
+    }
+    return 0;
+}
+
+int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermark, struct plog_doomed *out,
+                struct errmsg *msg)
+{
+    *out = (struct plog_doomed){.count = 0};
+    if (!log->on_disk) // nothing was written yet
+        return plog__need_online(log, msg);
+    if (!log->loaded && now < log->rests_until)
+        return plog__need_online(log, msg);
+    if (log->loaded && log->loaded->compaction) // else a long pass might never complete
+        return 0;
+    bool idle = !log->loaded, changed = log->changed;
+    leader_epoch due = log->epoch_due;
+    int rc = plog__need(log, msg);
+    if (rc)
+        return rc;
+    struct retention r = {.log = log, .now = now, .high_watermark = high_watermark};
+    unsigned count = log->loaded->count ? count_by_size(&r, count_by_time(&r, count_by_start(&r))) : 0;
+    if (count == 0 && idle) { // it was only looked at
+        if (due < 0)
+            log->last_epoch = epoch_cache_last(&log->loaded->epochs);
+        log->epoch_due = due;
+        log->changed = changed;
+        time_ms rest = rest_of(&r);
+        plog__unload(log);
+        log->rests_until = rest;
+    }
+    if (count == 0)
+        return 0;
+    if (count == log->loaded->count) { // the active one as well: an empty one takes its place
+        rc = plog_roll(log, now, msg);
+        if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir)) // for what makes room
+            rc = plog_roll(log, now, msg);
+        if (rc == ERR_NOSPACE && count > 1) { // the others make room for it
+            rc = 0;
+            count--;
+        }
+        if (rc)
+            return rc;
+    }
+    return take_out(log, count, out, msg);
+}
+
+int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, struct errmsg *msg)
+{
+    *out = (struct plog_doomed){.count = 0};
+    int rc = plog__need(log, msg);
+    if (rc || log->loaded->count == 0)
+        return rc;
+    struct retention r = {.log = log, .high_watermark = INT64_MAX};
+    unsigned count = count_by_start(&r);
+    return count ? take_out(log, count, out, msg) : 0;
+}
+
+void plog_doomed_remove(struct plog_doomed *d)
+{
+    struct segment_place at = {.fs = d->fs, .dir = d->dir_path};
+    for (unsigned i = 0; i < d->count; i++) // what cannot be removed now is removed at the next load
+        (void)segment_remove_files(d->bases[i], &at, LAYOUT_DELETE, true);
+    plog_doomed_fini(d);
+}
+
+void plog_doomed_fini(struct plog_doomed *d)
+{
+    mem_free(d->dir_path);
+    mem_free(d->bases);
+    *d = (struct plog_doomed){.count = 0};
+}
