@@ -3,7 +3,6 @@
 subdir('lint')
 
 cli_lib = static_library('cli', files('cli/args.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c', 'cli/load_config.c', 'cli/man_page.c'),
-  c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [config_dep, base_dep])
@@ -76,7 +75,6 @@ kraft_admin = executable('kraft-admin',
 
 kraft_server = executable('kraft-server',
   files('kraft-server/health.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c', 'kraft-server/systemd.c'),
-  c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, net_dep, monitor_dep, server_dep, base_dep],

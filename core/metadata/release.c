@@ -21,6 +21,7 @@ static const struct {
     [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},
     [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
                                 NULL},
+    [CAPABILITY_REPAIR] = {RELEASE_REPAIR, false, "verify or repair logs", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -24,7 +24,8 @@ enum release_level {
     RELEASE_FIRST = 0,      // one replica per partition, no coordinators
     RELEASE_REPLICATED = 1, // replication, reassignment, consumer groups
     RELEASE_TRANSACTIONS = 2,
-    RELEASE_CURRENT = RELEASE_TRANSACTIONS,
+    RELEASE_REPAIR = 3, // version 0.2.0: replicas report the state of their logs and repair them
+    RELEASE_CURRENT = RELEASE_REPAIR,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 
@@ -36,6 +37,7 @@ enum capability {
     CAPABILITY_TRANSACTIONS, // __transaction_state, transaction.version
     CAPABILITY_ELR,          // eligible.leader.replicas.version
     CAPABILITY_OWN_RECORDS,  // metadata records that only Kraft can replay; stock nodes lack it too
+    CAPABILITY_REPAIR,       // requests about a log's end, damage and checksums; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -338,7 +338,7 @@ static int ask_versions(struct kclient_conn *c, struct errmsg *err)
     arena_init(&arena);
     kp_api_versions_request_init(&q);
     q.client_software_name = SLICE_LIT("kraft-tools");
-    q.client_software_version = SLICE_LIT("0.1.0");
+    q.client_software_version = SLICE_LIT(KRAFT_VERSION);
     do {
         if ((rc = kclient_send(c, KP_API_API_VERSIONS, version, &q, err)))
             break;

@@ -19,7 +19,7 @@ static int ask(struct admin *a, struct kp_api_versions_response *r)
     struct kclient_conn *conn;
     kp_api_versions_request_init(&q);
     q.client_software_name = SLICE_LIT("kraft-admin");
-    q.client_software_version = SLICE_LIT("0.1.0");
+    q.client_software_version = SLICE_LIT(KRAFT_VERSION);
     int rc = kclient_any(a->client, &conn, &a->err);
     if (rc == 0) // version 5 names the server that is expected, and we expect none
         rc = kclient_call(conn, KP_API_API_VERSIONS, kclient_version(conn, KP_API_API_VERSIONS, 4), &q, r,

@@ -90,7 +90,7 @@ static void ask_versions(struct peer_line *l)
     struct kp_api_versions_request request;
     kp_api_versions_request_init(&request);
     request.client_software_name = SLICE_LIT("kraft");
-    request.client_software_version = SLICE_LIT("0.1.0");
+    request.client_software_version = SLICE_LIT(KRAFT_VERSION);
     struct rope body;
     rope_init(&body);
     int err = kp_api_versions_request_encode(&request, &body, API_VERSIONS_VERSION);
