@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replaces a damaged range of a log with the batches that another replica holds for it.
+//
+// The patch is written beside the log and swapped in at the commit, so a crash leaves either the damaged or
+// the repaired segment. Appends and reads go on meanwhile. All calls are slow and take the owner's locks
+// themselves; one patch per log at a time.
+//
+// The caller decides whether the source may be trusted: the range must be committed on both replicas, and a
+// compacted source must not have removed a tombstone or marker from it.
+#ifndef KRAFT_STORAGE_LOG_PATCH_H
+#define KRAFT_STORAGE_LOG_PATCH_H
+
+#include "storage/log/log_damage.h"
+
+struct plog_patch;
+
+// Begins to patch the damaged range that holds `offset`. A range that spans several segments takes one patch
+// for each. `owner` is copied.
+//   ERR_NOTFOUND  that offset is not damaged
+//   ERR_BUSY      a compaction pass has not ended yet; try again
+//   ERR_CANCELED  the log is gone
+int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms now, struct plog_patch **out,
+                     struct errmsg *msg);
+// The offset to fetch next; -1 once the patch is complete. No lock.
+log_offset plog_patch_next(const struct plog_patch *patch);
+// Adds the source's response to a fetch at plog_patch_next. Batches behind the range and a partial last batch
+// are ignored.
+//   ERR_MALFORMED  a batch fails its checksum or does not fit this log's offsets or leader epochs. The
+//   batches
+//                  before it are kept, so the caller can go on with another source
+//   ERR_AGAIN      there is no whole batch in `batches`
+//   other          the patch cannot be written, for example ERR_NOSPACE; abort it
+int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);
+// Swaps in what was added, even if that is only the first part of the range, and frees the patch.
+// ERR_CANCELED: the log was truncated, trimmed or removed meanwhile and nothing has changed. A patch can
+// change the producer state and so the last stable offset.
+int plog_patch_commit(struct plog_patch *patch, struct errmsg *msg);
+void plog_patch_abort(struct plog_patch *patch); // frees it and removes its files
+
+#endif
