@@ -17,6 +17,7 @@ server_sources += files(
   'partition_follow.c',
   'partition_isr.c',
   'partition_lookup.c',
+  'partition_loss.c',
   'partition_read.c',
   'preload.c',
   'replica_apply.c',

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/request/error_map.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
@@ -182,30 +183,6 @@ bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack)
     return done;
 }
 
-// Whether another replica is known to hold every committed record.
-static bool has_successor(const struct partition *p)
-{
-    return p->others_in_elr ||
-           p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
-}
-
-// A replica that lost records must not stay in the ISR: as leader it would make the others truncate theirs.
-// The controller removes a replica that is assigned to the LOST directory, and elects another leader.
-static void leave_isr(struct partition *p)
-{
-    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL || !has_successor(p)) {
-        if (p->state.role == REPLICA_LEADER) {
-            p->lost_end = 0; // nobody is known to have more
-        }
-        return;
-    }
-    struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
-    p->resigned = p->state.role == REPLICA_LEADER;
-}
-
 // What a clean stop had left is damaged, however often it is read: the log ends before the damage from now
 // on.
 static int load_damaged(struct partition *p, struct errmsg *why)
@@ -223,9 +200,9 @@ static int load_damaged(struct partition *p, struct errmsg *why)
             (unsigned long long)r.cut_bytes, r.batches_after, r.kept_as, (long long)r.end_offset);
     }
     if (r.end_offset < p->state.log_end) {
-        p->lost_end = p->state.log_end;
+        log_offset lost_end = p->state.log_end;
         partition_state_truncated(&p->state, r.end_offset);
-        leave_isr(p);
+        partition_report_loss_locked(p, lost_end);
     }
     return 0;
 }
@@ -347,9 +324,8 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
     }
-    // The controller may have elected this replica before it learned of the damage.
-    if (change == PARTITION_CHANGE_LEADER && p->lost_end > 0 && p->log != NULL && !p->resigned) {
-        leave_isr(p);
+    if (change == PARTITION_CHANGE_LEADER) {
+        partition_loss_elected_locked(p);
     }
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.
