@@ -18,7 +18,6 @@
 #define WORKERS_MAX 16            // upper bound of log.cleaner.threads
 #define STEP_BYTES_MAX (16 << 20) // I/O of one step: what a shutdown waits for
 #define STEPS_PER_SECOND 10       // under a throttle
-#define THROTTLE_CHECK_MS 1000    // a throttled worker notices a new rate within this time
 #define BACKOFF_MS_MIN 10         // log.cleaner.backoff.ms=0 must not spin
 #define BUFFER_BYTES_MIN 4096
 #define BUFFER_BYTES_MAX (64 << 20)
@@ -26,7 +25,7 @@
 struct cleaner_settings {
     int64_t workers;                // log.cleaner.threads; 0 with log.cleaner.enable=false
     int64_t backoff_ms;             // log.cleaner.backoff.ms
-    double bytes_per_second;        // log.cleaner.io.max.bytes.per.second, for all workers together
+    int64_t bytes_per_second;       // log.cleaner.io.max.bytes.per.second, for all workers together
     struct compaction_options pass; // sizes for one worker
 };
 
@@ -62,8 +61,7 @@ struct cleaner {
     size_t queued, queue_cap;
     struct list workers; // those with a pass
     int64_t workers_count;
-    double debt_bytes; // I/O that the throttle has not yet allowed for
-    mono_us debt_at;   // when that was computed
+    struct throttle throttle; // of all workers together
 };
 
 static void dispatch(struct cleaner *c);
@@ -87,7 +85,9 @@ static void read_settings(struct cleaner *c)
     s->workers = enabled ? setting(&chain, "log.cleaner.threads", 0, WORKERS_MAX) : 0;
     s->backoff_ms = setting(&chain, "log.cleaner.backoff.ms", BACKOFF_MS_MIN, INT32_MAX);
     double rate = config_resolve_double(&chain, CONFIG_KIND_BROKER, "log.cleaner.io.max.bytes.per.second");
-    s->bytes_per_second = rate >= 1 ? rate : 1;
+    rate = rate >= 1 ? rate : 1;
+    s->bytes_per_second = rate < (double)INT64_MAX ? (int64_t)rate : INT64_MAX;
+    throttle_set_rate(&c->throttle, s->bytes_per_second);
     int64_t shares = s->workers > 0 ? s->workers : 1;
     int64_t buffers = 2 * shares; // each worker reads into one and writes from one
     int64_t buffer_bytes =
@@ -176,29 +176,17 @@ static void worker_free(struct worker *w)
     mem_free(w);
 }
 
-// Accounts for `bytes` of I/O since the last call, and returns how long to wait before more.
-static uint64_t throttle_ms(struct cleaner *c, uint64_t bytes)
-{
-    mono_us now = node_now(c->loop);
-    double per_ms = c->settings.bytes_per_second / 1000;
-    double debt = c->debt_bytes + (double)bytes - per_ms * ((double)(now - c->debt_at) / 1000);
-    c->debt_bytes = debt > 0 ? debt : 0;
-    c->debt_at = now;
-    double ms = c->debt_bytes / per_ms;
-    return ms < THROTTLE_CHECK_MS ? (uint64_t)ms : THROTTLE_CHECK_MS;
-}
-
 static void next_step(struct node_timer *timer)
 {
     struct worker *w = LIST_ENTRY(timer, struct worker, timer);
     struct cleaner *c = w->cleaner;
     read_settings(c);
-    uint64_t wait_ms = throttle_ms(c, 0);
+    int32_t wait_ms = throttle_ask(&c->throttle, node_now(c->loop)).wait_ms;
     if (wait_ms > 0) {
-        node_timer_start(c->loop, &w->timer, wait_ms);
+        node_timer_start(c->loop, &w->timer, (uint64_t)wait_ms);
         return;
     }
-    double bytes = c->settings.bytes_per_second / STEPS_PER_SECOND;
+    int64_t bytes = c->settings.bytes_per_second / STEPS_PER_SECOND;
     w->step_bytes = bytes < STEP_BYTES_MAX ? (uint64_t)bytes + 1 : STEP_BYTES_MAX;
     node_pool_run(c->pool, &w->job);
 }
@@ -210,7 +198,7 @@ static void step_done(struct node_job *job)
     if (c->stopped) {
         return;
     }
-    (void)throttle_ms(c, w->step_bytes);
+    throttle_charge(&c->throttle, (int64_t)w->step_bytes);
     if (w->result == ERR_AGAIN) {
         next_step(&w->timer);
         return;
@@ -356,6 +344,7 @@ struct cleaner *cleaner_start(struct replica_manager *m)
     c->loop = m->broker->loops[0].requests.loop;
     c->timer.fire = tick;
     list_init(&c->workers);
+    throttle_init(&c->throttle);
     read_settings(c);
     node_timer_start(c->loop, &c->timer, (uint64_t)c->settings.backoff_ms);
     return c;
@@ -391,5 +380,6 @@ void cleaner_destroy(struct cleaner *c)
         partition_unref(c->queue[i].partition);
     }
     mem_free(c->queue);
+    throttle_fini(&c->throttle);
     mem_free(c);
 }

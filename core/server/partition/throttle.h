@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Replication throttles (KIP-73): a byte rate, and the replicas it applies to.
+// A byte rate for replication (KIP-73) or background I/O, and the replicas a replication throttle applies to.
 //
 // The rate is a token bucket that may go into debt: a transfer starts whenever there is no debt and is
 // charged afterwards, so batches of any size pass and the average stays exact. Any thread; the lock is taken
