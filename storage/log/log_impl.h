@@ -160,7 +160,17 @@ void plog__snapshots_note(struct partition_log *log, log_offset offset);
 // cannot be read are removed.
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg);
 
-// ---- recovery (log_recover.c) -----------------------------------------------------------------------------
+// ---- transaction indexes (log_txn.c) ----------------------------------------------------------------------
+int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg);
+// Replaces the segment's .txnindex, or removes it if `t` is empty. Not synced.
+int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
+                        struct errmsg *msg);
+
+// ---- leader epochs (log_epochs.c) -------------------------------------------------------------------------
+int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
+int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
+
+// ---- recovery (log_recover.c, log_load.c) -----------------------------------------------------------------
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg);
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,

@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// Bringing a log into memory from its directory, and putting it in order after a stop that was not clean.
+// Recovery of a log after a stop that was not clean.
 //
-// After a clean stop only the tail behind the last index entry is read. Otherwise every segment from the one
-// that holds the recovery point on is read batch by batch: checksum, rising offsets, leader epochs that never
-// fall. At the first bad batch the log ends. What follows it is copied to OFFSET.cutoff (later segments are
-// renamed to BASE.log.cutoff), counted and reported, and never comes back into the log. Indexes, the
-// transaction index, leader epochs and producer state are made from what was read.
+// Every segment from the one that holds the recovery point on is read batch by batch: checksum, rising
+// offsets, leader epochs that never fall. At the first bad batch the log ends. What follows it is copied to
+// OFFSET.cutoff (later segments are renamed to BASE.log.cutoff), counted and reported, and never comes back
+// into the log. Indexes, the transaction index, leader epochs and producer state are made from what was read.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_files.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_salvage.h"
-#include "storage/small_file.h"
 
 // ---- reading a segment ------------------------------------------------------------------------------------
 struct recovery {
@@ -103,41 +100,6 @@ static bool same_indexes(struct segment *s, const struct segment_place *at)
     return same;
 }
 
-static int write_aborted(struct partition_log *log, const struct segment_place *at, log_offset base,
-                         const struct txn_index *t, struct errmsg *msg)
-{
-    char path[LAYOUT_PATH_BYTES];
-    if (!layout_path(path, at->dir, base, LAYOUT_TXNINDEX, LAYOUT_PLAIN))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
-    log->loaded->names_changed++;
-    if (t->count == 0)
-        return small_file_remove(at->fs, path, msg);
-    uint8_t *data;
-    size_t len;
-    txn_index_encode(t, &data, &len);
-    int rc = small_file_replace(at->fs, path, slice_of(data, len), false, msg);
-    mem_free(data);
-    return rc;
-}
-
-int plog__write_aborted(struct partition_log *log, struct errmsg *msg)
-{
-    struct segment *s = plog__active(log);
-    struct log_loaded *l = log->loaded;
-    if (!s || !l->aborted.dirty)
-        return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    int rc = write_aborted(log, &at, s->base, &l->aborted, msg);
-    if (rc == 0) {
-        l->aborted.dirty = false;
-        s->has_aborted = l->aborted.count > 0;
-        s->index_unsynced = true;
-    }
-    return rc;
-}
-
 // The producer snapshot of a roll was set aside, as it may be of other batches: without a new one, what
 // producers did below would be forgotten once retention has taken the segments.
 static int take_snapshot(struct recovery *r, log_offset next_base, struct errmsg *msg)
@@ -157,11 +119,8 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
         r->log->loaded->names_changed++;
         rc = segment_write_indexes(s, &r->at, msg);
     }
-    if (rc == 0 && (r->aborted.count || s->has_aborted)) {
-        rc = write_aborted(r->log, &r->at, s->base, &r->aborted, msg);
-        s->has_aborted = r->aborted.count > 0;
-        s->index_unsynced = true;
-    }
+    if (rc == 0 && (r->aborted.count || s->has_aborted))
+        rc = plog__store_aborted(r->log, s, &r->aborted, msg);
     if (rc == 0)
         rc = take_snapshot(r, next_base, msg);
     segment_index_drop(s);
@@ -230,7 +189,7 @@ static int reopen_closed(struct recovery *r, unsigned i, struct errmsg *msg)
     if (rc == 0)
         rc = segment_scan_tail(s, &r->at, &next, msg);
     if (rc == 0 && s->has_aborted)
-        rc = txn_index_load(&l->aborted, r->at.fs, r->at.dir, s->base, msg);
+        rc = plog__load_aborted(r->log, i, &l->aborted, msg);
     return rc;
 }
 
@@ -314,249 +273,5 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
         return err_set(msg, ERR_CORRUPT,
                        "%s ends at offset %lld, but offset %lld was on disk: the disk has lost data", dir,
                        (long long)plog__load(&log->end), (long long)intact_below);
-    return 0;
-}
-
-// ---- loading ----------------------------------------------------------------------------------------------
-static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
-                        struct plog_recovery *report, struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    log->size = 0;
-    for (unsigned i = 0; i < files->sets_count; i++) {
-        const struct log_file_set *set = &files->sets[i];
-        struct vfs_stat st;
-        if (!layout_path(path, dir, set->base, LAYOUT_LOG, LAYOUT_PLAIN))
-            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
-        int rc = at.fs->ops->stat(at.fs, path, &st);
-        if (rc)
-            return err_set(msg, rc, "cannot stat %s: %s", path, err_text(rc));
-        struct segment *s = segment_new(set->base);
-        s->size = s->synced = st.size;
-        s->created = st.mtime;
-        s->has_aborted = set->has[LAYOUT_TXNINDEX];
-        log->size += st.size;
-        plog__segment_add(log, s);
-        bool last = i + 1 == files->sets_count;
-        if (!clean && !last && (!set->has[LAYOUT_INDEX] || !set->has[LAYOUT_TIMEINDEX]))
-            report->indexes_rebuilt++; // and made at the look-up, or by the scan
-    }
-    if (log->loaded->count) // its name is on the disk, or will be before the log is open
-        plog__note_first(log);
-    for (unsigned i = 0; i < files->snapshots_count; i++)
-        plog__snapshots_note(log, files->snapshots[i]);
-    return 0;
-}
-
-// Checksums of the batches behind the last index entry: the log end is taken from their headers.
-static int check_tail(struct partition_log *log, struct segment *s, const struct segment_place *at,
-                      struct errmsg *msg)
-{
-    struct vfs_file *file;
-    int rc = segment_open(s, at, 0, &file, msg);
-    if (rc)
-        return rc;
-    struct batch_scan scan;
-    const uint8_t *b;
-    size_t len;
-    uint64_t from = s->index->offsets_count ? s->index->offsets[s->index->offsets_count - 1].pos : 0;
-    batch_scan_init(&scan, file, from, s->size, NULL, BATCH_SCAN_LONG_BYTES);
-    while ((rc = batch_scan_whole(&scan, &b, &len)) == 0 && (rc = batch_check_crc(b, msg)) == 0)
-        batch_scan_skip(&scan, len);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return rc == ERR_NOTFOUND ? 0 : rc;
-}
-
-// After a clean stop: the active segment's index from its files, the log end from its tail. `promised`: what
-// the manifest says that it is; 0: not known.
-static int load_tail(struct partition_log *log, log_offset promised, struct errmsg *msg)
-{
-    struct log_loaded *l = log->loaded;
-    struct segment *s = plog__active(log);
-    if (!s) {
-        plog__store(&log->end, plog__load(&log->start));
-        return 0;
-    }
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    log_offset next;
-    int rc = plog__index(log, l->count - 1, true, msg);
-    if (rc == 0)
-        rc = segment_scan_tail(s, &at, &next, msg);
-    if (rc == 0 && promised && next != promised)
-        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, at the clean stop it ended at %lld", dir,
-                     (long long)next, (long long)promised);
-    else if (rc == 0 && !promised)
-        rc = check_tail(log, s, &at, msg);
-    if (rc)
-        return rc;
-    segment_read_first(s, &at);
-    plog__store(&log->end, next);
-    if (s->has_aborted)
-        rc = txn_index_load(&l->aborted, at.fs, dir, s->base, msg);
-    return rc ? rc : plog__producers_rebuild(log, next, next, msg);
-}
-
-// Epochs from the batches' headers below `upto`: the file is missing, cannot be read, or knows only later
-// ones.
-static int rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
-{
-    struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    for (unsigned i = 0; i < l->count && l->segments[i]->base < upto; i++) {
-        struct vfs_file *file;
-        int rc = segment_open(l->segments[i], &at, 0, &file, msg);
-        if (rc)
-            return rc;
-        struct batch_scan scan;
-        batch_scan_init(&scan, file, 0, l->segments[i]->size, NULL, BATCH_SCAN_LONG_BYTES);
-        const uint8_t *b;
-        size_t len;
-        while ((rc = batch_scan_header(&scan, &b, &len)) == 0 && batch_base_offset(b) < upto) {
-            plog__note_epoch(log, b);
-            batch_scan_skip(&scan, len);
-        }
-        batch_scan_fini(&scan);
-        vfs_file_unref(file);
-        if (rc == ERR_IO)
-            return err_set(msg, rc, "cannot read %s: %s", dir, err_text(rc));
-    }
-    return 0;
-}
-
-static int load_epochs(struct partition_log *log, struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (!layout_join(path, dir, EPOCH_CACHE_NAME))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
-    char *text;
-    size_t len;
-    struct errmsg why;
-    int rc = small_file_read(log_dir_fs(log->dir), path, &text, &len, &why);
-    if (rc == 0) {
-        rc = epoch_cache_parse(&log->loaded->epochs, slice_of(text, len), &why);
-        mem_free(text);
-        // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
-        log->loaded->epochs.dirty = log->loaded->epochs.dirty || rc == ERR_CORRUPT;
-    }
-    if (rc == ERR_NOTFOUND || rc == ERR_CORRUPT)
-        return rebuild_epochs(log, INT64_MAX, msg);
-    return rc ? err_set(msg, rc, "%s", why.text) : 0;
-}
-
-int plog__write_epochs(struct partition_log *log, bool durable, struct errmsg *msg)
-{
-    struct log_loaded *l = log->loaded;
-    if (!l->epochs.dirty || !log->on_disk)
-        return 0;
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (!layout_join(path, dir, EPOCH_CACHE_NAME))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
-    struct strbuf text;
-    epoch_cache_format(&l->epochs, &text);
-    int rc = small_file_replace(log_dir_fs(log->dir), path, strbuf_slice(&text), durable, msg);
-    strbuf_fini(&text);
-    if (rc == 0) {
-        l->epochs.dirty = false;
-        l->names_changed += !durable;
-        l->epochs_written += !durable;
-    }
-    return rc;
-}
-
-// Snapshots of producer state are kept where a segment begins, and the newest one; others are strays.
-static void drop_stray_snapshots(struct partition_log *log)
-{
-    struct log_loaded *l = log->loaded;
-    for (unsigned i = l->snapshots_count; i > 0; i--) {
-        log_offset at = l->snapshots[i - 1];
-        const struct segment *s = l->count ? l->segments[plog__segment_index(log, at)] : NULL;
-        if (i < l->snapshots_count && (!s || s->base != at))
-            (void)plog__snapshot_remove(log, at);
-    }
-}
-
-int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
-                     struct plog_recovery *report, struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    struct log_files files;
-    int rc = log_files_list(log_dir_fs(log->dir), dir, &files, msg);
-    if (rc)
-        return rc;
-    log->loaded->epochs_written += !clean;
-    log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
-    log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
-    rc = add_segments(log, &files, clean, report, msg);
-    if (rc == 0 && files.has_gap_limit)
-        rc = plog__gap_limit_load(log, msg);
-    log_files_fini(&files);
-    struct log_loaded *l = log->loaded;
-    if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
-        plog__store(&log->start, l->segments[0]->base);
-    if (rc == 0)
-        rc = load_epochs(log, msg);
-    if (rc)
-        return rc;
-    if (clean) {
-        struct errmsg why;
-        rc = load_tail(log, plog__load(&log->end), &why);
-        if (rc == 0 && plog__load(&log->end) < intact_below)
-            rc = ERR_CORRUPT;
-        if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) { // was changed while nobody ran: as after a crash
-            txn_index_fini(&l->aborted);
-            rc = plog__recover(log, intact_below, report, msg);
-        } else if (rc) {
-            rc = err_set(msg, rc, "%s", why.text);
-        }
-    } else {
-        rc = plog__recover(log, intact_below, report, msg);
-    }
-    // What an unfinished truncation removed must not come back between this log's end and what is appended to
-    // it.
-    if (rc == 0 && !clean) {
-        rc = log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
-        if (rc)
-            rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
-    }
-    if (rc)
-        return rc;
-    log->size = 0;
-    for (unsigned i = 0; i < l->count; i++)
-        log->size += l->segments[i]->size;
-    log_offset end = plog__load(&log->end), start = plog__load(&log->start);
-    if (end < start) // nothing of what may be read is left
-        return plog_truncate_fully(log, start, msg);
-    if (plog__load(&log->recovery) > end || l->count == 0)
-        plog__store(&log->recovery, end);
-    if (l->count == 0)
-        plog__snapshots_drop_stale(log);
-    // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be
-    // an earlier one.
-    if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
-        rc = rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
-    if (rc)
-        return rc;
-    epoch_cache_truncate_end(&l->epochs, end);
-    epoch_cache_truncate_start(&l->epochs, start);
-    rc = plog__snapshots_remove_above(log, end, msg);
-    if (rc == 0)
-        rc = plog__gaps_end_at(log, end, msg);
-    if (rc)
-        return rc;
-    drop_stray_snapshots(log);
-    if (!clean)
-        log->changed = true;
-    if (plog__load(&log->recovery) < end)
-        l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
     return 0;
 }

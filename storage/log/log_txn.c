@@ -2,6 +2,7 @@
 // What read_committed needs to know of transactions.
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
+#include "storage/small_file.h"
 
 log_offset plog_first_unstable(struct partition_log *log, log_offset high_watermark)
 {
@@ -17,6 +18,45 @@ log_offset plog_last_stable(struct partition_log *log, log_offset high_watermark
 {
     log_offset first = plog_first_unstable(log, high_watermark);
     return first >= 0 && first < high_watermark ? first : high_watermark;
+}
+
+int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    return txn_index_load(out, log_dir_fs(log->dir), dir, log->loaded->segments[i]->base, msg);
+}
+
+int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
+                        struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    if (!layout_path(path, dir, s->base, LAYOUT_TXNINDEX, LAYOUT_PLAIN))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+    log->loaded->names_changed++;
+    uint8_t *data;
+    size_t len;
+    txn_index_encode(t, &data, &len);
+    struct vfs *fs = log_dir_fs(log->dir);
+    int rc = len ? small_file_replace(fs, path, slice_of(data, len), false, msg)
+                 : small_file_remove(fs, path, msg);
+    if (rc == 0) {
+        s->has_aborted = len > 0;
+        s->index_unsynced = true;
+    }
+    mem_free(data);
+    return rc;
+}
+
+int plog__write_aborted(struct partition_log *log, struct errmsg *msg)
+{
+    struct segment *s = plog__active(log);
+    struct txn_index *aborted = &log->loaded->aborted;
+    int rc = s && aborted->dirty ? plog__store_aborted(log, s, aborted, msg) : 0;
+    if (s && rc == 0)
+        aborted->dirty = false;
+    return rc;
 }
 
 struct aborted_search {

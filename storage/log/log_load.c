@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// Loads a log from its directory. After a clean stop it reads only the tail behind the last index entry.
+#include "core/record/batch.h"
+#include "storage/format/batch_scan.h"
+#include "storage/log/log_files.h"
+#include "storage/log/log_impl.h"
+
+static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
+                        struct plog_recovery *report, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    log->size = 0;
+    for (unsigned i = 0; i < files->sets_count; i++) {
+        const struct log_file_set *set = &files->sets[i];
+        struct vfs_stat st;
+        if (!layout_path(path, dir, set->base, LAYOUT_LOG, LAYOUT_PLAIN))
+            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+        int rc = at.fs->ops->stat(at.fs, path, &st);
+        if (rc)
+            return err_set(msg, rc, "cannot stat %s: %s", path, err_text(rc));
+        struct segment *s = segment_new(set->base);
+        s->size = s->synced = st.size;
+        s->created = st.mtime;
+        s->has_aborted = set->has[LAYOUT_TXNINDEX];
+        log->size += st.size;
+        plog__segment_add(log, s);
+        bool last = i + 1 == files->sets_count;
+        if (!clean && !last && (!set->has[LAYOUT_INDEX] || !set->has[LAYOUT_TIMEINDEX]))
+            report->indexes_rebuilt++; // and made at the look-up, or by the scan
+    }
+    if (log->loaded->count) // its name is on the disk, or will be before the log is open
+        plog__note_first(log);
+    for (unsigned i = 0; i < files->snapshots_count; i++)
+        plog__snapshots_note(log, files->snapshots[i]);
+    return 0;
+}
+
+// Checksums of the batches behind the last index entry: the log end is taken from their headers.
+static int check_tail(struct partition_log *log, struct segment *s, const struct segment_place *at,
+                      struct errmsg *msg)
+{
+    struct vfs_file *file;
+    int rc = segment_open(s, at, 0, &file, msg);
+    if (rc)
+        return rc;
+    struct batch_scan scan;
+    const uint8_t *b;
+    size_t len;
+    uint64_t from = s->index->offsets_count ? s->index->offsets[s->index->offsets_count - 1].pos : 0;
+    batch_scan_init(&scan, file, from, s->size, NULL, BATCH_SCAN_LONG_BYTES);
+    while ((rc = batch_scan_whole(&scan, &b, &len)) == 0 && (rc = batch_check_crc(b, msg)) == 0)
+        batch_scan_skip(&scan, len);
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    return rc == ERR_NOTFOUND ? 0 : rc;
+}
+
+// After a clean stop: the active segment's index from its files, the log end from its tail. `promised`: what
+// the manifest says that it is; 0: not known.
+static int load_tail(struct partition_log *log, log_offset promised, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    struct segment *s = plog__active(log);
+    if (!s) {
+        plog__store(&log->end, plog__load(&log->start));
+        return 0;
+    }
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    log_offset next;
+    int rc = plog__index(log, l->count - 1, true, msg);
+    if (rc == 0)
+        rc = segment_scan_tail(s, &at, &next, msg);
+    if (rc == 0 && promised && next != promised)
+        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, at the clean stop it ended at %lld", dir,
+                     (long long)next, (long long)promised);
+    else if (rc == 0 && !promised)
+        rc = check_tail(log, s, &at, msg);
+    if (rc)
+        return rc;
+    segment_read_first(s, &at);
+    plog__store(&log->end, next);
+    if (s->has_aborted)
+        rc = plog__load_aborted(log, l->count - 1, &l->aborted, msg);
+    return rc ? rc : plog__producers_rebuild(log, next, next, msg);
+}
+
+// Snapshots of producer state are kept where a segment begins, and the newest one; others are strays.
+static void drop_stray_snapshots(struct partition_log *log)
+{
+    struct log_loaded *l = log->loaded;
+    for (unsigned i = l->snapshots_count; i > 0; i--) {
+        log_offset at = l->snapshots[i - 1];
+        const struct segment *s = l->count ? l->segments[plog__segment_index(log, at)] : NULL;
+        if (i < l->snapshots_count && (!s || s->base != at))
+            (void)plog__snapshot_remove(log, at);
+    }
+}
+
+int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
+                     struct plog_recovery *report, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    struct log_files files;
+    int rc = log_files_list(log_dir_fs(log->dir), dir, &files, msg);
+    if (rc)
+        return rc;
+    log->loaded->epochs_written += !clean;
+    log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
+    log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
+    rc = add_segments(log, &files, clean, report, msg);
+    if (rc == 0 && files.has_gap_limit)
+        rc = plog__gap_limit_load(log, msg);
+    log_files_fini(&files);
+    struct log_loaded *l = log->loaded;
+    if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
+        plog__store(&log->start, l->segments[0]->base);
+    if (rc == 0)
+        rc = plog__load_epochs(log, msg);
+    if (rc)
+        return rc;
+    if (clean) {
+        struct errmsg why;
+        rc = load_tail(log, plog__load(&log->end), &why);
+        if (rc == 0 && plog__load(&log->end) < intact_below)
+            rc = ERR_CORRUPT;
+        if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) { // was changed while nobody ran: as after a crash
+            txn_index_fini(&l->aborted);
+            rc = plog__recover(log, intact_below, report, msg);
+        } else if (rc) {
+            rc = err_set(msg, rc, "%s", why.text);
+        }
+    } else {
+        rc = plog__recover(log, intact_below, report, msg);
+    }
+    // What an unfinished truncation removed must not come back between this log's end and what is appended to
+    // it.
+    if (rc == 0 && !clean) {
+        rc = log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
+        if (rc)
+            rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
+    }
+    if (rc)
+        return rc;
+    log->size = 0;
+    for (unsigned i = 0; i < l->count; i++)
+        log->size += l->segments[i]->size;
+    log_offset end = plog__load(&log->end), start = plog__load(&log->start);
+    if (end < start) // nothing of what may be read is left
+        return plog_truncate_fully(log, start, msg);
+    if (plog__load(&log->recovery) > end || l->count == 0)
+        plog__store(&log->recovery, end);
+    if (l->count == 0)
+        plog__snapshots_drop_stale(log);
+    // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be
+    // an earlier one.
+    if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
+        rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
+    if (rc)
+        return rc;
+    epoch_cache_truncate_end(&l->epochs, end);
+    epoch_cache_truncate_start(&l->epochs, start);
+    rc = plog__snapshots_remove_above(log, end, msg);
+    if (rc == 0)
+        rc = plog__gaps_end_at(log, end, msg);
+    if (rc)
+        return rc;
+    drop_stray_snapshots(log);
+    if (!clean)
+        log->changed = true;
+    if (plog__load(&log->recovery) < end)
+        l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
+    return 0;
+}
