@@ -9,9 +9,10 @@
 #include "core/base/slice.h"
 #include "core/base/types.h"
 
-#define METADATA_VERSION_MIN 7      // 3.3-IV3
-#define METADATA_VERSION_MAX 33     // 4.4-IV2
-#define METADATA_VERSION_DEFAULT 33 // what a cluster is formatted at
+#define METADATA_VERSION_MIN 7  // 3.3-IV3
+#define METADATA_VERSION_MAX 33 // 4.4-IV2
+// Of a new cluster: 4.3-IV0. Levels can only be raised safely, so the newest is left to the operator.
+#define METADATA_VERSION_DEFAULT 30
 
 // First level at which something exists.
 #define METADATA_VERSION_SCRAM 11                   // 3.5-IV2

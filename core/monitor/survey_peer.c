@@ -5,6 +5,7 @@
 #include "core/config/check.h"
 #include "core/metadata/release.h"
 #include "core/monitor/monitor_priv.h"
+#include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
@@ -73,26 +74,15 @@ static struct survey_peer *peer_of(struct monitor *m, broker_id id)
     return p;
 }
 
-// A controller may not know which listener is the inter-broker one. It guesses only where that sends no
-// password.
-static bool may_dial(const struct dial_security *s, const struct image_endpoint *e)
-{
-    return e->security_protocol == s->protocol &&
-           (s->listener ? text_equal_fold(e->name, s->listener) : !s->login);
-}
-
 static bool dial(struct survey_peer *p, const struct image_broker *b)
 {
-    for (int32_t i = 0; i < b->endpoints_count; i++) {
-        const struct image_endpoint *e = &b->endpoints[p->attempts++ % (unsigned)b->endpoints_count];
-        if (may_dial(p->line.opts.security, e)) {
-            char *host = slice_dup_str(e->host);
-            peer_line_dial(&p->line, host, e->port);
-            mem_free(host);
-            return true;
-        }
-    }
-    return false;
+    const struct image_endpoint *e =
+        broker_endpoint(b, p->line.opts.security, ENDPOINT_FOR_REQUESTS, &p->attempts);
+    if (!e)
+        return false;
+    p->attempts++;
+    broker_endpoint_dial(&p->line, e);
+    return true;
 }
 
 static bool ask_remote(struct survey_peer *p, const struct image_broker *b, const stats_request *request)

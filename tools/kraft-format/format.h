@@ -33,10 +33,6 @@ struct format_options {
     unsigned scram_count, features_count, overrides_count;
 };
 
-// Level of metadata.version where neither --release-version nor --feature names one: 4.3-IV0, the newest
-// whose records need nothing that this release does not serve.
-#define FORMAT_METADATA_VERSION 30
-
 void format_random(void *out, size_t len);  // of the kernel
 struct uuid format_random_uuid(void *data); // data is not used
 

@@ -178,7 +178,7 @@ static int split_feature(const char *text, struct slice *name, int16_t *level, s
     int64_t n;
     if (!equals || !config_read_long(slice_str(equals + 1), &n) || n < 0 || n > INT16_MAX) {
         return err_set(msg, ERR_INVALID, "--feature %s: write NAME=LEVEL, as metadata.version=%d", text,
-                       FORMAT_METADATA_VERSION);
+                       METADATA_VERSION_DEFAULT);
     }
     *name = slice_of(text, (size_t)(equals - text));
     *level = (int16_t)n;
@@ -213,7 +213,7 @@ static void add_level(struct record_list *out, struct arena *arena, struct slice
 // metadata.version: by --feature, else by --release-version, else the default.
 static int pick_metadata_version(const struct format_options *o, int16_t *out, struct errmsg *msg)
 {
-    *out = FORMAT_METADATA_VERSION;
+    *out = METADATA_VERSION_DEFAULT;
     if (o->release_version) {
         *out = metadata_version_parse(slice_str(o->release_version));
         if (*out == 0) {

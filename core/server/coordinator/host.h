@@ -11,6 +11,7 @@
 
 #include "core/base/hmap.h"
 #include "core/server/coordinator/coordinator.h"
+#include "core/server/partition/commit_wait.h"
 #include "core/server/partition/partition.h"
 
 struct coordinator_loop {
@@ -64,12 +65,11 @@ struct host {
 
     // Journal positions: committed <= awaited <= written.
     uint64_t committed, awaited, written;
-    log_offset log_end;       // at `written`
-    uint64_t sync_position;   // writes up to here must reach the disk (flush.messages)
-    struct partition_ack ack; // waits for `awaited`; ack.partition is NULL if nothing is awaited
-    bool syncing;             // `ack` waits for the disk, having passed the high watermark
-    struct waiter waiter;     // woken by `ack`
-    struct node_task flush;   // appends the journal once per turn
+    log_offset log_end;      // at `written`
+    uint64_t sync_position;  // writes up to here must reach the disk (flush.messages)
+    struct commit_wait wait; // for `awaited`
+    struct waiter waiter;    // woken by `wait`
+    struct node_task flush;  // appends the journal once per turn
     bool flush_posted;
     struct log_limit failures; // of log lines about failed loads
 };

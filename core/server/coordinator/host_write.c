@@ -59,52 +59,40 @@ static void release_committed(struct host *h)
     host_start_actions(h);
 }
 
-// The high watermark only advances with enough replicas, so what is below it stays committed when the ISR
-// shrinks.
-static bool is_below_high_watermark(struct host *h)
+// Returns the error of a wait that has ended.
+static int16_t check_wait(struct host *h)
 {
-    struct partition *p = h->partition;
-    mutex_lock(&p->lock);
-    bool below = p->state.epoch == h->epoch && h->ack.last_offset < p->state.high_watermark;
-    mutex_unlock(&p->lock);
-    return below;
-}
-
-// Handles the result of `ack`, which may go on to wait for the disk.
-static int16_t end_wait(struct host *h)
-{
-    if (h->ack.error == KE_NOT_ENOUGH_REPLICAS_AFTER_APPEND && is_below_high_watermark(h))
-        h->ack.error = KE_NONE;
-    if (h->ack.error == KE_NONE && !h->syncing && h->sync_position > h->committed) {
-        h->syncing = true;
-        if (partition_await_flush(h->partition, &h->ack))
-            return KE_NONE;
-    }
-    h->ack.partition = NULL;
-    if (h->ack.error == KE_NONE)
+    if (h->wait.active)
+        return KE_NONE;
+    int16_t error = h->wait.ack.error;
+    if (error == KE_NONE)
         release_committed(h);
-    return h->ack.error;
+    return error;
 }
 
 static int16_t start_wait(struct host *h)
 {
-    if (h->ack.partition || h->committed == h->written)
+    if (h->wait.active || h->committed == h->written)
         return KE_NONE;
     h->awaited = h->written;
-    h->syncing = false;
-    h->ack = (struct partition_ack){
-        .waiter = &h->waiter, .partition = h->partition, .last_offset = h->log_end - 1, .epoch = h->epoch};
-    if (partition_await_ack(h->partition, &h->ack))
-        return KE_NONE;
-    return end_wait(h);
+    h->wait = (struct commit_wait){.ack = {.waiter = &h->waiter,
+                                           .partition = h->partition,
+                                           .last_offset = h->log_end - 1,
+                                           .epoch = h->epoch},
+                                   .replicate = true,
+                                   .flush = h->sync_position > h->committed,
+                                   .accept_small_isr = true};
+    commit_wait_start(&h->wait);
+    return check_wait(h);
 }
 
 static void wake_cb(struct waiter *w)
 {
     struct host *h = LIST_ENTRY(w, struct host, waiter);
-    if (!h->ack.partition || !partition_ack_is_done(h->partition, &h->ack))
+    if (!h->wait.active)
         return;
-    int16_t error = end_wait(h);
+    commit_wait_poll(&h->wait);
+    int16_t error = check_wait(h);
     if (error == KE_NONE)
         error = start_wait(h);
     if (error != KE_NONE)
@@ -113,9 +101,7 @@ static void wake_cb(struct waiter *w)
 
 void host_cancel_wait(struct host *h)
 {
-    if (h->ack.partition)
-        partition_forget_ack(h->partition, &h->ack);
-    h->ack.partition = NULL;
+    commit_wait_cancel(&h->wait);
 }
 
 // ---- appending

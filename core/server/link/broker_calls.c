@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
+#include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
@@ -97,16 +98,12 @@ static void send_request(struct lane *lane)
 
 static void dial(struct lane *lane, const struct image_broker *broker)
 {
-    const char *listener = lane->peer->owner->home->broker->config->inter_broker_listener;
-    for (int32_t i = 0; i < broker->endpoints_count; i++) {
-        if (slice_equal_str(broker->endpoints[i].name, listener)) {
-            char *host = slice_dup_str(broker->endpoints[i].host);
-            peer_line_dial(&lane->line, host, broker->endpoints[i].port);
-            mem_free(host);
-            return;
-        }
-    }
-    fail_queued(lane->peer);
+    const struct image_endpoint *e =
+        broker_endpoint(broker, lane->line.opts.security, ENDPOINT_FOR_REQUESTS, NULL);
+    if (e)
+        broker_endpoint_dial(&lane->line, e);
+    else
+        fail_queued(lane->peer);
 }
 
 // Drops the connections to a broker that is fenced or has restarted. NULL: it cannot be called.

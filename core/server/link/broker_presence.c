@@ -2,8 +2,6 @@
 // The idle connections that detect dead brokers.
 #include "core/server/link/broker_presence.h"
 
-#include <strings.h>
-
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
@@ -12,6 +10,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
+#include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
@@ -45,43 +44,16 @@ static void enter(struct watched *b, enum presence_state state)
     opts->changed(opts->data, &b->presence);
 }
 
-// A probe uses the node's credentials only on the inter-broker listener. A controller that does not know
-// which one that is tries those with its own protocol, but never risks sending a password in clear to another
-// one.
-static bool can_probe(const struct dial_security *s, const struct image_broker *b,
-                      const struct image_endpoint *e)
-{
-    if (e->security_protocol == SECURITY_PLAINTEXT)
-        return true;
-    if (!s || s->protocol != e->security_protocol)
-        return false;
-    if (!s->listener)
-        return s->tls || b->endpoints_count == 1;
-    return strlen(s->listener) == e->name.len &&
-           strncasecmp(s->listener, (const char *)e->name.data, e->name.len) == 0;
-}
-
-static const struct image_endpoint *next_endpoint(struct watched *b)
-{
-    const struct image_broker *broker = image_broker(b->owner->image, b->presence.id);
-    for (int32_t i = 0; i < broker->endpoints_count; i++, b->endpoint++) {
-        const struct image_endpoint *e = &broker->endpoints[b->endpoint % (uint32_t)broker->endpoints_count];
-        if (can_probe(b->owner->opts.security, broker, e))
-            return e;
-    }
-    return NULL;
-}
-
 static void dial_cb(struct node_timer *t)
 {
     struct watched *b = LIST_ENTRY(t, struct watched, timer);
-    const struct image_endpoint *e = next_endpoint(b);
+    const struct image_endpoint *e =
+        broker_endpoint(image_broker(b->owner->image, b->presence.id), b->owner->opts.security,
+                        ENDPOINT_FOR_PROBE, &b->endpoint);
     if (!e)
         return; // stays UNKNOWN, so the session timeout applies
     b->line.opts.security = e->security_protocol == SECURITY_PLAINTEXT ? NULL : b->owner->opts.security;
-    char *host = slice_dup_str(e->host);
-    peer_line_dial(&b->line, host, e->port);
-    mem_free(host);
+    broker_endpoint_dial(&b->line, e);
 }
 
 static void line_lost(struct peer_line *l, int err, bool was_ready)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'broker_calls.c',
+  'broker_endpoint.c',
   'broker_presence.c',
   'outbound.c',
   'peer_line.c',

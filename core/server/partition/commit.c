@@ -19,44 +19,40 @@ static void note_new_leader(struct commit_part *part)
     mutex_unlock(&p->lock);
 }
 
-static void start_wait(struct commit *c, struct commit_part *part,
-                       bool (*await)(struct partition *p, struct partition_ack *ack))
+static void start_wait(struct commit *c, struct commit_part *part)
 {
-    part->ack = (struct partition_ack){.waiter = &c->waiter,
-                                       .partition = part->partition,
-                                       .last_offset = part->entry.last_offset,
-                                       .epoch = part->entry.epoch};
-    if (await(part->partition, &part->ack)) {
+    part->wait = (struct commit_wait){.ack = {.waiter = &c->waiter,
+                                              .partition = part->partition,
+                                              .last_offset = part->entry.last_offset,
+                                              .epoch = part->entry.epoch},
+                                      .replicate = c->acks == -1 && !part->entry.acked,
+                                      .flush = c->acks != 0 && part->entry.flush_due};
+    commit_wait_start(&part->wait);
+    if (part->wait.active) {
         c->waiting++;
     } else {
-        part->ack.partition = NULL;
-        part->error = part->ack.error;
+        part->error = part->wait.ack.error;
     }
 }
 
-static void end_wait(struct commit *c, struct commit_part *part)
+// Polls or cancels the parts that wait, and takes the results of those that end.
+static void step_waits(struct commit *c, void (*step)(struct commit_wait *w))
 {
-    part->error = part->ack.error == PARTITION_ACK_PENDING ? KE_REQUEST_TIMED_OUT : part->ack.error;
-    part->ack.partition = NULL;
-    c->waiting--;
-}
-
-static bool needs_flush(const struct commit_part *part)
-{
-    return part->entry.flush_due && part->error == KE_NONE;
-}
-
-// Starts the next step if the current one is complete, or finishes.
-static void advance(struct commit *c)
-{
-    if (c->waiting == 0 && c->flush_pending) {
-        c->flush_pending = false;
-        for (struct commit_part *part = c->first; part != NULL; part = part->next) {
-            if (needs_flush(part)) {
-                start_wait(c, part, partition_await_flush);
-            }
+    for (struct commit_part *part = c->first; part != NULL; part = part->next) {
+        if (!part->wait.active) {
+            continue;
+        }
+        step(&part->wait);
+        if (!part->wait.active) {
+            part->error = part->wait.ack.error;
+            c->waiting--;
         }
     }
+}
+
+// Finishes unless a part still waits.
+static void advance(struct commit *c)
+{
     if (c->waiting > 0) {
         if (!node_timer_running(&c->timer)) {
             node_timer_start(loop_of(c), &c->timer, c->timeout_ms > 0 ? (uint64_t)c->timeout_ms : 0);
@@ -79,16 +75,7 @@ static void advance(struct commit *c)
 
 static void give_up(struct commit *c)
 {
-    for (struct commit_part *part = c->first; part != NULL; part = part->next) {
-        if (part->ack.partition != NULL) {
-            partition_forget_ack(part->partition, &part->ack);
-            end_wait(c, part);
-        }
-        if (c->flush_pending && needs_flush(part)) {
-            part->error = KE_REQUEST_TIMED_OUT; // replicated, but not known to be on disk
-        }
-    }
-    c->flush_pending = false;
+    step_waits(c, commit_wait_cancel);
     advance(c);
 }
 
@@ -100,11 +87,7 @@ static void timeout_cb(struct node_timer *t)
 static void wake_cb(struct waiter *w)
 {
     struct commit *c = LIST_ENTRY(w, struct commit, waiter);
-    for (struct commit_part *part = c->first; part != NULL; part = part->next) {
-        if (part->ack.partition != NULL && partition_ack_is_done(part->partition, &part->ack)) {
-            end_wait(c, part);
-        }
-    }
+    step_waits(c, commit_wait_poll);
     advance(c);
 }
 
@@ -115,9 +98,8 @@ static void written_cb(struct append_op *op)
         chunk_unref(part->entry.rewritten);
         part->entry.rewritten = NULL;
         part->error = part->entry.error;
-        c->flush_pending |= c->acks != 0 && needs_flush(part);
-        if (c->acks == -1 && part->error == KE_NONE && !part->entry.acked) {
-            start_wait(c, part, partition_await_ack);
+        if (part->error == KE_NONE) {
+            start_wait(c, part);
         }
     }
     if (c->appended != NULL) {
@@ -146,7 +128,7 @@ void commit_add(struct commit *c, struct commit_part *part, struct partition *p)
 {
     part->entry.acks = c->acks;
     part->partition = partition_ref(p);
-    part->ack.partition = NULL;
+    part->wait.active = false;
     part->next = NULL;
     *(c->last != NULL ? &c->last->next : &c->first) = part;
     c->last = part;

@@ -12,6 +12,7 @@
 #ifndef KRAFT_SERVER_COMMIT_H
 #define KRAFT_SERVER_COMMIT_H
 
+#include "core/server/partition/commit_wait.h"
 #include "core/server/partition/data_plane.h"
 
 // One batch. The caller zeroes it and sets entry.batch and entry.size; the bytes must stay valid until they
@@ -22,7 +23,7 @@ struct commit_part {
     int16_t error;               // final result, an enum kafka_error; valid in `done`
     struct commit_part *next;    // private: next part of the commit
     struct partition *partition; // private: one reference
-    struct partition_ack ack;    // private: ack.partition is set while the part waits
+    struct commit_wait wait;     // private
 };
 
 struct commit;
@@ -39,7 +40,6 @@ struct commit {
     int32_t timeout_ms;               // counted from the write
     int16_t acks;                     // 0, 1 or -1, as in Produce
     bool written;                     // the write was tried
-    bool flush_pending;               // some parts still have to wait for the disk
     bool canceled;                    // do not wait
 };
 
@@ -52,7 +52,7 @@ void commit_submit(struct commit *c);
 // From `appended`: whether `done` may come in a later turn.
 static inline bool commit_will_wait(const struct commit *c)
 {
-    return c->waiting > 0 || c->flush_pending;
+    return c->waiting > 0;
 }
 // Stops waiting: unfinished parts get REQUEST_TIMED_OUT. `done` is still called, possibly inside this call.
 void commit_cancel(struct commit *c);

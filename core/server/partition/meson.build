@@ -3,6 +3,7 @@ server_sources += files(
   'broker.c',
   'cleaner.c',
   'commit.c',
+  'commit_wait.c',
   'data_plane.c',
   'disk_stats.c',
   'fetch_session.c',

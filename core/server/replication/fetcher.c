@@ -8,6 +8,7 @@
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
+#include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 
 #define CONNECT_TIMEOUT_MS 5000 // a new attempt finds a repaired network sooner than TCP's retransmissions
@@ -70,7 +71,8 @@ void fetcher_advance(struct fetcher *f)
     if (f->line.state == PEER_LINE_CLOSED && f->host)
         peer_line_dial(&f->line, f->host, f->port);
     else if (f->line.state == PEER_LINE_CLOSED)
-        fetcher__back_off(f, "it does not advertise the listener named by inter.broker.listener.name");
+        fetcher__back_off(f, "it does not advertise the listener named by inter.broker.listener.name, or "
+                             "with another security protocol");
     else if (f->line.state != PEER_LINE_READY)
         return;
     else if (!f->pending.active && asks)
@@ -141,13 +143,10 @@ void fetcher_locate(struct fetcher *f, const struct image *image)
     f->failures = 0;
     f->leader_registration = leader->epoch;
     mem_free(f->host);
-    f->host = NULL;
-    for (int32_t i = 0; i < leader->endpoints_count && !f->host; i++) {
-        if (slice_equal_str(leader->endpoints[i].name, f->broker->config->inter_broker_listener)) {
-            f->host = slice_dup_str(leader->endpoints[i].host);
-            f->port = leader->endpoints[i].port;
-        }
-    }
+    const struct image_endpoint *e =
+        broker_endpoint(leader, f->line.opts.security, ENDPOINT_FOR_REQUESTS, NULL);
+    f->host = e ? slice_dup_str(e->host) : NULL;
+    f->port = e ? e->port : 0;
 }
 
 struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)

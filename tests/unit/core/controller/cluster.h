@@ -89,7 +89,10 @@ static inline void cluster_init(struct cluster *k)
                                .kraft_version = 1,
                                .random = {cluster_random, k},
                                .arena = &k->arena};
-    controller_activate(cluster_op(k), NULL, 0, &k->records);
+    struct metadata_record newest = {.type = METADATA_FEATURE_LEVEL,
+                                     .body.feature_level = {.name = SLICE_LIT(FEATURE_METADATA_VERSION),
+                                                            .feature_level = METADATA_VERSION_MAX}};
+    controller_activate(cluster_op(k), &newest, 1, &k->records);
     cluster_commit(k);
 }
 

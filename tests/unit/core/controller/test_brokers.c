@@ -32,7 +32,7 @@ static int stop(void **state)
 static void an_empty_cluster_gets_its_metadata_version_first(void **state)
 {
     struct cluster *k = *state;
-    assert_int_equal(image_metadata_version(k->img), METADATA_VERSION_DEFAULT);
+    assert_int_equal(image_metadata_version(k->img), METADATA_VERSION_MAX);
     controller_activate(cluster_op(k), NULL, 0, &k->records);
     assert_int_equal(k->records.count, 0);
 }

@@ -13,6 +13,8 @@ test('server_partition_threads', executable('test_server_partition_threads', 'te
     dependencies: [server_dep, world_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])
 test('server_broker_hostile', executable('test_server_broker_hostile', 'test_broker_hostile.c', 'broker_fixture.c',
     dependencies: [server_dep, world_dep, vectors_dep, cmocka_dep]), suite: 'quick')
+test('server_broker_endpoint', executable('test_server_broker_endpoint', 'test_broker_endpoint.c',
+    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_address', executable('test_server_address', 'test_address.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
 test('server_throttle', executable('test_server_throttle', 'test_throttle.c',
