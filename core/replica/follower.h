@@ -45,7 +45,16 @@ struct follower_action {
     log_offset log_start;      // the leader's
     log_offset offset;         // RESTART: the new log start. TRUNCATE: where `epoch` or the leader's log ends
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
+    const char *start_over; // RESTART: why a log that the leader's start has not passed is given up; or NULL
 };
+
+// The action that makes a follower copy the whole log again from `leader_start`. It leaves the ISR and keeps
+// its old segments in cutoff files. `reason` is a string constant for the log.
+static inline struct follower_action follower_start_over(log_offset leader_start, const char *reason)
+{
+    return (struct follower_action){
+        .step = FOLLOWER_RESTART, .offset = leader_start, .epoch = -1, .start_over = reason};
+}
 
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
 struct follower_action follower_on_fetch(const struct follower_position *at,

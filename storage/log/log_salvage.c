@@ -58,24 +58,25 @@ static int free_name(const struct salvage_args *a, const char *stem, char *name,
     return ERR_EXISTS;
 }
 
-static int copy_range(const struct salvage_args *a, struct vfs_file *from, const char *to, bool *zeros)
+int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,
+                     bool *zeros)
 {
-    struct vfs *fs = a->at->fs;
+    struct vfs *fs = from->fs;
     struct vfs_file *out;
     int rc = fs->ops->open(fs, to, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &out, NULL);
     if (rc)
         return rc;
     uint8_t *buf = mem_alloc(COPY_BYTES);
     *zeros = true;
-    for (uint64_t pos = a->pos; pos < a->size && rc == 0;) {
-        size_t want = a->size - pos < COPY_BYTES ? (size_t)(a->size - pos) : COPY_BYTES, got = 0;
+    for (uint64_t pos = begin; pos < end && rc == 0;) {
+        size_t want = end - pos < COPY_BYTES ? (size_t)(end - pos) : COPY_BYTES, got = 0;
         rc = fs->ops->pread(from, buf, want, pos, &got);
         if (rc || got == 0)
             break;
         for (size_t i = 0; i < got && *zeros; i++)
             *zeros = buf[i] == 0;
         struct iovec iov = {buf, got};
-        rc = fs->ops->pwritev(out, &iov, 1, pos - a->pos);
+        rc = fs->ops->pwritev(out, &iov, 1, pos - begin);
         pos += got;
     }
     if (rc == 0)
@@ -85,7 +86,7 @@ static int copy_range(const struct salvage_args *a, struct vfs_file *from, const
     if (rc || *zeros)
         (void)fs->ops->unlink(fs, to);
     if (rc == 0)
-        rc = fs->ops->sync_dir(fs, a->at->dir);
+        rc = fs->ops->sync_dir(fs, dir);
     return rc;
 }
 
@@ -106,9 +107,9 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
         out->batches = count_batches(file, a->pos, a->size, a->next);
         rc = free_name(a, stem, out->name, sizeof(out->name), kept);
         if (rc == 0)
-            rc = copy_range(a, file, kept, &zeros);
+            rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(a->dir))
-            rc = copy_range(a, file, kept, &zeros);
+            rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
         if (zeros)
             out->name[0] = 0;
     }

@@ -22,6 +22,10 @@ struct salvage {
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };
 
+// Copies bytes [begin, end) durably to the new file `to` in `dir`. No file is left after an error, or if they
+// are all zeros.
+int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,
+                     bool *zeros);
 // Copies bytes [pos, size) of the segment to NEXT.cutoff, then cuts the file there. Nothing is cut before the
 // copy is on disk.
 int log_salvage_tail(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);

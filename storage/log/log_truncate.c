@@ -4,18 +4,24 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_keep.h"
 
-// Takes the last segment out and unlinks its files.
-static int drop_last(struct partition_log *log, const struct segment_place *at, struct errmsg *msg)
+// Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
+static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
+                     log_offset *end, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     struct segment *s = l->segments[l->count - 1];
     log_offset base = s->base;
+    int rc = keep ? plog__keep_segment(keep, s, *end, msg) : 0;
+    if (rc)
+        return rc;
+    *end = base;
     l->count--;
     log->size -= s->size;
     segment_free(s, at->files);
     l->names_changed++;
-    int rc = segment_remove_files(base, at, LAYOUT_PLAIN, false);
+    rc = segment_remove_files(base, at, LAYOUT_PLAIN, false);
     return rc ? err_set(msg, rc, "cannot remove segment %lld of %s: %s", (long long)base, at->dir,
                         err_text(rc))
               : 0;
@@ -99,7 +105,7 @@ static int load_aborted(struct partition_log *log, struct segment *s, const stru
     return txn_index_load(&log->loaded->aborted, at->fs, at->dir, s->base, msg);
 }
 
-int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *msg)
+static int cut_back(struct partition_log *log, log_offset offset, struct plog_keep *keep, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     char dir[LAYOUT_PATH_BYTES];
@@ -109,8 +115,11 @@ int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *
     l->generation++;
     plog__hints_clear(log);
     int rc = 0;
-    while (rc == 0 && l->count > 1 && l->segments[l->count - 1]->base > offset) {
-        rc = drop_last(log, &at, msg);
+    log_offset last_end = plog__load(&log->end);
+    log_offset dropped_from =
+        keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
+    while (rc == 0 && l->count > 1 && l->segments[l->count - 1]->base >= dropped_from) {
+        rc = drop_last(log, &at, keep, &last_end, msg);
         closed = true;
     }
     if (rc == 0 && closed) { // removed names must not come back after a crash behind what is written next
@@ -137,7 +146,23 @@ int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *
     return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
 }
 
+int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    return cut_back(log, offset, NULL, msg);
+}
+
 int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    return plog__truncate_to(log, offset, NULL, msg);
+}
+
+int plog_truncate_fully(struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    return plog__truncate_fully(log, offset, NULL, msg);
+}
+
+int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+                      struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     if (rc || offset >= plog__load(&log->end))
@@ -147,19 +172,20 @@ int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg
     struct log_loaded *l = log->loaded;
     log_offset start = plog__load(&log->start);
     if (l->count == 0 || offset <= start)
-        return plog_truncate_fully(log, offset, msg);
+        return plog__truncate_fully(log, offset, keep, msg);
     l->compaction_canceled = true;
-    rc = plog__cut_back(log, offset, msg);
+    rc = cut_back(log, offset, keep, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, plog__load(&log->end), msg);
     if (rc == ERR_RANGE)
-        return plog_truncate_fully(log, start, msg);
+        return plog__truncate_fully(log, start, keep, msg);
     if (rc == ERR_NOSPACE || rc == ERR_BUSY)
         rc = ERR_IO; // half done, it cannot go on from here
     return rc ? plog__failed(log, rc, msg, "cannot truncate") : 0;
 }
 
-int plog_truncate_fully(struct partition_log *log, log_offset offset, struct errmsg *msg)
+int plog__truncate_fully(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+                         struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     if (rc)
@@ -174,8 +200,9 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
     l->compaction_canceled = true;
     bool had = l->count > 0;
     time_ms created = had ? plog__active(log)->created : 0;
+    log_offset last_end = plog__load(&log->end);
     while (rc == 0 && l->count > 0) // newest first: what a crash leaves is a beginning of the old log
-        rc = drop_last(log, &at, msg);
+        rc = drop_last(log, &at, keep, &last_end, msg);
     plog__snapshots_drop_stale(log);
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, -1, msg);

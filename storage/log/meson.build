@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 storage_sources += files(
+  'cutoff.c',
   'log_append.c',
+  'log_aside.c',
   'log_config.c',
   'log_dir.c',
   'log_dir_checkpoint.c',
@@ -11,6 +13,7 @@ storage_sources += files(
   'log_flush.c',
   'log_future.c',
   'log_gaps.c',
+  'log_keep.c',
   'log_load.c',
   'log_open.c',
   'log_producers.c',

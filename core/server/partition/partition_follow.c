@@ -4,8 +4,10 @@
 #include "core/server/partition/partition_follow.h"
 
 #include "core/server/partition/log_move.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
+#include "storage/log/log_keep.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)
@@ -59,8 +61,9 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
-    if (s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark))
-        p->lost_end = 0;
+    bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
+    if (p->lost_end > 0 && caught_up && a->step == FOLLOWER_APPEND)
+        partition_clear_loss_locked(p);
     traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);
     p->follower_lag = a->high_watermark > s->log_end ? a->high_watermark - s->log_end : 0;
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
@@ -91,22 +94,89 @@ static void log_truncation(const struct partition *p)
               (long long)s->high_watermark);
 }
 
-static int truncate_log(struct partition *p, const struct follower_position *at,
-                        const struct follower_action *a, struct wake_list *wl, struct errmsg *why)
+// Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
+// of the ISR proves that the leader has every committed record.
+static bool must_keep(const struct partition_state *s, const struct follower_action *a, log_offset offset,
+                      enum aside_reason *reason)
 {
-    int err;
     if (a->step == FOLLOWER_RESTART) {
-        err = plog_truncate_fully(p->log, a->offset, why);
-    } else {
+        *reason = ASIDE_REPLACED;
+        return a->start_over != NULL;
+    }
+    bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
+    *reason = committed ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
+    return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
+}
+
+static void log_kept(const struct partition *p, const struct follower_action *a, const struct plog_keep *keep)
+{
+    if (p->manager == NULL)
+        return;
+    struct log_sink *log = p->manager->broker->log;
+    if (a->start_over != NULL)
+        log_warn(log, "replica", "copying the log again from the leader's log start",
+                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
+                 p->index, (long long)p->state.log_start, (long long)p->state.log_end, (long long)a->offset,
+                 a->start_over);
+    if (keep->kept_bytes > 0)
+        log_write(log, keep->reason == ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
+                  "kept the removed records in cutoff files",
+                  "log=%s-%d offset=%lld bytes=%llu reason=%s dir=%s", plog_topic(p->log), p->index,
+                  (long long)keep->offset, (unsigned long long)keep->kept_bytes,
+                  aside_reason_name(keep->reason), keep->path);
+    if (keep->dropped_bytes > 0)
+        log_error(log, "replica", "dropped records that were to be kept, because the disk is full",
+                  "log=%s-%d bytes=%llu", plog_topic(p->log), p->index,
+                  (unsigned long long)keep->dropped_bytes);
+}
+
+// Releases the partition's lock while it copies and syncs. ERR_AGAIN: the replica has changed meanwhile.
+static int cut_and_keep(struct partition *p, const struct follower_position *at,
+                        const struct follower_action *a, struct plog_keep *keep, struct errmsg *why)
+{
+    int err = plog_keep_begin(p->log, keep, why);
+    mutex_unlock(&p->lock);
+    if (err == 0)
+        err = plog_keep_run(keep, why);
+    mutex_lock(&p->lock);
+    if (err == 0 && check(p, at, why) != FOLLOW_READY)
+        err = err_set(why, ERR_AGAIN, "the replica changed while its log was being set aside");
+    if (err == 0 && a->start_over != NULL)
+        partition_report_loss_locked(p, p->state.log_end);
+    if (err == 0)
+        err = plog_keep_cut(p->log, keep, why);
+    log_kept(p, a, keep);
+    plog_keep_fini(keep);
+    return err;
+}
+
+static int truncate_log(struct partition *p, const struct follower_position *at,
+                        const struct follower_action *a, time_ms now, struct wake_list *wl,
+                        struct errmsg *why)
+{
+    struct plog_keep keep = {.now = now, .offset = a->offset, .restart = a->step == FOLLOWER_RESTART};
+    if (!keep.restart) {
         leader_epoch found;
         log_offset own_end;
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
-        err = plog_truncate_to(p->log, follower_truncation_offset(at, a, own_end), why);
-        plog_drop_empty_epochs(p->log);
+        keep.offset = follower_truncation_offset(at, a, own_end);
     }
-    log_truncation(p);
-    if (p->move != NULL && plog_end_offset(p->log) < p->move->truncated_to)
-        p->move->truncated_to = plog_end_offset(p->log);
+    int err;
+    if (must_keep(&p->state, a, keep.offset, &keep.reason))
+        err = cut_and_keep(p, at, a, &keep, why);
+    else if (keep.restart)
+        err = plog_truncate_fully(p->log, keep.offset, why);
+    else
+        err = plog_truncate_to(p->log, keep.offset, why);
+    if (p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
+        return err;
+    if (!keep.restart)
+        plog_drop_empty_epochs(p->log);
+    if (a->start_over == NULL)
+        log_truncation(p);
+    log_offset copy_end = a->start_over != NULL ? 0 : plog_end_offset(p->log);
+    if (p->move != NULL && copy_end < p->move->truncated_to)
+        p->move->truncated_to = copy_end;
     partition_state_truncated(&p->state, plog_end_offset(p->log));
     (void)partition_state_log_start(&p->state, plog_start_offset(p->log));
     partition_high_watermark_moved_locked(p, 0, wl);
@@ -126,7 +196,7 @@ static enum follow_result carry_out(struct partition *p, struct follower_positio
 {
     if (p->state.log_end != at->log_end)
         return read_position(p, at);
-    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(p, at, a, wl, why);
+    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(p, at, a, now, wl, why);
     if (err == 0 && a->step != FOLLOWER_TRUNCATE)
         err = append(p, a, now, wl, why);
     return err == 0 ? read_position(p, at) : FOLLOW_FAILED;

@@ -2,6 +2,7 @@
 storage_fixture_lib = static_library('storage_fixture', files('compaction_fixture.c', 'fixture.c', 'model.c'),
   include_directories: root_inc, dependencies: [faulty_disk_dep, cmocka_dep])
 foreach t : [
+    'aside',
     'compaction',
     'compaction_pairs',
     'epoch_cache',

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parses and formats the names of cutoff files.
+#include "storage/log/cutoff.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "storage/format/text_scan.h"
+
+#define OFFSET_DIGITS 20
+
+const char *aside_reason_name(enum aside_reason reason)
+{
+    static const char *const names[ASIDE_REASONS] = {
+        [ASIDE_REPLACED] = "replaced",   [ASIDE_UNCONFIRMED] = "unconfirmed",
+        [ASIDE_COMMITTED] = "committed", [ASIDE_RECOVERY] = "recovery",
+        [ASIDE_STRAY] = "stray",
+    };
+    return names[reason];
+}
+
+static bool take_text(const char **at, const char *text)
+{
+    size_t len = strlen(text);
+    if (strncmp(*at, text, len) != 0)
+        return false;
+    *at += len;
+    return true;
+}
+
+static bool take_number(const char **at, int64_t *out)
+{
+    struct slice digits = slice_of(*at, strspn(*at, "0123456789"));
+    *at += digits.len;
+    return text_number(digits, out);
+}
+
+static bool is_recovery_suffix(const char *at)
+{
+    int64_t copy;
+    (void)take_text(&at, "log.");
+    return take_text(&at, "cutoff") && (!take_text(&at, ".") || take_number(&at, &copy)) && *at == '\0';
+}
+
+bool cutoff_name_parse(const char *text, struct cutoff_name *out)
+{
+    const char *at = text;
+    *out = (struct cutoff_name){.reason = ASIDE_RECOVERY, .time = -1};
+    if (strlen(text) >= CUTOFF_NAME_BYTES || !take_number(&at, &out->offset) || at - text != OFFSET_DIGITS ||
+        !take_text(&at, "."))
+        return false;
+    for (enum aside_reason reason = 0; aside_reason_is_evictable(reason); reason++) {
+        if (take_text(&at, aside_reason_name(reason))) {
+            out->reason = reason;
+            return take_text(&at, "-") && take_number(&at, &out->time) && strcmp(at, ".cutoff") == 0;
+        }
+    }
+    return is_recovery_suffix(at);
+}
+
+void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES])
+{
+    (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.%s-%lld.cutoff", (long long)name->offset,
+                   aside_reason_name(name->reason), (long long)name->time);
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists, removes and evicts what is set aside in a log directory.
+#include "storage/log/log_aside.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/base/mem.h"
+#include "storage/log/log_impl.h"
+
+struct scan {
+    struct log_dir *dir;     // being listed
+    struct aside_list *list; // so far
+    const char *folder;      // the partition directory being listed
+    struct aside_item stray; // sums of that directory, if it is a stray
+};
+
+static void add(struct aside_list *list, struct aside_item item, const char *name)
+{
+    if (list->count == list->cap) {
+        list->cap = list->cap ? list->cap * 2 : 16;
+        list->items = mem_realloc(list->items, list->cap * sizeof *list->items);
+    }
+    item.name = mem_strdup(name);
+    list->items[list->count++] = item;
+}
+
+// False: the file has just been removed.
+static bool stat_file(const struct scan *s, const char *file, char name[LAYOUT_PATH_BYTES],
+                      struct vfs_stat *st)
+{
+    char path[LAYOUT_PATH_BYTES];
+    return layout_join(name, s->folder, file) && layout_join(path, s->dir->path, name) &&
+           s->dir->fs->ops->stat(s->dir->fs, path, st) == 0;
+}
+
+static int note_cutoff(void *data, const char *file, bool is_dir)
+{
+    struct scan *s = data;
+    struct cutoff_name parsed;
+    struct vfs_stat st;
+    char name[LAYOUT_PATH_BYTES];
+    if (is_dir || !cutoff_name_parse(file, &parsed) || !stat_file(s, file, name, &st))
+        return 0;
+    time_ms time = parsed.time >= 0 ? parsed.time : st.mtime;
+    add(s->list,
+        (struct aside_item){.reason = parsed.reason, .offset = parsed.offset, .time = time, .bytes = st.size},
+        name);
+    return 0;
+}
+
+static int note_stray_file(void *data, const char *file, bool is_dir)
+{
+    struct scan *s = data;
+    struct vfs_stat st;
+    char name[LAYOUT_PATH_BYTES];
+    if (is_dir || !stat_file(s, file, name, &st))
+        return 0;
+    s->stray.bytes += st.size;
+    s->stray.time = st.mtime > s->stray.time ? st.mtime : s->stray.time;
+    return 0;
+}
+
+static int note_folder(void *data, const char *name, bool is_dir)
+{
+    struct scan *s = data;
+    char topic[250], path[LAYOUT_PATH_BYTES];
+    partition_id partition;
+    enum log_dir_kind kind;
+    if (!is_dir || !log_dir_parse_name(name, topic, &partition, &kind) ||
+        (kind != LOG_DIR_PARTITION && kind != LOG_DIR_STRAY) || !layout_join(path, s->dir->path, name))
+        return 0;
+    s->folder = name;
+    s->stray = (struct aside_item){.reason = ASIDE_STRAY, .offset = -1, .time = -1};
+    int rc =
+        s->dir->fs->ops->list(s->dir->fs, path, kind == LOG_DIR_STRAY ? note_stray_file : note_cutoff, s);
+    if (rc == 0 && kind == LOG_DIR_STRAY)
+        add(s->list, s->stray, name);
+    return rc == ERR_NOTFOUND ? 0 : rc;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct aside_item *)a)->name, ((const struct aside_item *)b)->name);
+}
+
+int log_aside_list(struct log_dir *d, struct aside_list *out, struct errmsg *msg)
+{
+    *out = (struct aside_list){0};
+    if (log_dir_is_offline(d))
+        return err_set(msg, ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
+    struct scan s = {.dir = d, .list = out};
+    int rc = d->fs->ops->list(d->fs, d->path, note_folder, &s);
+    if (out->count > 0)
+        qsort(out->items, out->count, sizeof *out->items, compare_names);
+    return rc ? err_set(msg, rc, "cannot list %s: %s", d->path, err_text(rc)) : 0;
+}
+
+void aside_list_fini(struct aside_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        mem_free(list->items[i].name);
+    mem_free(list->items);
+    *list = (struct aside_list){0};
+}
+
+struct aside_item *aside_list_find(const struct aside_list *list, struct slice name)
+{
+    char text[LAYOUT_PATH_BYTES];
+    if (list->count == 0 || name.len == 0 || name.len >= sizeof text || memchr(name.data, '\0', name.len))
+        return NULL;
+    (void)snprintf(text, sizeof text, SLICE_FMT, SLICE_ARG(name));
+    return bsearch(&(struct aside_item){.name = text}, list->items, list->count, sizeof *list->items,
+                   compare_names);
+}
+
+int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, item->name, path);
+    int rc =
+        item->reason == ASIDE_STRAY ? log_dir__remove(d, item->name, NULL) : d->fs->ops->unlink(d->fs, path);
+    item->removed = item->removed || rc == 0;
+    return rc ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
+}
+
+static int compare_eviction_order(const void *a, const void *b)
+{
+    const struct aside_item *x = *(struct aside_item *const *)a, *y = *(struct aside_item *const *)b;
+    if (x->reason != y->reason)
+        return x->reason < y->reason ? -1 : 1;
+    if (x->time != y->time)
+        return x->time < y->time ? -1 : 1;
+    return compare_names(x, y);
+}
+
+static bool may_evict(const struct aside_item *item, enum aside_reason last)
+{
+    return !item->removed && aside_reason_is_evictable(item->reason) && item->reason <= last;
+}
+
+uint64_t log_aside_evict(struct log_dir *d, struct aside_list *list, uint64_t bytes, enum aside_reason last)
+{
+    if (list->count == 0)
+        return 0;
+    struct aside_item **order = mem_calloc(list->count, sizeof(struct aside_item *));
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (may_evict(&list->items[i], last))
+            order[count++] = &list->items[i];
+    qsort(order, count, sizeof(struct aside_item *), compare_eviction_order);
+    uint64_t freed = 0;
+    for (size_t i = 0; i < count && freed < bytes; i++)
+        if (log_aside_remove(d, order[i], NULL) == 0)
+            freed += order[i]->bytes;
+    mem_free(order);
+    return freed;
+}
+
+uint64_t log_aside_shortage(struct log_dir *d, uint64_t bytes)
+{
+    uint64_t available, total, needed = bytes + d->keep_free_bytes;
+    if (log_dir_space(d, &available, &total) != 0)
+        return bytes;
+    return needed > available ? needed - available : 0;
+}
+
+bool log_aside_make_room(struct log_dir *d, uint64_t bytes, enum aside_reason reason, uint64_t *freed)
+{
+    struct aside_list list;
+    uint64_t shortage = log_aside_shortage(d, bytes), evictable = 0;
+    (void)log_aside_list(d, &list, NULL);
+    for (size_t i = 0; i < list.count; i++)
+        evictable += may_evict(&list.items[i], reason) ? list.items[i].bytes : 0;
+    if (evictable >= shortage)
+        *freed += log_aside_evict(d, &list, shortage, reason);
+    aside_list_fini(&list);
+    return evictable >= shortage;
+}

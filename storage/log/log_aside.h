@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// What is set aside in a log directory: cutoff files (cutoff.h) and stray partition directories.
+//
+// The names on disk are the only record. Every call lists directories, so it belongs on a pool. Any thread.
+#ifndef KRAFT_STORAGE_LOG_ASIDE_H
+#define KRAFT_STORAGE_LOG_ASIDE_H
+
+#include "storage/log/cutoff.h"
+#include "storage/log/log_dir.h"
+
+struct aside_item {
+    char *name;               // relative to the log directory: "TOPIC-N/FILE" or "TOPIC-N.ID-stray"
+    enum aside_reason reason; // why
+    log_offset offset;        // where a cutoff file begins; -1 for a directory
+    time_ms time;             // when it was set aside if the name tells, else when it was last written
+    uint64_t bytes;           // of the file, or of the files in the directory
+    bool removed;             // by one of the calls below
+};
+struct aside_list {
+    struct aside_item *items; // by name
+    size_t count, cap;        // used, room
+};
+
+// Fills `out`, which needs aside_list_fini also after an error.
+int log_aside_list(struct log_dir *d, struct aside_list *out, struct errmsg *msg);
+void aside_list_fini(struct aside_list *list);
+// The item of exactly this name; NULL if there is none. Only listed items can be removed.
+struct aside_item *aside_list_find(const struct aside_list *list, struct slice name);
+int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg);
+
+// Removes evictable files of `list` until it has freed `bytes`: by reason, and the oldest first. Reasons
+// after `last` are left alone. Returns the bytes freed.
+uint64_t log_aside_evict(struct log_dir *d, struct aside_list *list, uint64_t bytes, enum aside_reason last);
+// How many bytes must be freed before `bytes` can be written; `bytes` if the file system does not tell.
+uint64_t log_aside_shortage(struct log_dir *d, uint64_t bytes);
+// Evicts what a new cutoff file of this size and reason needs, and adds that to *freed. False: evicting would
+// not make enough room, and nothing was removed.
+bool log_aside_make_room(struct log_dir *d, uint64_t bytes, enum aside_reason reason, uint64_t *freed);
+
+#endif

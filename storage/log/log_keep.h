@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// Truncations that keep what they cut off, in cutoff files (cutoff.h).
+//
+// Whole segments are renamed. Only the part of a segment that is cut in the middle is copied, without the
+// owner's lock. Everything is on disk before the log changes. What finds no space is dropped and counted,
+// because a full disk must not stop a follower.
+//
+//   plog_keep_begin   with the lock
+//   plog_keep_run     without it; slow
+//   plog_keep_cut     with the lock, unless the log has changed since `begin`
+//   plog_keep_fini    always
+#ifndef KRAFT_STORAGE_LOG_KEEP_H
+#define KRAFT_STORAGE_LOG_KEEP_H
+
+#include "storage/layout.h"
+#include "storage/log/cutoff.h"
+#include "storage/log/log.h"
+
+struct plog_keep {
+    enum aside_reason reason; // in: an evictable one
+    time_ms now;              // in: wall clock
+    log_offset offset;        // in: where the log is cut
+    bool restart;             // in: empty the log and let it begin at `offset`; lower segments are not kept
+    uint64_t kept_bytes;      // out: now in cutoff files
+    uint64_t dropped_bytes;   // out: not kept for lack of space
+
+    struct log_dir *dir;          // of the log
+    char path[LAYOUT_PATH_BYTES]; // the partition's directory
+    uint64_t generation;          // of the log at `begin`
+    log_offset end;               // of the log at `begin`
+    struct plog_range tail;       // to be copied; no file: nothing
+    log_offset tail_offset;       // of its first batch
+    struct vfs_file **unsynced;   // segments to be renamed that are not on disk yet; counted handles
+    unsigned unsynced_count;      // of them
+};
+
+// The errors are those of plog_truncate_to.
+int plog_keep_begin(struct partition_log *log, struct plog_keep *keep, struct errmsg *msg);
+int plog_keep_run(struct plog_keep *keep, struct errmsg *msg);
+// ERR_AGAIN: the log has changed since `begin`, and nothing was cut.
+int plog_keep_cut(struct partition_log *log, struct plog_keep *keep, struct errmsg *msg);
+void plog_keep_fini(struct plog_keep *keep);
+
+// For the truncations. `keep` may be NULL: then they are plog_truncate_to and plog_truncate_fully.
+struct segment;
+int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+                      struct errmsg *msg);
+int plog__truncate_fully(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+                         struct errmsg *msg);
+// Renames the .log of a segment that ends at `end` and is leaving the log, if it holds anything to keep.
+int plog__keep_segment(struct plog_keep *keep, const struct segment *s, log_offset end, struct errmsg *msg);
+
+#endif
