@@ -4,6 +4,7 @@ storage_sources += files(
   'checkpoint.c',
   'clean_mark.c',
   'epoch_cache.c',
+  'foreign.c',
   'manifest.c',
   'mark.c',
   'meta_properties.c',
