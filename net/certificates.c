@@ -107,6 +107,25 @@ static void log_loaded(const struct node_tls *t, const X509 *certificate)
     strbuf_fini(&subject);
 }
 
+// They stay trusted here, as in Java, but librdkafka and other users of OpenSSL refuse what they have signed.
+static void warn_of_expired_anchors(const struct node_tls *t, const struct tls_context *context)
+{
+    STACK_OF(X509) *anchors = t->has_trust_store ? tls_context_anchors(context) : NULL;
+    struct strbuf subjects = {0};
+    for (int i = 0; i < sk_X509_num(anchors); i++) {
+        const X509 *anchor = sk_X509_value(anchors, i);
+        if (X509_cmp_current_time(X509_get0_notAfter(anchor)) >= 0)
+            continue;
+        strbuf_add_str(&subjects, subjects.len ? "; " : "");
+        subject_format(X509_get_subject_name(anchor), &subjects);
+    }
+    if (subjects.len > 0)
+        log_warn(t->owner->log, "tls", "the trust store has expired certificates, which are still trusted",
+                 "listener=%s subjects=\"%s\"", t->use.listener, strbuf_text(&subjects));
+    strbuf_fini(&subjects);
+    sk_X509_pop_free(anchors, X509_free);
+}
+
 static int install(struct node_tls *t, const struct tls_settings *s, bool renewal, struct errmsg *msg)
 {
     struct tls_context *next = NULL, *previous = t->context;
@@ -122,6 +141,7 @@ static int install(struct node_tls *t, const struct tls_settings *s, bool renewa
     tls_context_unref(previous);
     t->loaded = tls_settings_fingerprint(s);
     log_loaded(t, tls_context_certificate(next));
+    warn_of_expired_anchors(t, next);
     return 0;
 }
 

@@ -52,9 +52,10 @@ static bool map_principal(struct tls_conn *t)
         return true;
     struct strbuf subject = {0}, name = {0};
     subject_format(X509_get_subject_name(certificate), &subject);
-    bool mapped = mapping_rules_apply(t->rules, strbuf_slice(&subject), &name) && name.len > 0;
+    bool mapped = mapping_rules_apply(t->rules, strbuf_slice(&subject), &name) &&
+                  (name.len > 0 || subject.len == 0); // as in Kafka, an empty subject is the user ""
     if (mapped)
-        t->conn->principal = strbuf_take(&name);
+        t->conn->principal = slice_dup_str(strbuf_slice(&name));
     else
         log_failure(t, "ssl.principal.mapping.rules gives no user name for ", strbuf_text(&subject));
     strbuf_fini(&name);

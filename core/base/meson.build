@@ -20,6 +20,7 @@ base_lib = static_library('base', files(
     'rope.c',
     'slice.c',
     'strbuf.c',
+    'unicode.c',
     'uuid.c',
     'uuid_random.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: [xxhash_dep, threads_dep])

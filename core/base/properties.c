@@ -10,6 +10,7 @@
 #include "core/base/assert.h"
 #include "core/base/limits.h"
 #include "core/base/mem.h"
+#include "core/base/unicode.h"
 
 void properties_init(struct properties *p)
 {
@@ -82,25 +83,6 @@ static bool is_white(uint8_t c)
     return c == ' ' || c == '\t' || c == '\f';
 }
 
-static void put_code_point(struct strbuf *out, uint32_t c)
-{
-    if (c < 0x80) {
-        strbuf_add_char(out, (char)c);
-    } else if (c < 0x800) {
-        strbuf_add_char(out, (char)(0xc0 | c >> 6));
-        strbuf_add_char(out, (char)(0x80 | (c & 0x3f)));
-    } else if (c < 0x10000) {
-        strbuf_add_char(out, (char)(0xe0 | c >> 12));
-        strbuf_add_char(out, (char)(0x80 | (c >> 6 & 0x3f)));
-        strbuf_add_char(out, (char)(0x80 | (c & 0x3f)));
-    } else {
-        strbuf_add_char(out, (char)(0xf0 | c >> 18));
-        strbuf_add_char(out, (char)(0x80 | (c >> 12 & 0x3f)));
-        strbuf_add_char(out, (char)(0x80 | (c >> 6 & 0x3f)));
-        strbuf_add_char(out, (char)(0x80 | (c & 0x3f)));
-    }
-}
-
 static int hex4(const uint8_t *p)
 {
     int v = 0;
@@ -123,7 +105,7 @@ static int unescape(struct strbuf *out, struct slice s, uint32_t line, struct er
     for (size_t i = 0; i < s.len;) {
         uint8_t c = s.data[i++];
         if (c != '\\') {
-            put_code_point(out, c);
+            unicode_add(out, c);
             continue;
         }
         if (i == s.len)
@@ -132,7 +114,7 @@ static int unescape(struct strbuf *out, struct slice s, uint32_t line, struct er
         if (c != 'u') {
             static const char from[] = "tnrf", to[] = "\t\n\r\f";
             const char *at = strchr(from, c);
-            put_code_point(out, at && c ? (uint8_t)to[at - from] : c);
+            unicode_add(out, at && c ? (uint8_t)to[at - from] : c);
             continue;
         }
         int v = s.len - i >= 4 ? hex4(s.data + i) : -1;
@@ -148,7 +130,7 @@ static int unescape(struct strbuf *out, struct slice s, uint32_t line, struct er
                 i += 6;
             }
         }
-        put_code_point(out, cp >= 0xd800 && cp < 0xe000 ? 0xfffd : cp);
+        unicode_add(out, cp >= 0xd800 && cp < 0xe000 ? 0xfffd : cp);
     }
     return 0;
 }

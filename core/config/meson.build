@@ -5,6 +5,7 @@ config_lib = static_library('config', files(
     'connection_overrides.c',
     'endpoint.c',
     'http_config.c',
+    'java_options.c',
     'key.c',
     'keys_broker_groups.c',
     'keys_broker_http.c',

@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/properties.h"
 #include "core/base/strbuf.h"
+#include "core/config/java_options.h"
 #include "core/config/key.h"
 
 void config_values_init(struct config_values *v)
@@ -54,6 +55,28 @@ void config_values_set(struct config_values *v, struct slice key, struct slice v
     e->line = line;
 }
 
+// The number of the first line with a PEM header; UINT32_MAX if there is none.
+static uint32_t first_pem_line(struct slice text)
+{
+    const uint8_t *header = text.len > 0 ? memmem(text.data, text.len, "-----BEGIN", 10) : NULL;
+    if (!header) {
+        return UINT32_MAX;
+    }
+    uint32_t line = 1;
+    for (const uint8_t *at = text.data; at < header; at++) {
+        line += *at == '\n' || (*at == '\r' && at[1] != '\n');
+    }
+    return line;
+}
+
+// PEM text that lacks backslashes turns into keys, which warnings and DescribeConfigs would show. Kafka's
+// few keys without a dot are short words in lower case.
+static bool is_pem_text(struct slice key)
+{
+    const char *text = (const char *)key.data;
+    return !strchr(text, '.') && (key.len > 16 || text[strspn(text, "abcdefghijklmnopqrstuvwxyz")] != '\0');
+}
+
 int config_values_add_file(struct config_values *v, struct slice text, struct errmsg *msg)
 {
     if (text.len > 0 && memchr(text.data, 0, text.len < 8 ? text.len : 8)) {
@@ -62,7 +85,15 @@ int config_values_add_file(struct config_values *v, struct slice text, struct er
     struct properties p;
     properties_init(&p);
     int rc = properties_parse(&p, text, msg);
+    uint32_t pem_line = first_pem_line(text);
     for (size_t i = 0; rc == 0 && i < p.count; i++) {
+        if (p.items[i].line >= pem_line && is_pem_text(p.items[i].key)) {
+            struct slice stand_in = SLICE_LIT("(PEM text whose lines do not end with a backslash)");
+            if (!config_values_find(v, stand_in)) {
+                config_values_set(v, stand_in, SLICE_LIT(""), CONFIG_FROM_FILE, p.items[i].line);
+            }
+            continue;
+        }
         config_values_set(v, p.items[i].key, p.items[i].value, CONFIG_FROM_FILE, p.items[i].line);
         struct config_entry *e = hmap_get(&v->by_key, p.items[i].key);
         e->replaced_line = p.items[i].replaced_line;
@@ -125,15 +156,13 @@ static void set_from_variable(struct config_values *v, struct slice key, const c
 // Kafka gets its JAAS file as an option of the JVM.
 static void add_jaas_file(struct config_values *v, char *const *environment)
 {
-    static const char variable[] = "KAFKA_OPTS=", option[] = "-Djava.security.auth.login.config=";
     struct slice key = SLICE_LIT("kraft.sasl.jaas.file");
-    for (size_t i = 0; environment && environment[i] && !config_values_find(v, key); i++) {
-        const char *path =
-            strncmp(environment[i], variable, strlen(variable)) == 0 ? strstr(environment[i], option) : NULL;
-        if (path) {
-            path += strlen(option);
-            config_values_set(v, key, slice_of(path, strcspn(path, " \t\n")), CONFIG_FROM_ENVIRONMENT, 0);
-        }
+    struct slice path = java_option(environment, SLICE_LIT("java.security.auth.login.config"));
+    if (path.len > 0 && path.data[0] == '=') { // tells Java to read no other file
+        path = slice_of(path.data + 1, path.len - 1);
+    }
+    if (!slice_is_null(path) && !config_values_find(v, key)) {
+        config_values_set(v, key, path, CONFIG_FROM_ENVIRONMENT, 0);
     }
 }
 

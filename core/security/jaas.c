@@ -36,7 +36,7 @@ static bool is_in_line(uint8_t c)
 
 static bool starts_word(uint8_t c)
 {
-    return scan_is_letter(c) || c == '_' || c == '$' || c >= 0x80;
+    return scan_is_letter(c) || c == '_' || c == '$' || c == '*' || c >= 0x80;
 }
 
 static bool is_in_word(uint8_t c)
@@ -186,6 +186,49 @@ int jaas_parse_file(struct slice text, struct arena *arena, struct jaas_entry **
         }
         if (!take_symbol(&p, ";"))
             return expected(&p, "';' after '}'");
+    }
+    return 0;
+}
+
+// ${{...}} and a placeholder without an end are plain text. Returns the name of a missing property, or null.
+static struct slice expand(const char *text, struct slice (*property)(struct slice name), struct strbuf *out)
+{
+    for (const char *start, *end; (start = strstr(text, "${")); text = end) {
+        bool plain = start[2] == '{';
+        if (!(end = strstr(start, plain ? "}}" : "}")))
+            break;
+        struct slice name = slice_of(start + 2, (size_t)(end - start - 2));
+        end += plain ? 2 : 1;
+        strbuf_add(out, text, (size_t)((plain ? end : start) - text));
+        if (plain)
+            continue;
+        struct slice value = slice_equal_str(name, "/") ? name : property(name);
+        if (slice_is_null(value))
+            return name;
+        strbuf_add_slice(out, value);
+    }
+    strbuf_add_str(out, text);
+    return SLICE_NULL;
+}
+
+int jaas_expand(struct jaas_entry *entry, struct slice (*property)(struct slice name), struct arena *arena,
+                struct errmsg *msg)
+{
+    if (slice_equal_str(property(SLICE_LIT("policy.expandProperties")), "false"))
+        return 0;
+    for (struct jaas_option *o = entry->options; o; o = o->next) {
+        struct strbuf value = {0};
+        struct slice missing = expand(o->value, property, &value);
+        bool emptied = value.len == 0 && o->value[0];
+        o->value = arena_dup(arena, strbuf_text(&value), value.len + 1);
+        strbuf_fini(&value);
+        if (!slice_is_null(missing))
+            return err_set(msg, ERR_INVALID,
+                           "%s has the placeholder ${" SLICE_FMT "}: set it with -D in KAFKA_OPTS, or add "
+                           "-Dpolicy.expandProperties=false if it is plain text",
+                           o->key, SLICE_ARG(missing));
+        if (emptied)
+            return err_set(msg, ERR_INVALID, "%s has a placeholder whose value is empty", o->key);
     }
     return 0;
 }

@@ -25,6 +25,9 @@ struct jaas_entry {
 int jaas_parse(struct slice text, struct arena *arena, struct jaas_entry **out, struct errmsg *msg);
 // Parses sections of the form NAME { ENTRY... }; into one list, which may be empty. ERR_INVALID.
 int jaas_parse_file(struct slice text, struct arena *arena, struct jaas_entry **out, struct errmsg *msg);
+// Replaces ${name} in the entry's values, as Java does for a file. ERR_INVALID: a property is not set.
+int jaas_expand(struct jaas_entry *entry, struct slice (*property)(struct slice name), struct arena *arena,
+                struct errmsg *msg);
 const char *jaas_option(const struct jaas_entry *entry, const char *key); // NULL if absent
 
 #endif

@@ -37,8 +37,8 @@ int principal_deserialize(struct slice bytes, struct arena *arena, struct reques
         err_prefix(msg, "the principal");
         return ERR_MALFORMED;
     }
-    if (kp_reader_left(&r) > 0 || p.type.len == 0 || p.name.len == 0)
-        return err_set(msg, ERR_MALFORMED, "a principal without a type or a name, or with bytes behind it");
+    if (kp_reader_left(&r) > 0 || p.type.len == 0)
+        return err_set(msg, ERR_MALFORMED, "a principal without a type, or with bytes behind it");
     ctx->principal_type = p.type;
     ctx->principal_name = p.name;
     ctx->token_authenticated = p.token_authenticated;

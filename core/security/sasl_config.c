@@ -134,19 +134,25 @@ static bool is_built_in(const struct jaas_entry *entry)
     return false;
 }
 
-// The section's entry for the mechanism, or else its first one. NULL if there is no such section.
+// The section's entry for the mechanism, or else its first one. NULL if there is no such section. As in
+// Kafka, later entries of the same module add the options that earlier ones lack.
 static struct jaas_entry *find_entry(const struct sasl_config *c, struct jaas_entry *entries,
                                      const char *section)
 {
-    struct jaas_entry *first = NULL;
+    struct jaas_entry *first = NULL, *own = NULL;
     for (struct jaas_entry *e = entries; e; e = e->next) {
         if (strcasecmp(e->section, section) != 0)
             continue;
-        if (strcmp(e->module, mechanisms[c->mechanism].module) == 0)
-            return e;
         first = first ? first : e;
+        if (strcmp(e->module, mechanisms[c->mechanism].module) != 0)
+            continue;
+        own = own ? own : e;
+        for (const struct jaas_option *o = e->options; e != own && o; o = o->next)
+            if (!jaas_option(own, o->key))
+                own->options =
+                    arena_dup(c->arena, &(struct jaas_option){o->key, o->value, own->options}, sizeof *o);
     }
-    return first;
+    return own ? own : first;
 }
 
 static int read_jaas_file(const struct sasl_config *c, const char *path, struct jaas_entry **out,
@@ -154,8 +160,8 @@ static int read_jaas_file(const struct sasl_config *c, const char *path, struct 
 {
     struct strbuf text = {0};
     struct jaas_entry *entries = NULL;
-    int err =
-        c->system->fetch(&(struct sasl_fetch){.url = arena_printf(c->arena, "file:%s", path)}, &text, msg);
+    const char *url = strncmp(path, "file:", 5) == 0 ? path : arena_printf(c->arena, "file:%s", path);
+    int err = c->system->fetch(&(struct sasl_fetch){.url = url}, &text, msg);
     if (err == 0)
         err = jaas_parse_file(strbuf_slice(&text), c->arena, &entries, msg);
     strbuf_fini(&text);
@@ -165,7 +171,7 @@ static int read_jaas_file(const struct sasl_config *c, const char *path, struct 
     *out = c->listener ? find_entry(c, entries, arena_printf(c->arena, "%s.%s", c->listener, section)) : NULL;
     if (!*out)
         *out = find_entry(c, entries, section);
-    return 0;
+    return *out ? jaas_expand(*out, c->system->property, c->arena, msg) : 0;
 }
 
 static int read_jaas(struct sasl_config *c, struct errmsg *msg)

@@ -23,6 +23,8 @@ struct sasl_fetch {
 struct sasl_system {
     // Appends a document to `out`; blocks.
     int (*fetch)(const struct sasl_fetch *request, struct strbuf *out, struct errmsg *msg);
+    // A system property as the JVM would have it, for a JAAS file. Null if it is not set.
+    struct slice (*property)(struct slice name);
     // Whether a JSON Web Key can be used. ERR_INVALID.
     int (*check_key)(struct slice key, struct errmsg *msg);
     // Whether a key that passed check_key has signed the token.

@@ -6,7 +6,11 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
+#include "core/base/unicode.h"
+#include "core/config/java_options.h"
 #include "core/security/scan.h"
 #include "net/http_client.h"
 #include "net/library.h"
@@ -51,6 +55,7 @@ static int fetch_file(const char *path, struct strbuf *out, struct errmsg *msg)
         strbuf_add(out, piece, len);
     int failure = ferror(file) ? errno : out->len > SASL_DOCUMENT_BYTES_MAX ? EFBIG : 0;
     (void)fclose(file);
+    unicode_decode_file(out);
     return failure ? err_set(msg, ERR_IO, "%s: %s", path, strerror(failure)) : 0;
 }
 
@@ -69,6 +74,12 @@ static int fetch(const struct sasl_fetch *request, struct strbuf *out, struct er
                                              .response_bytes_max = SASL_DOCUMENT_BYTES_MAX,
                                              .canceled = request->canceled};
     return http_client_fetch(&http, out, msg);
+}
+
+static struct slice property(struct slice name)
+{
+    struct slice value = java_option(environ, name);
+    return slice_is_null(value) && slice_equal_str(name, "user.home") ? slice_str(getenv("HOME")) : value;
 }
 
 static int check_key(struct slice text, struct errmsg *msg)
@@ -102,6 +113,6 @@ static bool verify(struct slice key_text, struct slice token_text)
 
 const struct sasl_system *sasl_posix(void)
 {
-    static const struct sasl_system system = {fetch, check_key, verify};
+    static const struct sasl_system system = {fetch, property, check_key, verify};
     return &system;
 }

@@ -8,6 +8,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "net/tls/keystore.h"
+#include "net/tls/verify.h"
 
 // Forward secrecy and authenticated encryption only, the fastest first.
 #define DEFAULT_SUITES_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
@@ -72,22 +73,6 @@ static int set_protocols(SSL_CTX *ssl, const struct tls_settings *s, struct errm
     return 0;
 }
 
-// Among self-signed certificates with one subject, as keytool makes them, OpenSSL would try only the first. A
-// certificate that is itself in the trust store is therefore verified against itself alone.
-static int verify_peer(X509_STORE_CTX *check, void *unused)
-{
-    X509 *peer = X509_STORE_CTX_get0_cert(check);
-    STACK_OF(X509) *same = X509_STORE_CTX_get1_certs(check, X509_get_subject_name(peer));
-    for (int i = sk_X509_num(same) - 1; i >= 0; i--)
-        if (X509_cmp(sk_X509_value(same, i), peer) != 0)
-            X509_free(sk_X509_delete(same, i));
-    if (sk_X509_num(same) > 0)
-        X509_STORE_CTX_set0_trusted_stack(check, same);
-    bool trusted = X509_verify_cert(check) > 0;
-    sk_X509_pop_free(same, X509_free);
-    return trusted;
-}
-
 // Sessions are never resumed, so every connection is verified against the current trust store.
 static void set_options(SSL_CTX *ssl, enum tls_client_auth auth)
 {
@@ -98,7 +83,6 @@ static void set_options(SSL_CTX *ssl, enum tls_client_auth auth)
     SSL_CTX_set_dh_auto(ssl, 1);
     // Any certificate in the trust store ends a chain, not only a self-signed one.
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
-    SSL_CTX_set_cert_verify_callback(ssl, verify_peer, NULL);
     if (auth != TLS_AUTH_NONE)
         SSL_CTX_set_verify(
             ssl, SSL_VERIFY_PEER | (auth == TLS_AUTH_REQUIRED ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0), NULL);
@@ -134,6 +118,7 @@ static int use_identity(SSL_CTX *ssl, const struct keystore *store, struct errms
 
 static int use_anchors(SSL_CTX *ssl, const struct keystore *store, struct errmsg *msg)
 {
+    verify_like_java(ssl);
     for (int i = 0, count = sk_X509_num(store->anchors); i < count; i++) {
         X509 *anchor = sk_X509_value(store->anchors, i);
         if (!X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), anchor) ||
@@ -212,6 +197,11 @@ void tls_context_unref(struct tls_context *c)
 X509 *tls_context_certificate(const struct tls_context *c)
 {
     return SSL_CTX_get0_certificate(c->ssl);
+}
+
+STACK_OF(X509) * tls_context_anchors(const struct tls_context *c)
+{
+    return X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ssl));
 }
 
 // ---- sessions

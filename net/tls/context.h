@@ -13,7 +13,8 @@ int tls_context_create(const struct tls_settings *s, struct tls_context **out, s
 struct tls_context *tls_context_ref(struct tls_context *c);
 void tls_context_unref(struct tls_context *c); // NULL allowed
 
-X509 *tls_context_certificate(const struct tls_context *c); // borrowed; NULL without a key store
+X509 *tls_context_certificate(const struct tls_context *c);        // borrowed; NULL without a key store
+STACK_OF(X509) * tls_context_anchors(const struct tls_context *c); // the caller frees list and items
 // Sessions may outlive their context. NULL: out of memory, or `host` is not a valid name.
 SSL *tls_context_accept(const struct tls_context *c);
 SSL *tls_context_connect(const struct tls_context *c, const char *host); // `host` NULL: any name is accepted

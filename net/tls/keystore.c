@@ -4,6 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/base/unicode.h"
 
 #define JKS_MAGIC 0xfeedfeedu
 #define JCEKS_MAGIC 0xcecececeu
@@ -86,12 +87,16 @@ static int read_pem_block(const struct keystore_input *in, struct slice label, s
 {
     uint8_t *base64 = mem_alloc(2 * body.len + 1), *decoded = base64 + body.len;
     int len = 0, err = 0;
-    for (size_t i = 0; i < body.len; i++)
-        if (body.data[i] > ' ')
+    for (size_t i = 0; i < body.len; i++) {
+        if (body.data[i] == '\\') // an environment variable may have the escapes of a properties file
+            i += i + 1 < body.len && (body.data[i + 1] == 'n' || body.data[i + 1] == 'r');
+        else if (body.data[i] > ' ')
             base64[len++] = body.data[i];
+    }
     len = len > 0 ? EVP_DecodeBlock(decoded, base64, len) : 0;
     struct slice der = slice_of(decoded, len > 0 ? (size_t)len : 0);
-    if (slice_equal_str(label, "CERTIFICATE")) {
+    if (slice_equal_str(label, "CERTIFICATE") || slice_equal_str(label, "TRUSTED CERTIFICATE") ||
+        slice_equal_str(label, "X509 CERTIFICATE")) {
         if (!keystore__add(out, d2i_X509(NULL, &der.data, (long)der.len), true))
             err = err_set(msg, ERR_INVALID, "certificate %d is damaged", sk_X509_num(out->certificates) + 1);
     } else if (in->wants_key && memmem(label.data, label.len, "PRIVATE KEY", strlen("PRIVATE KEY"))) {
@@ -102,17 +107,48 @@ static int read_pem_block(const struct keystore_input *in, struct slice label, s
     return err;
 }
 
+// Says what a file without a certificate holds instead.
+static int explain(struct slice text, int blocks, struct errmsg *msg)
+{
+    static const struct {
+        const char *mark, *reason;
+    } known[] = {
+        {"BEGIN PKCS7",
+         "it holds no certificate but a PKCS#7 bundle; openssl pkcs7 -print_certs converts it"},
+        {"CERTIFICATE REQUEST",
+         "it holds no certificate but a signing request, which an authority must sign"},
+        {"LS0tLS1CRUdJTi", "it is PEM that was encoded with base64 once more; base64 -d decodes it"},
+    };
+    for (size_t i = 0; text.len > 0 && i < sizeof known / sizeof *known; i++)
+        if (memmem(text.data, text.len, known[i].mark, strlen(known[i].mark)))
+            return err_set(msg, ERR_INVALID, "%s", known[i].reason);
+    return blocks ? 0
+                  : err_set(msg, ERR_INVALID,
+                            text.len ? "it is not in PEM, PKCS12 or JKS format" : "it is empty");
+}
+
 static int parse_pem(const struct keystore_input *in, struct keystore *out, struct errmsg *msg)
 {
+    struct strbuf text = {0};
+    strbuf_add_slice(&text, in->bytes);
+    unicode_decode_file(&text);
     int err = 0, blocks = 0;
-    for (struct slice rest = in->bytes; !err && !slice_is_null(take_until(&rest, "-----BEGIN ")); blocks++) {
+    for (struct slice rest = strbuf_slice(&text); !err && !slice_is_null(take_until(&rest, "-----BEGIN "));
+         blocks++) {
         struct slice label = take_until(&rest, "-----");
         struct slice body = take_until(&rest, "-----END ");
-        if (slice_is_null(label) || slice_is_null(body))
-            return err_set(msg, ERR_INVALID, "a PEM block has no END line");
-        err = read_pem_block(in, label, body, out, msg);
+        err = slice_is_null(label) || slice_is_null(body)
+                  ? err_set(msg, ERR_INVALID,
+                            "a PEM block has no END line; in a properties file, end each of its lines but "
+                            "the last with a backslash")
+                  : read_pem_block(in, label, body, out, msg);
     }
-    return blocks ? err : err_set(msg, ERR_INVALID, "it is not in PEM, PKCS12 or JKS format");
+    if (!err && sk_X509_num(out->certificates) <= 0)
+        err = explain(strbuf_slice(&text), blocks, msg);
+    if (text.len > 0)
+        OPENSSL_cleanse(text.data, text.len);
+    strbuf_fini(&text);
+    return err;
 }
 
 // ---- PKCS12. PKCS12_parse has no separate key password and does not say which certificates are trusted.

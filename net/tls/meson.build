@@ -10,5 +10,6 @@ tls_lib = static_library('tls', files(
     'settings.c',
     'stream.c',
     'subject.c',
+    'verify.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: tls_deps)
 tls_dep = declare_dependency(link_with: tls_lib, include_directories: root_inc, dependencies: tls_deps)

@@ -7,6 +7,7 @@
 #include <regex.h>
 #include <stdlib.h>
 
+#include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "tools/cli/load_config.h"
@@ -67,7 +68,12 @@ static int read_allowed(const struct reference *r, const char *path, struct strb
 
 static int from_directory(const struct reference *r, struct strbuf *out, struct errmsg *msg)
 {
-    return read_allowed(r, arena_printf(r->arena, "%s/%s", r->path, r->key), out, msg);
+    struct strbuf text = {0};
+    int rc = read_allowed(r, arena_printf(r->arena, "%s/%s", r->path, r->key), &text, msg);
+    unicode_decode_file(&text);
+    strbuf_add_slice(out, strbuf_slice(&text));
+    strbuf_fini(&text);
+    return rc;
 }
 
 static int from_file(const struct reference *r, struct strbuf *out, struct errmsg *msg)

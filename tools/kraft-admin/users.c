@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "core/base/unicode.h"
 #include "core/protocol/gen/alter_user_scram_credentials_request.h"
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
@@ -110,6 +111,17 @@ static int prompt_password(struct admin *a, const char **out)
     return typed && strcmp(typed, *out) == 0 ? ADMIN_OK : admin_usage(a, "the passwords differ");
 }
 
+// Stops after the first line, because a pipe may stay open. In UTF-16, half of any character can be '\n'.
+static void read_first_line(FILE *file, struct strbuf *line)
+{
+    bool wide = false;
+    for (int c; line->len < 4 * PASSWORD_BYTES_MAX && (c = getc(file)) != EOF && (wide || c != '\n');) {
+        wide |= line->len == 0 && c >= 0xfe;
+        strbuf_add_char(line, (char)c);
+    }
+    unicode_decode_file(line);
+}
+
 // There is no option for the password itself, because other users can see a command line.
 static int read_password(struct admin *a, const char **out)
 {
@@ -119,11 +131,20 @@ static int read_password(struct admin *a, const char **out)
     FILE *file = path ? fopen(path, "re") : stdin;
     if (!file)
         return admin_usage(a, "%s: %s", path, strerror(errno));
-    char *line = arena_zalloc(&a->arena, PASSWORD_BYTES_MAX + 2);
-    line[fgets(line, PASSWORD_BYTES_MAX + 2, file) ? strcspn(line, "\r\n") : 0] = '\0';
+    struct strbuf line = {0};
+    read_first_line(file, &line);
     if (path)
         (void)fclose(file);
-    *out = line;
+    size_t len = strcspn(strbuf_text(&line), "\r\n");
+    bool has_nul = len < line.len && line.data[len] == '\0';
+    const char *password = *out = arena_printf(&a->arena, "%.*s", (int)len, strbuf_text(&line));
+    strbuf_fini(&line);
+    if (has_nul)
+        return admin_usage(a, "the password contains a zero byte; save it as UTF-8 text");
+    if (!slice_is_utf8(slice_str(password)))
+        fprintf(stderr, "kraft-admin: warning: the password is not UTF-8, so Java clients cannot use it\n");
+    if (len > 0 && (strchr(" \t", password[0]) || strchr(" \t", password[len - 1])))
+        fprintf(stderr, "kraft-admin: warning: the password includes the space at its start or end\n");
     return ADMIN_OK;
 }
 

@@ -72,6 +72,21 @@ static void warn(void *data, const char *text)
         log_warn(&p->loggers.sink, "config", text, "%s", "");
 }
 
+static void print_warning(struct log_sink *sink, const struct log_line *line)
+{
+    printf("warning: %s%s%s\n", line->message, line->fields[0] ? ": " : "", line->fields);
+}
+
+// Opens the stores and files that the configuration names.
+static int check_config(struct program *p, struct errmsg *msg)
+{
+    struct log_sink warnings = {.write = print_warning, .level = LOG_LEVEL_WARN};
+    int err = certificates_load(p->config, &warnings, &p->tls, msg);
+    certificates_free(p->tls);
+    struct server_opts o = {.config = p->config, .log = &warnings, .sasl = sasl_posix()};
+    return err ? err : server_check_sasl(&o, msg);
+}
+
 static int read_config(struct program *p, struct errmsg *msg)
 {
     const struct options *o = &p->options;
@@ -260,11 +275,7 @@ int main(int argc, char **argv)
     if (read_config(p, &msg) != 0)
         return fail(EXIT_USAGE, &msg);
     if (p->options.check_config) {
-        if (certificates_load(p->config, NULL, &p->tls, &msg) != 0)
-            return fail(EXIT_USAGE, &msg);
-        certificates_free(p->tls);
-        struct server_opts o = {.config = p->config, .log = &p->loggers.sink, .sasl = sasl_posix()};
-        if (server_check_sasl(&o, &msg) != 0)
+        if (check_config(p, &msg) != 0)
             return fail(EXIT_USAGE, &msg);
         printf("%s: the configuration is good\n", p->options.properties);
         return EXIT_OK;

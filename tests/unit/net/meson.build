@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['wheel', 'loop', 'conn', 'dial', 'pause', 'fair', 'cgroup', 'tls_stream']
+foreach name : ['wheel', 'loop', 'conn', 'dial', 'pause', 'fair', 'cgroup', 'tls_stream', 'tls_names']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
       dependencies: [net_dep, cmocka_dep]), suite: 'quick', timeout: 60)
 endforeach
