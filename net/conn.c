@@ -45,6 +45,12 @@ static bool wants_read(const struct node_conn *c)
     return c->state == CONN_OPEN && !c->paused && !c->choked && !c->starved;
 }
 
+// A connection that is not read would not show the peer's end.
+static int hang_up_event(const struct node_conn *c)
+{
+    return c->paused && !c->hung_up && c->ops && c->ops->may_drop ? UV_DISCONNECT : 0;
+}
+
 static void set_events(struct node_conn *c, int want);
 
 static void on_event(uv_poll_t *h, int status, int events)
@@ -65,10 +71,15 @@ static void on_event(uv_poll_t *h, int status, int events)
         c->watching_write = false;
         conn_watch(c);
     }
+    if ((events & UV_DISCONNECT) && c->state == CONN_OPEN) {
+        c->hung_up = true;
+        node_timer_start(c->loop, &c->timer, NET_HANG_UP_MS);
+        conn_watch(c);
+    }
     if (!(events & UV_READABLE) || c->state != CONN_OPEN)
         return;
     if (!wants_read(c))
-        set_events(c, c->watched & ~UV_READABLE);
+        set_events(c, (c->watched & ~UV_READABLE) | hang_up_event(c));
     else if (!list_is_linked(&c->resume_link)) // else what was kept comes first, in this turn
         conn_read(c);
 }
@@ -88,7 +99,7 @@ void conn_watch(struct node_conn *c)
 {
     int want = 0;
     if (c->state == CONN_OPEN)
-        want |= wants_read(c) ? UV_READABLE : c->watched & UV_READABLE;
+        want |= wants_read(c) || (c->watched & UV_READABLE) ? UV_READABLE : hang_up_event(c);
     if (c->state <= CONN_FLUSHING && c->watching_write)
         want |= UV_WRITABLE;
     set_events(c, want);
@@ -113,8 +124,13 @@ static void on_conn_timer(struct node_timer *t)
         conn_fail(c, c->reason);
         return;
     }
-    if ((node_now(c->loop) - c->last_io) / 1000 >= c->limits.idle_ms)
+    bool is_idle = c->limits.idle_ms && (node_now(c->loop) - c->last_io) / 1000 >= c->limits.idle_ms;
+    if (is_idle)
         conn_fail(c, ERR_TIMEOUT);
+    else if (c->hung_up && c->paused && c->ops->may_drop && c->ops->may_drop(c))
+        conn_fail(c, 0);
+    else if (c->hung_up)
+        node_timer_start(c->loop, t, NET_HANG_UP_MS);
     else
         arm_idle(c);
 }

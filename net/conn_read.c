@@ -3,7 +3,7 @@
 //
 // The loop has one receive buffer; each receive of a turn takes the next part of it, and whole frames are
 // delivered where they lie. What remains of a frame moves to a chunk of the connection's own, of the frame's
-// size (a small one until the first bytes of the frame are there: a length alone costs nothing), and the rest
+// size (it grows in steps with what has arrived: a length alone costs nothing), and the rest
 // is then received straight into that; between big frames little is received at a time, so that little is
 // copied. A paused connection keeps its undelivered bytes in such a chunk, too. An idle
 // connection holds nothing.
@@ -33,17 +33,14 @@ static bool budget_left(struct node *n)
     return atomic_load_explicit(&n->frame_bytes, memory_order_relaxed) < n->opts.frame_memory_bytes;
 }
 
-// Counts what the own chunk has of memory: all of it where it is small, else what was received and one step
-// more.
 static void charge(struct node_conn *c)
 {
     struct node *n = c->loop->node;
     uint64_t bytes = c->in ? c->in->cap : 0;
-    if (bytes > NET_CHARGE_STEP_BYTES && bytes > (uint64_t)c->in_end + NET_CHARGE_STEP_BYTES)
-        bytes = (uint64_t)c->in_end + NET_CHARGE_STEP_BYTES;
     if (bytes == c->charged)
         return;
     atomic_fetch_add_explicit(&n->frame_bytes, bytes - c->charged, memory_order_relaxed);
+    net_count(n, NET_FRAME_BYTES, (int64_t)bytes - (int64_t)c->charged);
     c->charged = bytes;
 }
 
@@ -221,7 +218,9 @@ static size_t room_wanted(struct node_conn *c, const uint8_t *data, size_t len)
         want = (size_t)length + LENGTH_BYTES;
     if (len < NET_FIRST_BYTES && want > NET_FIRST_BYTES)
         want = NET_FIRST_BYTES;
-    return want;
+    size_t earned =
+        NET_FRAME_GROWTH * len > NET_FRAME_STEP_BYTES ? NET_FRAME_GROWTH * len : NET_FRAME_STEP_BYTES;
+    return want < earned ? want : earned;
 }
 
 // Moves data[0..len), which parse has left, to a chunk of the connection's own.
@@ -247,8 +246,10 @@ static void parse_own(struct node_conn *c)
         return;
     }
     size_t room = room_wanted(c, in->data + c->in_start, left);
-    if (c->in_start + room <= in->cap || !may_deliver(c))
-        return; // it fits where it is, or nothing more is received for now
+    bool fits = c->in_start + room <= in->cap ||
+                (in->cap >= NET_FRAME_STEP_BYTES && c->in_start == 0 && c->in_end < in->cap);
+    if (fits || !may_deliver(c))
+        return; // there is room where it is, or nothing more is received for now
     const uint8_t *rest = in->data + c->in_start;
     struct chunk *larger = chunk_alloc(room);
     memcpy(larger->data, rest, left);
@@ -318,7 +319,6 @@ static void keep_behind(struct node_conn *c, const uint8_t *data, size_t len)
     }
     memcpy(c->in->data + c->in_end, data, len);
     c->in_end += (uint32_t)len;
-    charge(c);
 }
 
 // Room in the loop's receive buffer for one more receive.
@@ -389,7 +389,6 @@ static bool receive(struct node_conn *c)
     l->recv_used += to_shared;
     if (to_own) {
         c->in_end += (uint32_t)to_own;
-        charge(c);
         if (to_own == own)
             parse_own(c);
     }

@@ -25,12 +25,12 @@
 #define NET_CONNS_MIN 16                     // connections that are taken however low that limit is
 #define NET_CONNS_MORE                                                                                       \
     16 // connections of listeners with a magic number above the limit: the quorum comes first
-#define NET_HANDSHAKE_MS 10000             // a peer that has not finished the TLS handshake by then is closed
-#define NET_CLOSE_FLUSH_MS 1000            // a closing connection's last bytes have this long
-#define NET_FRAME_MEMORY_MIN (64ull << 20) // least budget for frames, on the smallest machine
-#define NET_CHARGE_STEP_BYTES                                                                                \
-    (2u << 20)                             // a great frame is counted by what has come, in advance by this:
-                                           // its memory comes in huge pages
+#define NET_HANDSHAKE_MS 10000  // a peer that has not finished the TLS handshake by then is closed
+#define NET_CLOSE_FLUSH_MS 1000 // a closing connection's last bytes have this long
+#define NET_HANG_UP_MS 3000     // a peer that has closed only its sending side gets this long for a response
+#define NET_FRAME_MEMORY_MIN (64ull << 20)     // least budget for frames, on the smallest machine
+#define NET_FRAME_STEP_BYTES ((2u << 20) - 64) // most room for a frame of which little has arrived ...
+#define NET_FRAME_GROWTH 4                     // ... and beyond that, this many times what has arrived
 #define NET_FIRST_BYTES ((16u << 10) - 64) // of a frame must be there before memory for all of it is taken
 #define NET_STALL_MS 2000         // under memory pressure a frame is given up after this long without a byte
 #define NET_SLOW_MS 60000         // ... and after this long in any case

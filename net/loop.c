@@ -6,6 +6,7 @@
 // loop costs no wake-up.
 #include "net/world.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -242,6 +243,8 @@ static void on_tidy(struct node_timer *t)
         l->scratch = NULL;
     }
     chunk_trim();
+    if (quiet && l->tidy_rounds == 0)
+        (void)malloc_trim(0); // what large requests left in the heap
     // Some quiet rounds more, so that the pool's own rounds pass; then nothing ticks in an idle process.
     l->tidy_rounds = quiet ? l->tidy_rounds + 1 : 0;
     if (l->tidy_rounds < NET_TIDY_ROUNDS)

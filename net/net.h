@@ -30,6 +30,8 @@ struct net_options {
 int node_create(const struct net_options *opts, struct node **out, struct errmsg *msg);
 // The hard limit of open files, which a node works with. Any thread.
 unsigned net_descriptors_max(void);
+// The least of the machine's memory, the cgroup's limit and the limit of the data segment. Any thread.
+uint64_t net_memory_bytes(void);
 // Calls `found` with each address (4 or 16 bytes) of a host name. Blocks. False: the name does not resolve.
 bool net_lookup(const char *name, void (*found)(void *data, struct slice address), void *data);
 

@@ -44,6 +44,7 @@ static const struct metric_def metric_defs[NET_METRICS] = {
     [NET_SENDS] = {"net_send_calls_total", METRIC_COUNTER, "Send calls."},
     [NET_MEMORY_WAITS] = {"net_frame_memory_waits_total", METRIC_COUNTER,
                           "Times a connection was not read because the memory for frames was used up."},
+    [NET_FRAME_BYTES] = {"net_frame_memory_bytes", METRIC_GAUGE, "Memory of frames that are still arriving."},
     [NET_TURNS] = {"net_loop_turns_total", METRIC_COUNTER,
                    "Turns of event loops in which something happened."},
 };
@@ -120,12 +121,14 @@ void node_stop(struct node *n, const char *fmt, ...)
 // ---- making
 // ------------------------------------------------------------------------------------------------------
 
-// Memory of the machine or of the container, whichever is less.
-static uint64_t memory_bytes(void)
+uint64_t net_memory_bytes(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
     uint64_t all = pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 1ull << 30;
     uint64_t limit = cgroup_memory_limit("/proc/self/cgroup", "/sys/fs/cgroup");
+    struct rlimit data;
+    if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur < limit)
+        limit = data.rlim_cur;
     return limit < all ? limit : all;
 }
 
@@ -175,10 +178,11 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
     n->magic = NODE_MAGIC;
     n->opts = *opts;
     if (!n->opts.frame_memory_bytes) {
-        n->opts.frame_memory_bytes = memory_bytes() / 4;
+        n->opts.frame_memory_bytes = net_memory_bytes() / 4;
         if (n->opts.frame_memory_bytes < NET_FRAME_MEMORY_MIN)
             n->opts.frame_memory_bytes = NET_FRAME_MEMORY_MIN;
     }
+    chunk_keep_large(n->opts.frame_memory_bytes / 2);
     if (!n->opts.send_queue_bytes_high)
         n->opts.send_queue_bytes_high = NET_SEND_QUEUE_BYTES_HIGH;
     list_init(&n->loops);

@@ -36,6 +36,7 @@ enum net_metric {
     NET_RECEIVES,
     NET_SENDS,
     NET_MEMORY_WAITS,
+    NET_FRAME_BYTES,
     NET_TURNS,
     NET_METRICS
 };
@@ -177,6 +178,7 @@ struct node_conn {
     bool starved;          // in loop.starved: waits for memory
     bool delivering;       // inside conn_parse
     bool accepted;         // not dialled
+    bool hung_up;          // the peer closed its side while the connection was paused
     bool buffered_in;      // the transport must be read even if the socket is not readable
     bool buffered_out;     // the transport has output that waits for the socket
     int watched;           // events that uv_poll waits for now

@@ -114,6 +114,7 @@ static struct {
     size_t descriptors_left;        // bytes of it
     struct block *large;            // kept large blocks
     size_t large_bytes;             // their bytes
+    size_t large_bytes_max;         // that are kept
     unsigned arena_count;           // arenas now
     _Atomic uint32_t round;         // calls of chunk_trim
     _Atomic size_t used_bytes;      // in blocks that are out
@@ -131,6 +132,7 @@ static void pool_init(void)
     }
     mutex_init(&pool.mutex);
     list_init(&pool.arenas);
+    pool.large_bytes_max = LARGE_KEEP_BYTES;
     pool.ready = true;
 }
 
@@ -346,7 +348,7 @@ static void large_free(struct chunk *c)
     struct block *b = (struct block *)(void *)c;
     block_count_out(b->bytes);
     mutex_lock(&pool.mutex);
-    bool keep = pool.large_bytes + b->bytes <= LARGE_KEEP_BYTES;
+    bool keep = pool.large_bytes + b->bytes <= pool.large_bytes_max;
     if (keep) {
         b->round = pool_round();
         b->next = pool.large;
@@ -488,6 +490,14 @@ static void trim(uint32_t rounds)
 void chunk_trim(void)
 {
     trim(TRIM_ROUNDS);
+}
+
+void chunk_keep_large(size_t bytes)
+{
+    (void)pthread_once(&pool.once, pool_init);
+    mutex_lock(&pool.mutex);
+    pool.large_bytes_max = bytes < LARGE_KEEP_BYTES ? bytes : LARGE_KEEP_BYTES;
+    mutex_unlock(&pool.mutex);
 }
 
 void chunk_release_all(void)

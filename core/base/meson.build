@@ -4,6 +4,7 @@ base_lib = static_library('base', files(
     'arena.c',
     'assert.c',
     'base64.c',
+    'budget.c',
     'chunk.c',
     'err.c',
     'hash.c',

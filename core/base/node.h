@@ -104,6 +104,9 @@ struct node_conn_ops {
     // All that was sent has left for the kernel, after node_conn_queued() had been above the low mark. May be
     // NULL.
     void (*drained)(struct node_conn *c);
+    // The peer hung up some seconds ago and the connection is still paused: true closes it without reading
+    // what is left. May be NULL.
+    bool (*may_drop)(struct node_conn *c);
 };
 struct node_conn_limits {
     uint32_t

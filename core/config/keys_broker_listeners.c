@@ -45,6 +45,15 @@ static const struct config_key keys[] = {
      .importance = CONFIG_MEDIUM,
      .flags = CONFIG_OBEYED,
      .doc = "Name of the listener for traffic between brokers."},
+    {.name = "kraft.memory.budget.bytes",
+     .value = "0",
+     .valid = "[0,...]",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_LONG,
+     .importance = CONFIG_MEDIUM,
+     .flags = CONFIG_OBEYED | CONFIG_OURS,
+     .doc = "Memory that clients can make the node hold, at least 16 MiB; 0 means five eighths of the "
+            "machine's or cgroup's memory."},
     {.name = "kraft.memory.frames.bytes",
      .value = "0",
      .valid = "[0,...]",
@@ -52,7 +61,9 @@ static const struct config_key keys[] = {
      .type = CONFIG_LONG,
      .importance = CONFIG_MEDIUM,
      .flags = CONFIG_OBEYED | CONFIG_OURS,
-     .doc = "Memory limit for received requests; 0 means a quarter of the machine's or cgroup's memory."},
+     .doc =
+         "Memory limit for requests that are still arriving; 0 means a fifth of kraft.memory.budget.bytes. "
+         "Decoded requests get at most twice as much, or 128 MiB if that is more."},
     {.name = "kraft.network.loops",
      .valid = "[1,...]",
      .kind = CONFIG_KIND_BROKER,

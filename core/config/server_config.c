@@ -375,6 +375,7 @@ static void make_rest(struct server_config *c)
     c->network_loops_given = config__given(c, "kraft.network.loops");
     c->network_loops =
         (uint32_t)config__long(c, c->network_loops_given ? "kraft.network.loops" : "num.network.threads");
+    c->memory_budget_bytes = (uint64_t)config__long(c, "kraft.memory.budget.bytes");
     c->frame_memory_bytes = (uint64_t)config__long(c, "kraft.memory.frames.bytes");
     c->request_bytes_max = (uint32_t)config__long(c, "socket.request.max.bytes");
     // The reference's default would switch off the system's own fitting of buffers, which serves large

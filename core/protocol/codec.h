@@ -34,10 +34,11 @@ struct kp_records {
 
 // Where decoding is. Fill by kp_reader_init.
 struct kp_reader {
-    const uint8_t *pos;  // next byte
-    const uint8_t *end;  // end of the input
-    struct arena *arena; // takes arrays; its limit bounds what a peer can make us reserve
-    struct errmsg *err;  // takes the message of an error; may be NULL
+    const uint8_t *pos;   // next byte
+    const uint8_t *end;   // end of the input
+    struct arena *arena;  // takes arrays; its limit bounds what a peer can make us reserve
+    struct errmsg *err;   // takes the message of an error; may be NULL
+    size_t elements_left; // array elements and tagged fields that may still be decoded; no limit at first
 };
 static inline void kp_reader_init(struct kp_reader *r, struct slice input, struct arena *arena,
                                   struct errmsg *err)
@@ -46,6 +47,7 @@ static inline void kp_reader_init(struct kp_reader *r, struct slice input, struc
     r->end = input.data + input.len;
     r->arena = arena;
     r->err = err;
+    r->elements_left = SIZE_MAX;
 }
 static inline size_t kp_reader_left(const struct kp_reader *r)
 {
@@ -100,8 +102,9 @@ void kp_struct_init(const struct kp_message_type *t, unsigned index, void *s);
 void *kp_message_field(const struct kp_message_type *type, void *message, const char *name);
 
 // Reads a message. Fields that the version does not have get their defaults. Bytes behind the message are
-// left in the reader. Errors: ERR_UNSUPPORTED (no such version), ERR_MALFORMED, ERR_TOO_LARGE (the arena's
-// limit); the message says which field. After an error `m` must not be used.
+// left in the reader. Errors: ERR_UNSUPPORTED (no such version), ERR_MALFORMED, ERR_TOO_LARGE (the arena's or
+// the reader's limit, or over 10,000 tagged fields in one struct of a request); the message says which field.
+// After an error `m` must not be used.
 int kp_message_decode(const struct kp_message_type *t, void *m, struct kp_reader *r, int version);
 
 // Appends the message to `out`. A null where the version does not allow one is written as empty; fields that

@@ -2,10 +2,12 @@
 // Decoding: runs the program of a struct over the input. All bounds checks of the protocol are in this file.
 //
 // Nothing is reserved for a count before it is known that the bytes left can hold that many elements; what
-// the elements then take in C is bounded by the arena's limit.
+// the elements then take in C is bounded by the arena's limit, and their number by the reader's.
 #include "core/protocol/codec_engine.h"
 
 #include "core/base/bytes.h"
+
+#define REQUEST_TAGS_MAX 10000 // tagged fields of one struct in a request, as in Kafka
 
 static int decode_struct(const struct kp_message_type *t, unsigned program, uint8_t *s, struct kp_reader *r);
 
@@ -160,6 +162,9 @@ static int decode_array(const struct kp_message_type *t, const struct kp_op *op,
         return 0;
     if ((uint64_t)count > kp_reader_left(r) / min_wire_size(t, op, kind) || count > INT32_MAX)
         return fail(t, op, r, ERR_MALFORMED, "claims more elements than there are bytes");
+    if ((uint64_t)count > r->elements_left)
+        return fail(t, op, r, ERR_TOO_LARGE, "has more elements than a message may have");
+    r->elements_left -= (size_t)count;
     uint8_t *elements = arena_try_alloc(r->arena, (size_t)count * kp__element_size(t, kind, op->sub));
     if (!elements)
         return fail(t, op, r, ERR_TOO_LARGE, "has more elements than the memory limit of a message allows");
@@ -251,6 +256,11 @@ static int __attribute__((noinline)) decode_tags(const struct kp_message_type *t
 {
     struct kp_unknown_tag *last = NULL;
     const struct kp_struct_type *type = &t->structs[p->type];
+    if (count > kp_reader_left(r))
+        return err_set(r->err, ERR_MALFORMED, "%s: a tagged field ends early", t->name);
+    if (count > r->elements_left || (count > REQUEST_TAGS_MAX && t->kind == KP_KIND_REQUEST))
+        return err_set(r->err, ERR_TOO_LARGE, "%s: has too many tagged fields", t->name);
+    r->elements_left -= count;
     for (; count > 0; count--) {
         uint32_t tag, size;
         if (!read_uvarint(r, &tag) || !read_uvarint(r, &size) || size > kp_reader_left(r))

@@ -219,6 +219,19 @@ static void gather_places(struct server *s)
 }
 
 // ---- create ---------------------------------------------------------------------------------------------
+void server_size_budget(const struct server_config *config, uint64_t machine_bytes, struct budget *out)
+{
+    budget_init(out, &(struct budget_opts){.machine_bytes = machine_bytes,
+                                           .total_bytes = config->memory_budget_bytes,
+                                           .frames_bytes = config->frame_memory_bytes});
+}
+
+void server_budget_loop(struct server *s, struct request_loop *loop)
+{
+    request_loop_set_budget(loop, &s->budget.shares[BUDGET_REQUESTS],
+                            s->data_loops_count + s->config->is_controller);
+}
+
 static void fill_broker(struct server *s)
 {
     const struct server_config *c = s->config;
@@ -228,6 +241,8 @@ static void fill_broker(struct server *s)
     b->log = s->log;
     b->config = c;
     b->suspects = &s->suspects;
+    for (int use = 0; use < BUDGET_USES; use++)
+        b->budget[use] = &s->budget.shares[use];
     b->peer_security = &s->to_brokers;
     b->ops = server_broker_ops();
     b->ops_data = s;
@@ -317,6 +332,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->log_dir_ids = mem_dup(opts->log_dir_ids, c->log_dirs_count * sizeof *s->log_dir_ids);
     s->advertised = mem_calloc(c->advertised_count + 1, sizeof *s->advertised);
     atomic_store(&s->active_controller, -1);
+    server_size_budget(c, opts->machine_bytes, &s->budget);
     mutex_init(&s->mail_lock);
     server_init_authorizer(s);
     // Threads start on demand. With several directories, jobs stuck on one must leave some for the others.
@@ -342,6 +358,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         err = broker_init(&s->broker, s->data_loops, s->data_loops_count, msg);
         s->broker_ready = err == 0;
         if (s->broker_ready) {
+            for (unsigned i = 0; i < s->data_loops_count; i++)
+                server_budget_loop(s, &s->broker.loops[i].requests);
             s->broker.groups =
                 coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms", NULL);
             txn_service_create(&s->broker);

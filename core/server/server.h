@@ -11,6 +11,7 @@
 #include "core/base/uuid.h"
 #include "core/server/request/ip_limits.h"
 
+struct budget;
 struct image;
 struct log_sink;
 struct server;
@@ -27,6 +28,7 @@ struct server_opts {
     const struct server_config *config; // outlives the server
     unsigned data_loops;                // loops for broker listeners, at least 1
     unsigned open_files_max;            // descriptors of partitions kept open; 0 = 8192
+    uint64_t machine_bytes;             // memory of the machine or container; 0 = 1 GiB
     const char *cluster_id;             // of meta.properties; copied
     const struct uuid
         *log_dir_ids; // directory.id of each of config->log_dirs; copied; zero for one that cannot be read
@@ -48,6 +50,9 @@ int server_check_sasl(const struct server_opts *opts, struct errmsg *msg);
 int server_start(struct server *s, struct errmsg *msg); // opens the listeners. Errors: those of node_listen
 void server_stop(struct server *s);                     // any thread; once
 void server_free(struct server *s);
+
+// The memory budget that a server with this configuration has.
+void server_size_budget(const struct server_config *config, uint64_t machine_bytes, struct budget *out);
 
 // A loop for small tasks of the program (signals).
 struct node_loop *server_signal_loop(const struct server *s);

@@ -201,6 +201,7 @@ void server_controller_start(struct server *s)
     if (err != 0)
         node_stop(s->node, "the controller cannot start: %s", msg.text[0] ? msg.text : err_text(err));
     request_loop_init(&s->controller_requests, s->controller_loop, NULL, s->log);
+    server_budget_loop(s, &s->controller_requests);
     for (uint32_t i = 0; i < s->listeners_count; i++)
         if (s->listeners[i].request.controller)
             s->listeners[i].request.controller_node = s->controller;

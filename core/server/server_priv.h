@@ -8,6 +8,7 @@
 #define KRAFT_SERVER_SERVER_PRIV_H
 
 #include <stdatomic.h>
+#include "core/base/budget.h"
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
@@ -52,6 +53,7 @@ struct server {
     struct uuid *log_dir_ids;           // copy
     struct node *node;                  // opts.node
     struct log_sink *log;               // opts.log
+    struct budget budget;               // of memory
 
     // loops, pools, listeners
     struct node_loop **data_loops;                           // of broker listeners
@@ -130,6 +132,7 @@ struct server {
     bool controller_announced; // `running` was called for a controller-only node
 };
 
+void server_budget_loop(struct server *s, struct request_loop *loop); // after request_loop_init
 void server_init_authorizer(struct server *s);
 void server_guard_listener(struct server *s, struct request_listener *listener);
 // Whether a connection may carry Raft messages. `peer` is NULL if it has not logged in.

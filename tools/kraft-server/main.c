@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/budget.h"
 #include "core/base/hmap.h"
 #include "core/base/loggers.h"
 #include "core/base/mem.h"
@@ -171,11 +172,14 @@ static int create(struct program *p, struct errmsg *msg)
     // clients.
     unsigned files = net_descriptors_max() / FILES_SHARE;
     files = files < OPEN_FILES_MAX ? files : OPEN_FILES_MAX;
+    uint64_t machine_bytes = net_memory_bytes();
+    struct budget budget;
+    server_size_budget(c, machine_bytes, &budget);
     struct net_options net = {
         .descriptors_kept = files + OTHER_FILES + (c->http.host ? HTTP_FILES : 0),
         .metrics = http_init(&p->http),
         .log = &p->loggers.sink,
-        .frame_memory_bytes = c->frame_memory_bytes,
+        .frame_memory_bytes = (uint64_t)budget.shares[BUDGET_FRAMES].limit,
         .user_timeout_ms = LINK_DEAD_MS,
         .receive_buffer_bytes = c->receive_buffer_bytes > 0 ? (uint32_t)c->receive_buffer_bytes : 0,
         .send_buffer_bytes = c->send_buffer_bytes > 0 ? (uint32_t)c->send_buffer_bytes : 0};
@@ -199,6 +203,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .config = c,
                             .data_loops = data_loops(c),
                             .open_files_max = files,
+                            .machine_bytes = machine_bytes,
                             .cluster_id = p->dirs->cluster_id,
                             .log_dir_ids = ids,
                             .metadata_dir_id = directory_id(p->dirs, c->metadata_log_dir),

@@ -325,6 +325,9 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
                  "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
         ch->logged = -1;
     }
+    struct channel_request *in_hand = ch->sent.head; // a controller handles a connection's requests in order
+    if (in_hand && in_hand->losses_max > 0 && ++in_hand->losses >= in_hand->losses_max)
+        request_fail(ch, in_hand, ERR_RESET);
     channel_lost(ch);
 }
 
@@ -394,6 +397,7 @@ void controller_channel_send(struct controller_channel *ch, struct channel_reque
         return;
     }
     r->channel = ch;
+    r->losses = 0;
     r->timer.fire = request_deadline_cb;
     r->deadline = node_now(ch->loop) + (mono_us)r->timeout_ms * 1000;
     if (r->timeout_ms)

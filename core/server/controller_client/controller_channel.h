@@ -38,6 +38,8 @@ struct channel_request {
     int16_t version_min; // lowest and highest version that `encode` can write
     int16_t version_max;
     uint32_t timeout_ms; // from channel_send on; 0 = never gives up
+    // Fails with ERR_RESET once this many connections were lost while a controller had it in hand; 0 = never.
+    uint8_t losses_max;
     // Writes the body (no header) of this version to `out`. May be called again when the request is sent
     // anew.
     int (*encode)(struct channel_request *r, int16_t version, struct rope *out);
@@ -51,6 +53,7 @@ struct channel_request {
     mono_us deadline;     // when the timer fires
     int32_t correlation;  // of the last send
     int16_t sent_version; // of the last send
+    uint8_t losses;       // see losses_max
     uint8_t where;        // which list it is in
 };
 

@@ -167,6 +167,8 @@ static void go_out(struct node_task *t)
     f->channel.api = f->own ? f->own->api : KP_API_ENVELOPE;
     f->channel.version_min = f->channel.version_max = f->own ? f->own->version : 0;
     f->channel.timeout_ms = f->fw->timeout_ms;
+    // If a large request ends a controller, sending it again would end the next one.
+    f->channel.losses_max = f->envelope.len > REQUEST_SMALL_BYTES ? 1 : FORWARD_LOSSES_MAX;
     f->channel.encode = encode;
     f->channel.answer = take_answer;
     controller_channel_send(f->fw->ch, &f->channel);
@@ -230,7 +232,18 @@ static void handler_done(struct request *rq, int16_t error, struct slice answer,
     request_close(rq); // the client tries again elsewhere
 }
 
+// A request that this broker would not decode must not reach the controllers.
 void forward_handler(struct request *rq)
 {
+    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_REQUEST);
+    void *in = arena_alloc(&rq->arena, type->size);
+    if (request_decoded(rq, kp_message_decode(type, in, &rq->reader, rq->version)))
+        forward_decoded(rq);
+}
+
+void forward_decoded(struct request *rq)
+{
+    if (!request_has_room(rq, 2, rq->frame.len)) // the Envelope, and its copy on the way out
+        return;
     forward_bytes(request_broker(rq)->forwarder, rq, rq->frame, handler_done, NULL);
 }

@@ -22,6 +22,7 @@ void forwarder_free(struct forwarder *fw); // after its channel was closed and w
 
 // `on_broker` of every API that is forwarded: the request goes as it came.
 void forward_handler(struct request *rq);
+void forward_decoded(struct request *rq); // the same after REQUEST_DECODE
 
 // Sends a request of this node's making (header and body, copied), on behalf of `rq`'s client. `done` is
 // called once, on the request's loop, with the answer (header and body, valid during the call), or with a

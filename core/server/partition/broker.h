@@ -9,6 +9,7 @@
 #define KRAFT_SERVER_BROKER_H
 
 #include <stdatomic.h>
+#include "core/base/budget.h"
 #include "core/base/mutex.h"
 #include "core/base/node.h"
 #include "core/base/types.h"
@@ -98,14 +99,15 @@ struct broker_loop {
 };
 
 struct broker {
-    uint32_t magic;                     // BROKER_MAGIC
-    struct node *node;                  // the world
-    struct vfs *vfs;                    // the disk
-    struct log_sink *log;               // log lines; may be NULL
-    struct broker_settings settings;    // static configuration
-    const struct server_config *config; // the whole static configuration
-    struct forwarder *forwarder;        // sends admin requests to the active controller
-    struct suspects *suspects;          // brokers that may just have died; may be NULL
+    uint32_t magic;                           // BROKER_MAGIC
+    struct node *node;                        // the world
+    struct vfs *vfs;                          // the disk
+    struct log_sink *log;                     // log lines; may be NULL
+    struct broker_settings settings;          // static configuration
+    const struct server_config *config;       // the whole static configuration
+    struct forwarder *forwarder;              // sends admin requests to the active controller
+    struct budget_share *budget[BUDGET_USES]; // of memory; NULL: no limit
+    struct suspects *suspects;                // brokers that may just have died; may be NULL
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
     const struct broker_ops *ops;     // actions of the assembly

@@ -3,15 +3,20 @@
 #ifndef KRAFT_SERVER_LIMITS_H
 #define KRAFT_SERVER_LIMITS_H
 
-#define REQUEST_ARENA_BYTES_MAX                                                                              \
-    (256u << 20) // what decoding one request may take, and an answer that lists what it names: frame copy and
-                 // arrays of a full-size frame
+#define REQUEST_ELEMENTS_MAX                                                                                 \
+    1000000 // array elements and tagged fields of a request; Kafka's bound for one array
+#define REQUEST_ELEMENT_BYTES 192      // reserved for each of them: about what a handler needs to answer one
+#define REQUEST_SMALL_BYTES (64 << 10) // a request up to this size is never refused for lack of memory
+#define REQUEST_CREDIT_BYTES (256LL << 10) // a loop takes this much from the memory budget at a time
+#define REQUEST_TURN_US 10000 // after this long in one turn of a loop, a connection lets the others go first
 #define REQUEST_POOL_MAX 4096 // pooled requests of a loop: as many as wait in a busy one; the rest is freed
 #define REQUEST_POOL_LARGE_MAX 16      // pooled requests that may keep a large arena
 #define REQUEST_ARENA_KEEP_BYTES 16384 // an arena above it is large
 #define REQUEST_PIPELINE_MAX 1024 // unanswered requests of a connection; it is read again at half of them
 #define REQUEST_QUEUED_BYTES_MAX                                                                             \
-    (64u << 20) // replies that the kernel has not taken: a client that does not read is paused above
+    (64u << 20) // unsent responses, file ranges included, that pause a connection
+#define FORWARD_LOSSES_MAX                                                                                   \
+    3 // a forwarded request fails when this many connections broke while it was handled
 #define FORWARDED_ANSWER_BYTES_MAX                                                                           \
     (64u << 20) // longest answer that a broker takes from a controller; a longer one would cost the line
 #define FORWARD_FRAME_BYTES 128 // most that the frame of an Envelope adds to what it carries

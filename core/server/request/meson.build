@@ -6,5 +6,6 @@ server_sources += files(
   'login.c',
   'quota_meter.c',
   'request.c',
+  'request_memory.c',
   'request_stats.c',
 )

@@ -8,14 +8,18 @@
 
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/base/budget.h"
+#include "core/base/limits.h"
 #include "core/base/mem.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/image.h"
 #include "core/server/request/login.h"
 #include "core/server/request/quota_meter.h"
-#include "core/server/request/request_conn.h"
+#include "core/server/request/request_memory.h"
 #include "core/shard/shard.h"
 #include "core/server/request/request_stats.h"
+
+#define PRODUCES_PER_CLOCK_READ 64 // small produce requests would feel a look at the clock each
 
 static struct request *take(struct request_loop *l)
 {
@@ -27,11 +31,11 @@ static struct request *take(struct request_loop *l)
     } else {
         rq = mem_zalloc(sizeof *rq);
         arena_init(&rq->arena);
-        rq->arena.limit = REQUEST_ARENA_BYTES_MAX;
         rope_init(&rq->reply);
         rq->loop = l;
     }
     rq->magic = REQUEST_MAGIC;
+    rq->arena.limit = l->memory.request_bytes_max;
     return rq;
 }
 
@@ -47,10 +51,11 @@ static void release(struct request *rq)
         image_unref(rq->acls);
         rq->acls = NULL;
     }
-    if (rq->arena.used > REQUEST_ARENA_KEEP_BYTES && l->free_count >= REQUEST_POOL_LARGE_MAX) {
+    request_memory_charge(rq, 0);
+    rq->large |= rq->arena.used > REQUEST_ARENA_KEEP_BYTES;
+    if (rq->large && l->free_count >= REQUEST_POOL_LARGE_MAX) {
         arena_fini(&rq->arena); // the pool does not fill with memory of rare large requests
-        arena_init(&rq->arena);
-        rq->arena.limit = REQUEST_ARENA_BYTES_MAX;
+        rq->large = false;
     } else {
         arena_reset(&rq->arena);
     }
@@ -69,10 +74,28 @@ static void release(struct request *rq)
     rq->state = NULL;
     rq->out = NULL;
     rq->throttle_ms = 0;
+    rq->reply_bytes = 0;
     rq->answered = rq->paused = rq->suspended = rq->close_after = rq->unsupported_version = false;
     rq->next = l->free;
     l->free = rq;
     l->free_count++;
+}
+
+// What was reserved stays charged until the request ends.
+static inline void charge_arena(struct request *rq)
+{
+    size_t bytes = sizeof *rq + ARENA_BLOCK_BYTES_FIRST + rq->arena.used + rq->reply_bytes;
+    if (bytes > rq->charged) {
+        request_memory_charge(rq, bytes);
+    }
+}
+
+void request_update_charge(struct request *rq)
+{
+    charge_arena(rq);
+    if (rq->conn != NULL) {
+        request_memory_review(rq->conn);
+    }
 }
 
 static void mark_dirty(struct request_conn *c)
@@ -114,6 +137,8 @@ static void drain(struct request_conn *c)
         if (rq->reply.len > 0) {
             rope_move(&c->out, &rq->reply);
         }
+        c->memory.answered += (int64_t)rq->reply_bytes; // release takes this much less off the connection
+        rq->charged -= rq->reply_bytes;
         start_throttle(c, rq->throttle_ms);
         c->close_after |= rq->close_after;
         bool paused = rq->paused;
@@ -147,9 +172,29 @@ static void finish(struct request *rq)
     }
     rq->answered = true;
     if (c->first == rq) {
+        request_memory_charge(rq, rq->reply_bytes);
         drain(c);
-    } else if (rq->times.began != 0) {
+        return;
+    }
+    request_update_charge(rq);
+    if (rq->times.began != 0) {
         rq->times.queued = node_now(rq->loop->loop);
+    }
+}
+
+static void send_replies(struct request_conn *c)
+{
+    if (c->out.len > 0) {
+        request_memory_sending(c);
+        node_conn_send(c->conn, &c->out);
+    }
+    if (c->memory.held > c->memory.review_at || c->memory.paused) {
+        request_memory_review(c);
+    }
+    c->turn_frames = 0;
+    if (c->yielded) {
+        c->yielded = false;
+        node_conn_resume(c->conn);
     }
 }
 
@@ -178,9 +223,7 @@ static void flush_dirty(struct node_hook *h)
             node_conn_close(c->conn, false);
             continue;
         }
-        if (c->out.len > 0) {
-            node_conn_send(c->conn, &c->out);
-        }
+        send_replies(c);
         if (c->close_after) {
             node_conn_close(c->conn, true);
         } else if (!c->congested && node_conn_queued(c->conn) > REQUEST_QUEUED_BYTES_MAX) {
@@ -194,6 +237,7 @@ void request_loop_init(struct request_loop *l, struct node_loop *loop, struct br
                        struct log_sink *log)
 {
     *l = (struct request_loop){.loop = loop, .data = data, .log = log};
+    request_memory_init(l);
     l->turn_end.run = flush_dirty;
     node_loop_add_turn_end(loop, &l->turn_end);
 }
@@ -211,6 +255,23 @@ void request_loop_fini(struct request_loop *l)
 }
 
 // ---- answering ------------------------------------------------------------------------------------------
+
+static void log_too_large(struct request *rq, size_t bytes)
+{
+    budget_count_refusal(rq->loop->memory.share);
+    const struct kp_api_info *api = kp_api_find(rq->api_key);
+    log_warn(rq->loop->log, "request", "request asks for too much at once, connection closed",
+             "api=%s version=%d client=" SLICE_FMT
+             " bytes=%zu limit_bytes=%zu setting=kraft.memory.budget.bytes",
+             api != NULL ? api->name : "unknown", rq->version, SLICE_ARG(rq->ctx->client_host), bytes,
+             rq->arena.limit);
+}
+
+static void refuse_size(struct request *rq, size_t bytes)
+{
+    log_too_large(rq, bytes);
+    request_close(rq);
+}
 
 struct rope *request_reply_begin(struct request *rq)
 {
@@ -238,8 +299,22 @@ void request_reply_end(struct request *rq, int err)
         }
     } else if (rq->reply_size != NULL) {
         bytes_store_be32(rq->reply_size, (uint32_t)(size - 4));
+        rq->reply_bytes = size <= REQUEST_SMALL_BYTES ? size : request_memory_of_reply(rq->out, size);
     }
     finish(rq);
+}
+
+// A large arena can point to the same long strings many times, so the reply is measured before it is made.
+void request_reply(struct request *rq, const struct kp_message_type *type, const void *response)
+{
+    if (rq->arena.used > REQUEST_SMALL_BYTES) {
+        size_t size = kp_message_size(type, response, rq->version);
+        if (size > rq->arena.limit || !request_memory_reserve(rq, rq->arena.used + size)) {
+            refuse_size(rq, rq->arena.used + size);
+            return;
+        }
+    }
+    request_reply_end(rq, kp_message_encode(type, response, request_reply_begin(rq), rq->version));
 }
 
 void request_reply_raw(struct request *rq, struct slice header_and_body)
@@ -250,6 +325,7 @@ void request_reply_raw(struct request *rq, struct slice header_and_body)
         bytes_store_be32(rope_reserve(out, 4), (uint32_t)header_and_body.len);
     }
     rope_write(out, header_and_body.data, header_and_body.len);
+    rq->reply_bytes = header_and_body.len;
     finish(rq);
 }
 
@@ -273,7 +349,11 @@ void request_abandon(struct request *rq)
 bool request_decoded(struct request *rq, int err)
 {
     if (err == 0) {
-        return true;
+        return request_has_room(rq, REQUEST_ELEMENTS_MAX - rq->reader.elements_left, REQUEST_ELEMENT_BYTES);
+    }
+    if (err == ERR_TOO_LARGE) {
+        refuse_size(rq, rq->frame.len);
+        return false;
     }
     log_warn(rq->loop->log, "request", "malformed request, connection closed",
              "api=%s version=%d client=" SLICE_FMT " error=%s", kp_apis[KP_API_SLOT(rq->api_key)].name,
@@ -284,15 +364,29 @@ bool request_decoded(struct request *rq, int err)
 
 bool request_has_room(struct request *rq, size_t count, size_t each)
 {
-    const struct arena *a = &rq->arena;
-    if (a->used <= a->limit && count <= (a->limit - a->used) / each) {
+    size_t bytes;
+    if (__builtin_mul_overflow(count, each, &bytes) ||
+        __builtin_add_overflow(bytes, rq->arena.used, &bytes)) {
+        bytes = SIZE_MAX;
+    }
+    if (bytes <= REQUEST_SMALL_BYTES || (bytes <= rq->arena.limit && request_memory_reserve(rq, bytes))) {
         return true;
     }
-    log_warn(rq->loop->log, "request", "request asks for too much at once, connection closed",
-             "api=%s version=%d client=" SLICE_FMT " count=%zu", kp_apis[KP_API_SLOT(rq->api_key)].name,
-             rq->version, SLICE_ARG(rq->ctx->client_host), count);
-    request_close(rq);
+    refuse_size(rq, bytes);
     return false;
+}
+
+void request_from_peer(struct request *rq)
+{
+    if (rq->conn != NULL) {
+        rq->conn->memory.peer = true;
+    }
+}
+
+bool request_turn_is_over(const struct request *rq)
+{
+    struct node_loop *loop = rq->loop->loop;
+    return node_clock(node_loop_node(loop)) > node_now(loop) + REQUEST_TURN_US;
 }
 
 const struct image *request_image(const struct request *rq)
@@ -324,6 +418,7 @@ static int read_header(struct request *rq, struct slice frame)
     struct kp_request_header h = {.request_api_key = -1};
     const struct kp_api_info *info = NULL;
     kp_reader_init(&rq->reader, frame, &rq->arena, NULL);
+    rq->reader.elements_left = REQUEST_ELEMENTS_MAX;
     int err = kp_header_read_request(&rq->reader, &h, &info);
     rq->api_key = h.request_api_key;
     rq->version = h.request_api_version;
@@ -368,6 +463,10 @@ static int start(struct request *rq, struct slice frame)
     if (rq->listener->guard != NULL) {
         handle = rq->listener->guard(rq, handle);
     }
+    if (rq->listener->controller && (rq->api->flags & REQUEST_CLUSTER_ACTION) != 0 &&
+        handle == rq->api->on_controller) {
+        request_from_peer(rq);
+    }
     if (rq->listener->controller || rq->suspended) { // a restarted request has been charged
         handle(rq);
     } else {
@@ -380,6 +479,7 @@ void request_suspend(struct request *rq)
 {
     if (!rq->suspended && (rq->api->flags & REQUEST_IN_PLACE) != 0) {
         rq->frame = arena_dup_slice(&rq->arena, rq->frame);
+        rq->arena.limit += rq->frame.len; // it has been accepted already
     }
     rq->suspended = true;
 }
@@ -399,7 +499,9 @@ void request_restart(struct request *rq)
         return;
     }
     int err = start(rq, rq->frame);
-    MUST(err == 0); // the same header was accepted before
+    if (err != 0) { // the header was accepted before, but its tagged fields may not fit a second time
+        request_close(rq);
+    }
 }
 
 // On a SASL_SSL listener the login names the principal, not the certificate.
@@ -410,6 +512,76 @@ static void take_certificate_principal(struct request_conn *c)
         c->ctx.principal_name = slice_str(name);
     }
     c->has_spoken = true;
+}
+
+// Runs the handler of a request that is in its connection's list. An error must close the connection.
+static inline int run(struct request_conn *c, struct request *rq)
+{
+    c->current = rq;
+    int err = start(rq, rq->frame);
+    if (err != 0) {
+        bool stopping =
+            c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
+        log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
+                  "request refused, connection closed", "api=%d version=%d listener=%s client=%s error=%s",
+                  rq->api_key, rq->version, c->listener->name, c->host, err_text(err));
+        c->current = NULL;
+        rq->answered = true; // given back when the connection closes
+        return err;
+    }
+    if (c->current != NULL) { // not answered yet
+        c->current = NULL;
+        charge_arena(rq);
+        if (rq->suspended || rq->throttle_ms > 0 ||
+            ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
+            rq->paused = true;
+            node_conn_pause(c->conn);
+        }
+        if (!c->full && c->unanswered >= REQUEST_PIPELINE_MAX) {
+            c->full = true;
+            node_conn_pause(c->conn);
+        }
+    }
+    if (c->memory.held > c->memory.review_at) {
+        request_memory_review(c);
+    }
+    return 0;
+}
+
+void request_run(struct request *rq)
+{
+    struct request_conn *c = rq->conn;
+    request_resume_pipeline(rq);
+    if (run(c, rq) != 0) {
+        node_conn_close(c->conn, false);
+    }
+}
+
+// What is decoded may have to outlive the turn, so all requests but Produce get a copy of their frame.
+static bool copy_frame(struct request *rq)
+{
+    size_t len = rq->frame.len;
+    rq->api_key = (int16_t)(len >= 4 ? bytes_load_be16(rq->frame.data) : -1);
+    if (len > REQUEST_SMALL_BYTES && (len > rq->arena.limit || !request_memory_reserve(rq, len))) {
+        rq->version = (int16_t)bytes_load_be16(rq->frame.data + 2);
+        log_too_large(rq, len);
+        return false;
+    }
+    rq->frame = arena_dup_slice(&rq->arena, rq->frame);
+    return true;
+}
+
+// Lets other connections go first once the turn is long. A connection's first request always runs.
+static void share_turn(struct request *rq, bool produce)
+{
+    struct request_conn *c = rq->conn;
+    c->turn_frames++;
+    if ((produce ? c->turn_frames % PRODUCES_PER_CLOCK_READ == 0 : c->turn_frames > 1) &&
+        request_turn_is_over(rq)) {
+        c->yielded = true;
+        node_conn_pause(c->conn);
+        mark_dirty(c);
+    }
 }
 
 static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
@@ -434,11 +606,12 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
         release(rq);
         return ERR_LOGIN;
     }
-    // What is decoded may have to outlive the turn: produce requests, which are large, are read where they
-    // lie.
     bool produce = len >= 2 && data[0] == 0 && data[1] == KP_API_PRODUCE;
     if (!produce) {
-        rq->frame = arena_dup_slice(&rq->arena, rq->frame);
+        if (!copy_frame(rq)) {
+            release(rq);
+            return ERR_TOO_LARGE;
+        }
         if (c->appends > 0) {
             c->loop->flush_appends(c->loop->data); // what was sent before is done before
         }
@@ -451,31 +624,14 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     c->last = rq;
     c->unanswered++;
     atomic_store_explicit(&c->ticket.last_used, node_now(c->loop->loop), memory_order_relaxed);
-    c->current = rq;
-    int err = start(rq, rq->frame);
-    if (err != 0) {
-        bool stopping =
-            c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
-        log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
-                  "request refused, connection closed", "api=%d version=%d listener=%s client=%s error=%s",
-                  rq->api_key, rq->version, c->listener->name, c->host, err_text(err));
-        c->current = NULL;
-        rq->answered = true; // given back when the connection closes
-        return err;
+    if (!produce && c->loop->memory.pressed && request_memory_defer(rq)) {
+        rq->paused = true;
+        node_conn_pause(conn);
+        request_update_charge(rq);
+        return 0;
     }
-    if (c->current != NULL) { // not answered yet
-        c->current = NULL;
-        if (rq->suspended || rq->throttle_ms > 0 ||
-            ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
-            rq->paused = true;
-            node_conn_pause(conn);
-        }
-        if (!c->full && c->unanswered >= REQUEST_PIPELINE_MAX) {
-            c->full = true;
-            node_conn_pause(conn);
-        }
-    }
-    return 0;
+    share_turn(rq, produce);
+    return run(c, rq);
 }
 
 struct request_context *request_keep_context(struct request *rq)
@@ -520,6 +676,7 @@ static void closed_cb(struct node_conn *conn, int reason)
     quota_meter_free(c->meter);
     admission_leave(&c->ticket);
     request_stats_disconnect(c);
+    request_memory_leave(c);
     struct request *rq = c->first;
     c->first = c->last = NULL;
     c->conn = NULL;
@@ -558,10 +715,18 @@ static void drained_cb(struct node_conn *conn)
         c->congested = false;
         node_conn_resume(conn);
     }
+    request_memory_drained(c);
+}
+
+// Produce requests end soon, and those behind them may not want an answer.
+static bool may_drop_cb(struct node_conn *conn)
+{
+    const struct request_conn *c = node_conn_data(conn);
+    return c->last != NULL && c->last->api_key != KP_API_PRODUCE;
 }
 
 static const struct node_conn_ops request_conn_ops = {
-    .frame = frame_cb, .closed = closed_cb, .drained = drained_cb};
+    .frame = frame_cb, .closed = closed_cb, .drained = drained_cb, .may_drop = may_drop_cb};
 
 const struct request_context *request_conn_context(struct node_conn *conn)
 {
@@ -630,6 +795,7 @@ int request_embedded(struct request_loop *loop, const struct request_listener *l
     rq->frame = arena_dup_slice(&rq->arena, bytes);
     rq->embedded_cb = cb;
     rq->embedded_data = data;
+    charge_arena(rq);
     int err = start(rq, rq->frame);
     if (err != 0) {
         rq->embedded_cb = NULL;

@@ -16,10 +16,15 @@
 // request_abandon), else the request lives on and its later reply is dropped. A body that does not decode
 // closes the connection. An API or version that is not served closes it too (ApiVersions answers version 0
 // with UNSUPPORTED_VERSION).
+//
+// Memory. The arena and the reply are charged to the node's budget (request_memory.h). Decoding reserves room
+// to answer each element of the request, and a request or reply that does not fit closes the connection. A
+// handler calls request_has_room only where one element can need much more, such as a topic's configs.
 #ifndef KRAFT_SERVER_REQUEST_H
 #define KRAFT_SERVER_REQUEST_H
 
 #include "core/base/arena.h"
+#include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/node.h"
 #include "core/base/rope.h"
@@ -28,6 +33,7 @@
 #include "core/security/context.h"
 #include "core/protocol/header.h"
 
+struct budget_share;    // core/base/budget.h
 struct broker;          // core/server/partition/broker.h: the broker half of a node
 struct broker_loop;     // core/server/partition/broker.h: a data loop of it
 struct controller_node; // the controller half of a node
@@ -90,6 +96,21 @@ struct request_listener {
         const struct request *rq); // controller listener: the active controller, -1 none; else NULL
 };
 
+// What a loop holds of the memory budget; see request_memory.h.
+struct request_memory {
+    struct budget_share *share; // NULL: no limit
+    unsigned loops_count;       // that use the share
+    bool pressed;               // more than half of the share was used at the last look
+    size_t request_bytes_max;   // of one request
+    int64_t taken;              // from the share
+    int64_t credit;             // of that, not in use
+    int64_t taken_at_sweep;     // `taken` at the last sweep
+    int64_t leaving;            // held by connections that close at the end of the turn
+    struct list holders;        // connections that hold more than a little
+    struct list deferred;       // requests that wait for memory, oldest first
+    struct node_timer sweep;    // runs while either list has entries
+};
+
 // What all requests of one loop share. One for each loop that has Kafka connections.
 struct request_loop {
     struct node_loop *loop;     // the loop
@@ -99,6 +120,8 @@ struct request_loop {
     struct request *free;       // pooled requests
     unsigned free_count;        // number of them
     struct request_conn *dirty; // connections with replies to send at the end of the turn
+
+    struct request_memory memory; // its part of the budget
 
     struct request_stats *stats; // set by the monitor; NULL: nothing is counted
 
@@ -111,6 +134,8 @@ struct request_loop {
 void request_loop_init(struct request_loop *l, struct node_loop *loop, struct broker_loop *data,
                        struct log_sink *log);
 void request_loop_fini(struct request_loop *l);
+// Before the first connection. `loops_count` loops draw on the share.
+void request_loop_set_budget(struct request_loop *l, struct budget_share *share, unsigned loops_count);
 
 // The `accept` function of node_listen_opts; `data` is a `struct request_listener *`.
 int request_accept(struct node_conn *c, void *data);
@@ -155,6 +180,10 @@ struct request {
     struct rope *out;          // where the reply is being written
     uint8_t *reply_size;       // the four bytes of the length in `out`
     size_t reply_start;        // out->len when it began
+    size_t charged;            // bytes charged to the budget
+    size_t reply_bytes;        // memory of the finished reply
+    struct list_node deferred; // in the loop's list while it waits for memory
+    bool large;                // the arena has kept the blocks of a large request
     bool answered;             // reply is complete
     bool paused;               // the connection is paused for this request
     bool suspended;            // request_suspend was called
@@ -180,7 +209,7 @@ struct request {
     })
 bool request_decoded(struct request *rq, int err); // for the macro
 
-// Whether `count` things of `each` bytes may still be taken from the arena, for an answer that is larger than
+// Reserves `count` things of `each` bytes beyond what the arena has given, for an answer that is larger than
 // the request. False: it asks for too much at once and is gone already, return.
 bool request_has_room(struct request *rq, size_t count, size_t each);
 
@@ -191,8 +220,10 @@ bool request_has_room(struct request *rq, size_t count, size_t each);
         const struct kp_##message *message_out = (out_message);                                              \
         if ((rq)->loop->stats && (rq)->api_key != KP_API_PRODUCE)                                            \
             request_count_errors((rq), &kp_##message##_type, message_out);                                   \
-        request_reply_end((rq), kp_##message##_encode(message_out, request_reply_begin(rq), (rq)->version)); \
+        request_reply((rq), &kp_##message##_type, message_out);                                              \
     })
+void request_reply(struct request *rq, const struct kp_message_type *type,
+                   const void *response); // for the macro
 // Counts a response's error codes; needs rq->loop->stats. Produce has a faster way (traffic.h).
 void request_count_errors(struct request *rq, const struct kp_message_type *type, const void *response);
 
@@ -201,6 +232,13 @@ void request_count_errors(struct request *rq, const struct kp_message_type *type
 // the connection.
 struct rope *request_reply_begin(struct request *rq);
 void request_reply_end(struct request *rq, int err);
+
+// The request has been authorized as another node's: its connection is served first when memory is short.
+void request_from_peer(struct request *rq);
+// For long work: whether the handler should go on in a later turn, by request_post.
+bool request_turn_is_over(const struct request *rq);
+// Charges what the arena has grown to since the handler returned. On the request's loop.
+void request_update_charge(struct request *rq);
 
 // Makes rq->ctx a copy that outlives the connection. Otherwise it turns anonymous when the connection closes.
 struct request_context *request_keep_context(struct request *rq);

@@ -8,6 +8,20 @@
 #include "core/server/request/limits.h"
 #include "core/server/request/request.h"
 
+// What a connection holds of the memory budget; see request_memory.h.
+struct conn_memory {
+    int64_t held;          // bytes of its requests, plus the next two
+    int64_t answered;      // of the responses in `out`
+    int64_t unsent;        // of responses that the kernel may not have taken yet
+    int64_t review_at;     // `held` at which it is next looked at
+    int64_t queued_mark;   // queued bytes at `progress`, plus those added since
+    int64_t leaving;       // `held` when it was closed for holding too much
+    mono_us progress;      // when it last took a response, or a good part of one
+    struct list_node link; // in the loop's holders
+    bool paused;           // for holding too much
+    bool peer;             // another node is behind it
+};
+
 // Invariants: `first` is not answered (answered ones leave at once); unanswered = length of the list.
 struct request_conn {
     uint32_t magic;                          // REQUEST_CONN_MAGIC
@@ -28,6 +42,9 @@ struct request_conn {
     struct request_watch *watches;           // told when the connection is gone
     struct client_software *software;        // where it is counted; may be NULL
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
+    struct conn_memory memory;               // its part of the budget
+    uint32_t turn_frames;                    // requests since its responses were last sent
+    bool yielded;                            // paused until the end of the turn
     bool has_spoken;                         // a frame has arrived, so the TLS handshake is over
     bool dirty;                              // in the loop's list
     bool full;                               // paused because of too many unanswered requests

@@ -41,7 +41,7 @@ static void on_drained(struct node_conn *c)
     assert_int_equal(node_conn_queued(c), 0);
     atomic_fetch_add(&drained_count, 1);
 }
-static const struct node_conn_ops echo_ops = {on_frame, on_closed, on_drained};
+static const struct node_conn_ops echo_ops = {.frame = on_frame, .closed = on_closed, .drained = on_drained};
 
 static int on_accept(struct node_conn *c, void *data)
 {
@@ -58,7 +58,7 @@ static int on_magic_frame(struct node_conn *c, uint8_t *data, size_t len)
     reply(c, "magic", 5);
     return 0;
 }
-static const struct node_conn_ops magic_ops = {on_magic_frame, on_closed, NULL};
+static const struct node_conn_ops magic_ops = {.frame = on_magic_frame, .closed = on_closed};
 static int on_accept_magic(struct node_conn *c, void *data)
 {
     node_conn_set_ops(c, &magic_ops);
@@ -374,7 +374,8 @@ static int on_file_frame(struct node_conn *c, uint8_t *data, size_t len)
     node_conn_send(c, &r);
     return 0;
 }
-static const struct node_conn_ops file_ops = {on_file_frame, on_closed, on_drained};
+static const struct node_conn_ops file_ops = {
+    .frame = on_file_frame, .closed = on_closed, .drained = on_drained};
 
 static void ask_ranges(int fd, unsigned *seed, uint32_t (*ranges)[2], int count)
 {
@@ -583,7 +584,7 @@ static int on_keep(struct node_conn *c, uint8_t *data, size_t len)
     reply(c, data, len < 64 ? len : 64);
     return 0;
 }
-static const struct node_conn_ops keep_ops = {on_keep, on_closed, NULL};
+static const struct node_conn_ops keep_ops = {.frame = on_keep, .closed = on_closed};
 static void check_seen(struct node_hook *h)
 {
     for (int i = 0; i < seen_count; i++, seen_checked++)

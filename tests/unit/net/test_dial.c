@@ -36,7 +36,7 @@ static void on_closed(struct node_conn *c, int reason)
     atomic_store(&last_reason, reason);
     atomic_fetch_add(&closed_count, 1);
 }
-static const struct node_conn_ops echo_ops = {on_frame, on_closed, NULL};
+static const struct node_conn_ops echo_ops = {.frame = on_frame, .closed = on_closed};
 static int on_accept(struct node_conn *c, void *data)
 {
     node_conn_set_ops(c, &echo_ops);
@@ -102,7 +102,7 @@ static int on_answer_frame(struct node_conn *c, uint8_t *data, size_t len)
     sem_post(&x->got_frame);
     return 0;
 }
-static const struct node_conn_ops dial_ops = {on_answer_frame, on_closed, NULL};
+static const struct node_conn_ops dial_ops = {.frame = on_answer_frame, .closed = on_closed};
 static void on_dialled(struct node_conn *c, int err, void *data)
 {
     struct dialling *x = data;

@@ -21,7 +21,7 @@ static int on_frame(struct node_conn *c, uint8_t *data, size_t len)
     return 0;
 }
 static void on_closed(struct node_conn *c, int reason) {}
-static const struct node_conn_ops ops = {on_frame, on_closed, NULL};
+static const struct node_conn_ops ops = {.frame = on_frame, .closed = on_closed};
 static int on_accept(struct node_conn *c, void *data)
 {
     node_conn_set_ops(c, &ops);

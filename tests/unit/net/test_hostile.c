@@ -23,7 +23,7 @@ static void on_closed(struct node_conn *c, int reason)
         atomic_fetch_add(&timeouts, 1);
     atomic_fetch_add(&closed_count, 1);
 }
-static const struct node_conn_ops ops = {on_frame, on_closed, NULL};
+static const struct node_conn_ops ops = {.frame = on_frame, .closed = on_closed};
 static int on_accept(struct node_conn *c, void *data)
 {
     node_conn_set_ops(c, &ops);

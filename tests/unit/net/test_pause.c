@@ -57,7 +57,7 @@ static void on_closed(struct node_conn *c, int reason)
     struct user *u = node_conn_data(c);
     u->conn = NULL;
 }
-static const struct node_conn_ops ops = {on_frame, on_closed, NULL};
+static const struct node_conn_ops ops = {.frame = on_frame, .closed = on_closed};
 static int on_accept(struct node_conn *c, void *data)
 {
     users[users_count] = (struct user){c, false};

@@ -206,7 +206,7 @@ static void handle_on_broker(struct request *rq)
     if (!a)
         return;
     if (a->local.responses_count == 0) {
-        forward_handler(rq);
+        forward_decoded(rq);
         return;
     }
     size_t size = header + kp_incremental_alter_configs_request_size(&a->rest, rq->version);

@@ -287,6 +287,7 @@ static void handle(struct request *rq)
     }
     if (op->replica >= 0) {
         quota_meter_exempt(rq);
+        request_from_peer(rq);
     }
     mono_us now = node_now(rq->loop->loop);
     // Randomness is a system call: only a session that is begun needs an id.

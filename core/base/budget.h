@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node's budget for the memory that clients can make it hold, divided into one share for each use.
+//
+// A share only counts. Its user decides what happens at the limit; docs/limits.md has the table.
+#ifndef KRAFT_BASE_BUDGET_H
+#define KRAFT_BASE_BUDGET_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum budget_use {
+    BUDGET_FRAMES,       // requests that are still arriving
+    BUDGET_REQUESTS,     // decoded and waiting requests, and unsent responses
+    BUDGET_SESSIONS,     // fetch sessions
+    BUDGET_GROUPS,       // groups, members and offsets
+    BUDGET_TRANSACTIONS, // transactional ids
+    BUDGET_PRODUCERS,    // producer ids that partitions remember
+    BUDGET_USES
+};
+
+// Any thread. The functions below take NULL for a share without a limit.
+struct budget_share {
+    _Atomic int64_t used;     // bytes
+    int64_t limit;            // bytes; constant
+    _Atomic int64_t refusals; // what was refused, closed or dropped at the limit
+    char padding[40];         // keeps the shares' counters in different cache lines
+};
+
+struct budget {
+    struct budget_share shares[BUDGET_USES];
+};
+
+// Sizes in bytes; 0 means not set.
+struct budget_opts {
+    uint64_t machine_bytes; // of the machine or container
+    uint64_t total_bytes;   // kraft.memory.budget.bytes
+    uint64_t frames_bytes;  // kraft.memory.frames.bytes
+};
+void budget_init(struct budget *b, const struct budget_opts *opts);
+const char *budget_use_name(enum budget_use use);
+
+static inline void budget_add(struct budget_share *s, int64_t bytes)
+{
+    if (s && bytes != 0)
+        atomic_fetch_add_explicit(&s->used, bytes, memory_order_relaxed);
+}
+
+static inline bool budget_has_room(const struct budget_share *s, int64_t bytes)
+{
+    return !s || atomic_load_explicit(&s->used, memory_order_relaxed) + bytes <= s->limit;
+}
+
+static inline void budget_count_refusal(struct budget_share *s)
+{
+    if (s)
+        atomic_fetch_add_explicit(&s->refusals, 1, memory_order_relaxed);
+}
+
+#endif
