@@ -223,6 +223,17 @@ int quorum_state_read(struct vfs *fs, const char *dir, bool dynamic, struct quor
     return err;
 }
 
+bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
+{
+    char *text = NULL, *mark = path_join(dir, "raft-mark");
+    struct vfs_stat st;
+    int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, NULL);
+    bool kafkas = err == 0 ? !strstr(text, CHECKSUM_KEY) : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
+    mem_free(mark);
+    mem_free(text);
+    return kafkas;
+}
+
 int quorum_state_read_voters(struct vfs *fs, const char *dir, struct voter_set **out, struct errmsg *msg)
 {
     char *text = NULL;

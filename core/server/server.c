@@ -17,7 +17,9 @@
 #include "core/security/tls_provider.h"
 #include "core/server/api/config/config_view.h"
 #include "core/server/request/limits.h"
+#include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_foreign.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 
@@ -303,6 +305,16 @@ static bool is_log_dir(const struct server_config *c, const char *dir)
     return false;
 }
 
+// All directories are inspected before any is opened, so that a refusal leaves the whole node as it was.
+static int refuse_foreign_data(struct server *s, struct errmsg *msg)
+{
+    const struct server_config *c = s->config;
+    int err = c->is_controller ? kafka_quorum_check(s->opts.fs, c->metadata_log_dir, msg) : 0;
+    for (uint32_t i = 0; err == 0 && c->is_broker && i < c->log_dirs_count; i++)
+        err = log_foreign_check(s->opts.fs, c->log_dirs[i], msg);
+    return err;
+}
+
 // A metadata directory that no log_dir locks is locked here.
 static int lock_metadata_dir(struct server *s, struct errmsg *msg)
 {
@@ -340,6 +352,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
     s->incarnation = c->is_broker ? uuid_random(s->node) : UUID_ZERO;
     int err = server_sasl_create(s, msg);
+    err = err ? err : refuse_foreign_data(s, msg);
     err = err ? err : lock_metadata_dir(s, msg);
     if (err == 0 && c->is_broker) {
         s->pool_long = node_pool_create(s->node, "long", 1);

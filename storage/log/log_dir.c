@@ -9,6 +9,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/format/clean_mark.h"
+#include "storage/log/log_foreign.h"
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 
@@ -320,6 +321,7 @@ static void dir_free(struct log_dir *d)
         vfs_file_unref(d->lock);
     log_dir__map_clear(&d->saved);
     log_dir__map_clear(&d->closed);
+    log_dir__map_clear(&d->held);
     size_t at = 0;
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&d->gone, &at)) != NULL)
@@ -350,6 +352,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     list_init(&d->logs);
     hmap_init(&d->saved, HMAP_SLICE);
     hmap_init(&d->closed, HMAP_SLICE);
+    hmap_init(&d->held, HMAP_SLICE);
     hmap_init(&d->gone, HMAP_SLICE);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_DIR_LOCK_NAME, path);
@@ -366,9 +369,11 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     struct manifest_sums sums;
     struct errmsg why;
     if (rc == 0)
-        rc = take_mark(d, msg);
-    if (rc == 0)
         rc = log_dir__read_checkpoints(d, &sums);
+    if (rc == 0)
+        rc = log_foreign__hold(d, opts->tiering, msg);
+    if (rc == 0)
+        rc = take_mark(d, msg);
     if (rc == 0)
         rc = take_manifest(d, &sums, msg);
     if (rc) {

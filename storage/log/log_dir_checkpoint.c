@@ -163,6 +163,18 @@ static void add(struct texts *t, const char *topic, partition_id partition, cons
         checkpoint_add(&t->cleaner, topic, partition, s->clean_offset);
 }
 
+static void add_all(struct texts *t, const struct hmap *logs)
+{
+    size_t at = 0;
+    const struct hmap_slot *slot;
+    while ((slot = hmap_next(logs, &at)) != NULL) {
+        const struct log_dir_saved *s = slot->value;
+        char topic[LOG_DIR_NAME_BYTES];
+        (void)snprintf(topic, sizeof(topic), "%.*s", (int)s->topic_len, s->name);
+        add(t, topic, s->partition, s);
+    }
+}
+
 // Under the directory's mutex.
 static void collect(struct log_dir *d, struct texts *t)
 {
@@ -183,14 +195,8 @@ static void collect(struct log_dir *d, struct texts *t)
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }
-    size_t at = 0;
-    const struct hmap_slot *slot;
-    while ((slot = hmap_next(&d->closed, &at)) != NULL) {
-        const struct log_dir_saved *s = slot->value;
-        char topic[LOG_DIR_NAME_BYTES];
-        (void)snprintf(topic, sizeof(topic), "%.*s", (int)s->topic_len, s->name);
-        add(t, topic, s->partition, s);
-    }
+    add_all(t, &d->closed);
+    add_all(t, &d->held);
 }
 
 static int write_one(struct log_dir *d, const char *file, struct checkpoint_writer *w, bool wanted,

@@ -11,6 +11,7 @@ storage_sources += files(
   'log_epochs.c',
   'log_files.c',
   'log_flush.c',
+  'log_foreign.c',
   'log_future.c',
   'log_gaps.c',
   'log_keep.c',

@@ -7,6 +7,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
+#include "storage/log/log_foreign.h"
 
 // One walk over a delta.
 struct applying {
@@ -220,6 +221,19 @@ static bool report_if_deleted(struct replica_manager *m, const struct delta_part
     return true;
 }
 
+// A held replica has no log, like one in a failed directory, and must not start empty in another.
+static bool is_held(const struct replica_manager *m, const char *topic, partition_id index)
+{
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", topic, index);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (m->dirs[i].dir != NULL && log_foreign_is_held(m->dirs[i].dir, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // NULL: the walk was abandoned.
 static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
@@ -228,10 +242,11 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct uuid id = topic_id(d->topic);
     struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
     char *name = slice_dup_str(topic_name(d->topic));
-    bool deleted = report_if_deleted(m, d, name, wanted);
+    bool held = is_held(m, name, d->index);
+    bool deleted = !held && report_if_deleted(m, d, name, wanted);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
-    if (log == NULL) {
+    if (log == NULL && !held) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
         if (!step_end(a) && log != NULL) {

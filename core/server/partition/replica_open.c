@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // At the start: opens the log directories and every log in them, recovering what was not stopped cleanly.
 #include "core/base/mem.h"
+#include "core/config/check.h"
+#include "core/config/values.h"
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
+#include "storage/format/foreign.h"
+#include "storage/log/log_foreign.h"
 #include "storage/log/log_future.h"
 #include "core/server/partition/disk_stats.h"
 
@@ -59,6 +63,11 @@ static int open_entry(void *data, const struct log_dir_entry *e)
     if (e->kind == LOG_DIR_FUTURE && log_dir_identify_future(m->dirs[o->dir].dir, e->name, &moved_topic)) {
         log_mover_note_interrupted(m->mover, o->dir, e->name, moved_topic, e->partition);
     }
+    if (e->kind == LOG_DIR_HELD) {
+        struct errmsg why;
+        (void)foreign_error(&why, FOREIGN_TIERED, e->name);
+        log_error(m->broker->log, "log", "the replica stays offline", "dir=%s reason=%s", log_dir_path(m->dirs[o->dir].dir), why.text);
+    }
     if (e->kind != LOG_DIR_PARTITION || strcmp(e->topic, METADATA_TOPIC) == 0) {
         return 0;
     }
@@ -98,6 +107,19 @@ static int open_entry(void *data, const struct log_dir_entry *e)
     return 0;
 }
 
+static bool may_have_tiered_logs(const struct broker *b)
+{
+    const struct broker_settings *s = &b->settings;
+    bool tiering = false;
+    if (s->config != NULL) {
+        (void)config_read_bool(config_values_get(s->config, "remote.log.storage.system.enable"), &tiering);
+    }
+    for (unsigned i = 0; i < s->log_dirs_count && !tiering; i++) {
+        tiering = log_foreign_had_tiering(b->vfs, s->log_dirs[i]);
+    }
+    return tiering;
+}
+
 static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
 {
     const struct broker_settings *s = &m->broker->settings;
@@ -106,7 +128,8 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .files = m->files,
                                    .reserve_bytes = LOG_DIR_RESERVE_BYTES,
                                    .keep_free_bytes = LOG_DIR_KEEP_FREE_BYTES,
-                                   .offline = dir_offline,
+                                   .tiering = may_have_tiered_logs(m->broker),
+.offline = dir_offline,
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone
     int err = log_dir_open(&opts, &m->dirs[i].dir, msg);
