@@ -6,8 +6,8 @@
 #include "core/base/err.h"
 #include "storage/vfs.h"
 
-// Call it before anything is opened; it only reads. `metadata_dir` is metadata.log.dir. ERR_UNSUPPORTED, with a
-// message from foreign_error; or the error of a read that failed.
+// Call it before anything is opened; it only reads. `metadata_dir` is metadata.log.dir. ERR_UNSUPPORTED, with
+// a message from foreign_error; or the error of a read that failed.
 int kafka_quorum_check(struct vfs *fs, const char *metadata_dir, struct errmsg *msg);
 
 #endif

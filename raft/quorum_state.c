@@ -228,7 +228,8 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
     char *text = NULL, *mark = path_join(dir, "raft-mark");
     struct vfs_stat st;
     int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, NULL);
-    bool kafkas = err == 0 ? !strstr(text, CHECKSUM_KEY) : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
+    bool kafkas = err == 0 ? !strstr(text, CHECKSUM_KEY)
+                           : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
     mem_free(mark);
     mem_free(text);
     return kafkas;

@@ -23,7 +23,8 @@ struct quorum_state {
 // node.
 int quorum_state_read(struct vfs *fs, const char *dir, bool dynamic, struct quorum_state *out,
                       struct errmsg *msg);
-// Whether Kraft did not write the directory last: the file has no checksum, or neither it nor raft-mark exists.
+// Whether Kraft did not write the directory last: the file has no checksum, or neither it nor raft-mark
+// exists.
 bool quorum_state_is_kafkas(struct vfs *fs, const char *dir);
 // The voters that a version 0 file lists, with only their node ids set. *out is NULL if there are none.
 int quorum_state_read_voters(struct vfs *fs, const char *dir, struct voter_set **out, struct errmsg *msg);

@@ -27,7 +27,7 @@ struct log_dir_options {
     uint64_t reserve_bytes;   // size of the reserve file that is given up on a full disk so that recovery can
                               // run; 0 none
     uint64_t keep_free_bytes; // appends to partitions leave this much free space (ERR_NOSPACE); 0 no limit
-    bool tiering; // Kafka may have tiered partitions in it (log_foreign.h)
+    bool tiering;             // Kafka may have tiered partitions in it (log_foreign.h)
     // Called once, from any thread, when the directory goes offline; may be NULL. Must not call back into
     // storage.
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
@@ -54,7 +54,7 @@ enum log_dir_kind {
     LOG_DIR_DELETED,   // TOPIC-N.UUID-delete: finish the removal (log_dir_remove_doomed)
     LOG_DIR_STRAY,     // TOPIC-N.UUID-stray
     LOG_DIR_FUTURE,    // TOPIC-N.UUID-future
-    LOG_DIR_HELD, // TOPIC-N that must not be opened (log_foreign.h)
+    LOG_DIR_HELD,      // TOPIC-N that must not be opened (log_foreign.h)
     LOG_DIR_FOREIGN,   // no partition directory: leave alone
 };
 struct log_dir_entry {

@@ -50,7 +50,7 @@ struct log_dir {
     struct list logs;                // open logs
     struct hmap saved;               // name -> struct log_dir_saved: as read at the start
     struct hmap closed;              // the same, as logs were closed
-    struct hmap held; // the same, of partitions that stay untouched; constant after the start
+    struct hmap held;                // the same, of partitions that stay untouched; constant after the start
     struct hmap gone;                // name -> struct log_dir_gone: the checkpoint files may still have it
     bool rewritten;                  // the checkpoint files are no longer those of the start
     bool was_clean;                  // the clean-stop mark was there

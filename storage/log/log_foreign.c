@@ -22,7 +22,7 @@
 #include "storage/log/log_dir_impl.h"
 #include "storage/small_file.h"
 
-#define SEGMENT_HEAD_BYTES (64u << 10) // inspected of every segment
+#define SEGMENT_HEAD_BYTES (64u << 10)       // inspected of every segment
 #define UNKNOWN_BATCH_BYTES_MAX (128u << 20) // a longer one is taken for damage
 #define INDEX_ENTRY_BYTES 8
 #define TIERING_CACHE_NAME "remote-log-index-cache"
@@ -75,8 +75,8 @@ static bool manifest_is_current(struct vfs *fs, const char *dir)
     return current;
 }
 
-// Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with the
-// mark alone.
+// Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with
+// the mark alone.
 static enum origin origin_of(struct vfs *fs, const char *dir)
 {
     if (exists(fs, dir, MANIFEST_NAME))
@@ -129,12 +129,13 @@ static bool is_partition_metadata(struct slice text)
 }
 
 // The first line is `prefix` and a digit. If a 0 there makes the file good, a bit may have flipped instead.
-static int check_text_version(const struct inspection *in, const char *name, const char *prefix, bool (*is_good)(struct slice text))
+static int check_text_version(const struct inspection *in, const char *name, const char *prefix,
+                              bool (*is_good)(struct slice text))
 {
     size_t len, at = strlen(prefix);
     char *text = read_file(in->fs, in->dir, name, &len);
-    bool newer = text && len > at + 1 && memcmp(text, prefix, at) == 0 && text[at] >= '1' && text[at] <= '9' &&
-                 (text[at + 1] == '\n' || text[at + 1] == '\r');
+    bool newer = text && len > at + 1 && memcmp(text, prefix, at) == 0 && text[at] >= '1' &&
+                 text[at] <= '9' && (text[at + 1] == '\n' || text[at + 1] == '\r');
     if (newer && in->origin != ORIGIN_KAFKA) {
         text[at] = '0';
         newer = !is_good(slice_of(text, len));
@@ -151,7 +152,8 @@ static bool read_edge(struct vfs *fs, const char *path, bool from_end, uint8_t *
         return false;
     uint64_t size = 0;
     size_t got = 0;
-    bool ok = fs->ops->size(file, &size) == 0 && size >= len && fs->ops->pread(file, out, len, from_end ? size - len : 0, &got) == 0 && got == len;
+    bool ok = fs->ops->size(file, &size) == 0 && size >= len &&
+              fs->ops->pread(file, out, len, from_end ? size - len : 0, &got) == 0 && got == len;
     vfs_file_unref(file);
     return ok;
 }
@@ -182,10 +184,12 @@ static bool read_at(const struct segment_view *s, uint8_t *out, size_t len, uint
 
 // A frame that fits its place, with a magic above 2. The checksum of v2 does not cover the magic, so if that
 // checksum is right a bit has flipped.
-static bool is_newer_batch(const struct inspection *in, const struct segment_view *s, uint64_t pos, log_offset next)
+static bool is_newer_batch(const struct inspection *in, const struct segment_view *s, uint64_t pos,
+                           log_offset next)
 {
     uint8_t head[LEGACY_HEAD_BYTES];
-    if (!read_at(s, head, sizeof head, pos) || (int8_t)batch_magic(head) <= BATCH_MAGIC || batch_length(head) < LEGACY_HEAD_BYTES)
+    if (!read_at(s, head, sizeof head, pos) || (int8_t)batch_magic(head) <= BATCH_MAGIC ||
+        batch_length(head) < LEGACY_HEAD_BYTES)
         return false;
     size_t size = batch_size(head);
     if (size > s->size - pos || size > UNKNOWN_BATCH_BYTES_MAX || batch_base_offset(head) < next ||
@@ -210,7 +214,8 @@ static int walk(const struct inspection *in, const struct segment_view *s, uint6
     unsigned wide = 0; // batches that an index cannot hold
     int rc = 0;
     while (scan.pos < to && (rc = batch_scan_header(&scan, &b, &len)) == 0) {
-        if (batch_base_offset(b) < next || batch_base_offset(b) >= s->next_base - batch_last_offset_delta(b)) {
+        if (batch_base_offset(b) < next ||
+            batch_base_offset(b) >= s->next_base - batch_last_offset_delta(b)) {
             wide = 0; // offsets out of order are damage
             break;
         }
@@ -236,7 +241,8 @@ static uint64_t tail_position(const struct inspection *in, const struct segment_
 {
     char path[LAYOUT_PATH_BYTES];
     uint8_t entry[INDEX_ENTRY_BYTES];
-    if (!layout_path(path, in->dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN) || !read_edge(in->fs, path, true, entry, sizeof entry))
+    if (!layout_path(path, in->dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN) ||
+        !read_edge(in->fs, path, true, entry, sizeof entry))
         return 0;
     uint64_t pos = bytes_load_be32(entry + 4);
     return pos < s->size ? pos : 0;
@@ -246,7 +252,8 @@ static int check_segment(const struct inspection *in, unsigned i)
 {
     bool last = i + 1 == in->count;
     struct segment_view s = {.base = in->bases[i], .next_base = last ? INT64_MAX : in->bases[i + 1]};
-    if (!layout_path(s.path, in->dir, s.base, LAYOUT_LOG, LAYOUT_PLAIN) || in->fs->ops->open(in->fs, s.path, VFS_READ, &s.file, NULL) != 0)
+    if (!layout_path(s.path, in->dir, s.base, LAYOUT_LOG, LAYOUT_PLAIN) ||
+        in->fs->ops->open(in->fs, s.path, VFS_READ, &s.file, NULL) != 0)
         return 0;
     int rc = 0;
     if (in->fs->ops->size(s.file, &s.size) == 0) {
@@ -301,7 +308,8 @@ static bool is_replica(const char *name, bool is_dir, bool or_future)
     partition_id partition;
     enum log_dir_kind kind;
     return is_dir && log_dir_parse_name(name, topic, &partition, &kind) &&
-           (kind == LOG_DIR_PARTITION || (or_future && kind == LOG_DIR_FUTURE)) && strcmp(topic, "__cluster_metadata") != 0;
+           (kind == LOG_DIR_PARTITION || (or_future && kind == LOG_DIR_FUTURE)) &&
+           strcmp(topic, "__cluster_metadata") != 0;
 }
 
 static int check_partition_cb(void *data, const char *name, bool is_dir)
@@ -324,7 +332,8 @@ static int check_partition_cb(void *data, const char *name, bool is_dir)
 
 int log_foreign_check(struct vfs *fs, const char *path, struct errmsg *msg)
 {
-    static const char *const checkpoints[] = {CHECKPOINT_RECOVERY_POINT, CHECKPOINT_HIGH_WATERMARK, CHECKPOINT_LOG_START, CHECKPOINT_CLEANER};
+    static const char *const checkpoints[] = {CHECKPOINT_RECOVERY_POINT, CHECKPOINT_HIGH_WATERMARK,
+                                              CHECKPOINT_LOG_START, CHECKPOINT_CLEANER};
     struct inspection in = {.fs = fs, .dir = path, .origin = origin_of(fs, path), .msg = msg};
     if (in.origin == ORIGIN_KRAFT)
         return 0;
@@ -352,7 +361,8 @@ static int hold_if_tiered(struct log_dir *d, const char *name)
 {
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES], *text = NULL;
     size_t len = 0;
-    if (log_foreign_is_held(d, name) || !layout_join(dir, d->path, name) || !layout_join(path, dir, EPOCH_CACHE_NAME))
+    if (log_foreign_is_held(d, name) || !layout_join(dir, d->path, name) ||
+        !layout_join(path, dir, EPOCH_CACHE_NAME))
         return 0;
     struct inspection in = {.fs = d->fs, .dir = dir, .origin = ORIGIN_UNCLEAR};
     int rc = list_segments(&in);
@@ -363,7 +373,8 @@ static int hold_if_tiered(struct log_dir *d, const char *name)
         rc = small_file_read(d->fs, path, &text, &len, NULL);
     struct epoch_cache epochs;
     epoch_cache_init(&epochs);
-    if (rc == 0 && text && epoch_cache_parse(&epochs, slice_of(text, len), NULL) == 0 && epochs.count > 0 && epochs.list[0].start < first) {
+    if (rc == 0 && text && epoch_cache_parse(&epochs, slice_of(text, len), NULL) == 0 && epochs.count > 0 &&
+        epochs.list[0].start < first) {
         struct log_dir_saved *held = log_dir__obtain(&d->held, name, (size_t)(strrchr(name, '-') - name),
                                                      (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));
         held->recovery = saved && saved->recovery > 0 ? saved->recovery : 0;

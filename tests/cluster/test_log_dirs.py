@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import re
+import shutil
 import signal
 import struct
 import subprocess
@@ -174,6 +175,22 @@ def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):
     brokers.wait_isr('t', [1, 2])
     assert replicated.log_bytes(disks.a, 't') == replicated.log_bytes(brokers[2].data, 't')
     disks.node.stop()
+
+
+@pytest.mark.parametrize('lost', [['a'], ['a', 'b'], ['a', 'b', 'metadata']], ids='+'.join)
+def test_directories_that_fail_during_the_stop_do_not_crash_it(cluster, lost):
+    paths = {name: os.path.join(cluster.root, name) for name in ('a', 'b', 'metadata')}
+    node = cluster.single(extra={'log.dirs': f'{paths["a"]},{paths["b"]}', 'metadata.log.dir': paths['metadata'],
+                                 'replica.high.watermark.checkpoint.interval.ms': 3600000})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]] * 4)
+    for partition in range(4):
+        brokers.produce('t', wire.batch(), partition)
+    for name in lost:
+        shutil.rmtree(paths[name])
+    node.signal(signal.SIGTERM)
+    assert node.process.wait(30) in (0, 1), node.log_tail()
+    assert 'log directory is offline' in node.log_tail()
 
 
 def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):

@@ -110,6 +110,7 @@ void broker_stop(struct broker *b)
 void broker_fini(struct broker *b)
 {
     MUST(b->magic == BROKER_MAGIC);
+    b->ops = NULL; // the loops have ended, so a directory that fails now cannot be reported
     struct errmsg why = {""};
     if (b->replicas != NULL && replica_manager_close(b->replicas, atomic_load(&b->epoch), &why) != 0) {
         log_error(b->log, "log", "the logs could not be closed cleanly", "reason=%s", why.text);

@@ -12,14 +12,21 @@
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum, not to us
 
+static void report_offline(struct broker *b, struct log_dir *dir)
+{
+    struct uuid id = log_dir_id(dir);
+    if (b->ops != NULL && b->ops->log_dir_offline != NULL) {
+        b->ops->log_dir_offline(b, &id);
+    }
+}
+
 static void dir_offline(void *data, struct log_dir *dir, const char *reason)
 {
     struct replica_manager *m = data;
-    struct uuid id = log_dir_id(dir);
     log_error(m->broker->log, "log", "log directory is offline", "dir=%s reason=%s", log_dir_path(dir),
               reason);
-    if (m->broker->ops != NULL && m->broker->ops->log_dir_offline != NULL) {
-        m->broker->ops->log_dir_offline(m->broker, &id);
+    if (m->broker->replicas != NULL) { // else the start may yet fail and free whoever is told
+        report_offline(m->broker, dir);
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         struct log_dir *other = m->dirs[i].dir;
@@ -66,7 +73,8 @@ static int open_entry(void *data, const struct log_dir_entry *e)
     if (e->kind == LOG_DIR_HELD) {
         struct errmsg why;
         (void)foreign_error(&why, FOREIGN_TIERED, e->name);
-        log_error(m->broker->log, "log", "the replica stays offline", "dir=%s reason=%s", log_dir_path(m->dirs[o->dir].dir), why.text);
+        log_error(m->broker->log, "log", "the replica stays offline", "dir=%s reason=%s",
+                  log_dir_path(m->dirs[o->dir].dir), why.text);
     }
     if (e->kind != LOG_DIR_PARTITION || strcmp(e->topic, METADATA_TOPIC) == 0) {
         return 0;
@@ -129,7 +137,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .reserve_bytes = LOG_DIR_RESERVE_BYTES,
                                    .keep_free_bytes = LOG_DIR_KEEP_FREE_BYTES,
                                    .tiering = may_have_tiered_logs(m->broker),
-.offline = dir_offline,
+                                   .offline = dir_offline,
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone
     int err = log_dir_open(&opts, &m->dirs[i].dir, msg);
@@ -177,6 +185,11 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
             first_error = first_error == 0 ? err_set(msg, err, "%s", why.text) : first_error;
         } else {
             online++;
+        }
+    }
+    for (unsigned i = 0; i < m->dirs_count && online > 0; i++) {
+        if (m->dirs[i].dir != NULL && log_dir_is_offline(m->dirs[i].dir)) {
+            report_offline(m->broker, m->dirs[i].dir);
         }
     }
     return online > 0 ? 0 : first_error;
