@@ -20,12 +20,15 @@
 #include "core/base/mem.h"
 #include "storage/vfs.h"
 
-#define SYS_CACHESTAT 451 // cachestat(2), Linux 6.5; the same number on every architecture
-#define IOV_CALL_MAX 1024 // IOV_MAX of Linux
+#define SYS_CACHESTAT 451      // cachestat(2), Linux 6.5; the same number on every architecture
+#define IOV_CALL_MAX 1024      // IOV_MAX of Linux
+#define DIRECT_ALIGNMENT 4096U // of the buffer, position and length of a read with O_DIRECT
+#define DIRECT_READ_MAX (1U << 20)
 
 struct posix_file {
     struct vfs_file f;        // first: the vfs hands out &f
     atomic_bool no_cachestat; // the kernel does not have it, or a sandbox refuses it
+    bool direct;              // opened with O_DIRECT
 };
 
 // Layouts of the kernel's cachestat(2).
@@ -48,10 +51,42 @@ static int posix_fail(struct errmsg *msg, const char *what, const char *path)
 }
 
 // ---- files ------------------------------------------------------------------------------------------------
+// Reads whole blocks into an aligned buffer and copies out what was asked for. If the file system refuses
+// the alignment, the file stops being direct and the caller reads the rest.
+static int read_direct(struct posix_file *p, char *buf, size_t len, uint64_t pos, size_t *done)
+{
+    size_t room = (len < DIRECT_READ_MAX ? len : DIRECT_READ_MAX) / DIRECT_ALIGNMENT * DIRECT_ALIGNMENT +
+                  2 * DIRECT_ALIGNMENT;
+    char *memory = mem_alloc(room + DIRECT_ALIGNMENT);
+    char *blocks = memory + (-(uintptr_t)memory & (DIRECT_ALIGNMENT - 1));
+    int rc = 0;
+    while (*done < len && rc == 0 && p->direct) {
+        size_t skip = (pos + *done) % DIRECT_ALIGNMENT;
+        ssize_t n = pread(p->f.rope.fd, blocks, room, (off_t)(pos + *done - skip));
+        if (n < 0 && errno == EINVAL && fcntl(p->f.rope.fd, F_SETFL, 0) == 0)
+            p->direct = false;
+        else if (n < 0 && errno != EINTR)
+            rc = err_from_errno(errno);
+        if (n < 0)
+            continue;
+        if ((size_t)n <= skip)
+            break;
+        size_t taken = (size_t)n - skip < len - *done ? (size_t)n - skip : len - *done;
+        memcpy(buf + *done, blocks + skip, taken);
+        *done += taken;
+    }
+    mem_free(memory);
+    return rc;
+}
+
 static int posix_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos, size_t *got)
 {
+    struct posix_file *p = (struct posix_file *)f;
     size_t done = 0;
-    while (done < len) {
+    int rc = p->direct ? read_direct(p, buf, len, pos, &done) : 0;
+    if (rc)
+        return rc;
+    while (done < len && !p->direct) {
         ssize_t n = pread(f->rope.fd, (char *)buf + done, len - done, (off_t)(pos + done));
         if (n < 0 && errno == EINTR)
             continue;
@@ -114,6 +149,7 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
     if (fd < 0)
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
     *out = posix_file_new(fs, fd);
+    ((struct posix_file *)*out)->direct = (flags & VFS_DIRECT) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     return 0;
 }
 

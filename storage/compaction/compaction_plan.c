@@ -2,6 +2,7 @@
 // When a log is due for compaction, and which of its segments a pass may touch.
 #include "core/base/mem.h"
 #include "storage/compaction/compaction_impl.h"
+#include "storage/log/log_damage.h"
 
 log_offset compaction_clean_offset(const struct partition_log *log)
 {
@@ -55,7 +56,7 @@ bool compaction_is_due(struct partition_log *log, time_ms now, log_offset high_w
 {
     struct log_loaded *l = log->loaded;
     *out = (struct compaction_plan){.now = now, .high_watermark = high_watermark};
-    if (!log->config->cleanup_compact || !l || l->count == 0 || l->compaction ||
+    if (!log->config->cleanup_compact || !l || l->count == 0 || l->compaction || plog_is_damaged(log) ||
         waits_for_retry(l->compaction_failure, now) || log_dir_is_offline(log->dir))
         return false;
     log_offset clean = compaction_clean_offset(log), start = plog_start_offset(log);

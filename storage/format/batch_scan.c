@@ -47,6 +47,9 @@ static int fill(struct batch_scan *s, size_t want)
 int batch_scan_header(struct batch_scan *s, const uint8_t **header, size_t *size)
 {
     *size = 0;
+    for (unsigned i = 0; i < s->holes_count; i++)
+        if (s->pos >= s->holes[i].pos && s->pos < s->holes[i].end)
+            s->pos = s->holes[i].end;
     if (s->pos >= s->end)
         return ERR_NOTFOUND;
     if (s->end - s->pos < BATCH_HEADER_BYTES)

@@ -12,6 +12,15 @@
 #define BATCH_SCAN_BYTES 4096u             // of a short look: what lies between two index entries
 #define BATCH_SCAN_LONG_BYTES (256u << 10) // of a long walk (recovery, replay)
 
+// A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
+// segments behind it are missing.
+struct batch_hole {
+    uint64_t pos, end;    // the bytes [pos, end)
+    log_offset from, to;  // the offsets [from, to)
+    log_offset undecided; // transactions from this offset on may have ended in the hole; -1 if the producer
+                          // state includes the hole's batches
+};
+
 struct batch_scan {
     struct vfs_file *file; // borrowed
     uint64_t pos;          // of the current batch
@@ -23,6 +32,9 @@ struct batch_scan {
     uint8_t *owned;        // allocated here, or NULL where `buf` is the caller's
     bool nowait;           // ERR_BUSY instead of reading what is not in the page cache
     bool no_readahead;     // read only what is asked for, and the header behind it
+
+    const struct batch_hole *holes; // skipped by the scan, in file order; borrowed
+    unsigned holes_count;           // of them
 };
 
 // `buf` NULL: memory of its own, `cap` bytes, freed by fini.

@@ -10,13 +10,14 @@
 #include "core/base/mutex.h"
 #include "storage/log/log.h"
 
-#define PLOG_DAMAGE_MAX 64U // ranges per log; further ones are merged with a neighbour
+#define PLOG_DAMAGE_MAX 64U // ranges per segment; further ones are merged with a neighbour
 
 struct plog_damage {
     log_offset from;    // first offset that cannot be read
     log_offset to;      // first one that can be read again, or the log end when the damage was found
-    log_offset segment; // base offset of the file in which the damage begins; that file may be missing
+    log_offset segment; // base offset of the file in which the damage begins
     uint64_t position;  // of the first bad batch in that file
+    bool missing;       // there are no bad bytes: the file was cut short, or the ones behind it are gone
 };
 
 // The owner of a log, for slow operations that take its locks themselves.

@@ -19,7 +19,7 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
-    bool has_gap_limit;
+    bool has_gap_limit, has_damage;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
@@ -27,6 +27,7 @@ static int collect(void *data, const char *name, bool is_dir)
     struct listing *l = data;
     struct layout_name what = layout_parse(name);
     l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
+    l->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
         return 0;
     if (l->count == l->cap) {
@@ -179,6 +180,7 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
     else
         rc = clear_up(fs, dir, &l, &out->changed, msg);
     out->has_gap_limit = l.has_gap_limit;
+    out->has_damage = l.has_damage;
     out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
     out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));
     for (unsigned i = 0; i < l.count; i++) {

@@ -7,7 +7,8 @@
 #include "storage/layout.h"
 #include "storage/vfs.h"
 
-#define LOG_GAP_LIMIT_NAME "gap-limit" // see log_gaps.c
+#define LOG_GAP_LIMIT_NAME "gap-limit"   // see log_gaps.c
+#define LOG_DAMAGE_NAME "damaged-ranges" // see log_holes_file.c
 
 struct log_file_set {
     log_offset base;        // of the segment
@@ -20,6 +21,7 @@ struct log_files {
     unsigned snapshots_count;
     bool changed;       // something was removed or renamed: the directory is not synced
     bool has_gap_limit; // there is a LOG_GAP_LIMIT_NAME
+    bool has_damage;    // there is a LOG_DAMAGE_NAME
 };
 
 // Lists `dir`; removes .deleted, .cleaned and .tmp files, finishes a complete swap or drops an incomplete one

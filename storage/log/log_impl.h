@@ -77,6 +77,7 @@ struct partition_log {
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
     leader_epoch epoch_due;           // begun at the end while the log was not loaded; -1 none
     _Atomic bool on_disk;             // the partition's directory exists
+    _Atomic bool damaged;             // some segment has a hole above the log start (log_holes.h)
     bool future;                      // a copy that is not complete yet (log_future.h)
     bool no_producers;                // metadata log: no producer ids
     bool changed;                     // differs from what the manifest or the last close said

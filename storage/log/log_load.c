@@ -3,7 +3,7 @@
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_files.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
@@ -49,7 +49,7 @@ static int check_tail(struct partition_log *log, struct segment *s, const struct
     const uint8_t *b;
     size_t len;
     uint64_t from = s->index->offsets_count ? s->index->offsets[s->index->offsets_count - 1].pos : 0;
-    batch_scan_init(&scan, file, from, s->size, NULL, BATCH_SCAN_LONG_BYTES);
+    segment_scan_init(&scan, s, file, from, NULL, BATCH_SCAN_LONG_BYTES);
     while ((rc = batch_scan_whole(&scan, &b, &len)) == 0 && (rc = batch_check_crc(b, msg)) == 0)
         batch_scan_skip(&scan, len);
     batch_scan_fini(&scan);
@@ -115,8 +115,12 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = add_segments(log, &files, clean, report, msg);
     if (rc == 0 && files.has_gap_limit)
         rc = plog__gap_limit_load(log, msg);
-    log_files_fini(&files);
     struct log_loaded *l = log->loaded;
+    bool had_damage = files.has_damage;
+    log_offset outdated = -1;
+    if (rc == 0)
+        rc = plog__holes_load(log, &files, &outdated, msg);
+    log_files_fini(&files);
     if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
         plog__store(&log->start, l->segments[0]->base);
     if (rc == 0)
@@ -170,6 +174,9 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (rc)
         return rc;
     drop_stray_snapshots(log);
+    plog__holes_changed(log);
+    if (had_damage || plog_is_damaged(log)) // without the file, the damage is found again later
+        (void)plog__holes_store(log, NULL);
     if (!clean)
         log->changed = true;
     if (plog__load(&log->recovery) < end)

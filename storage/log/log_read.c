@@ -7,7 +7,7 @@
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 // Position of the first batch of segment i that holds or follows `offset`; the segment's size if there is
 // none.
@@ -104,6 +104,9 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     struct log_loaded *l = log->loaded;
     struct segment *s = l->segments[i];
     struct vfs_file *file;
+    const struct batch_hole *hole = plog__hole_from(s, args->offset);
+    if (hole && hole->from <= args->offset)
+        return plog__damage_error(log, s, hole, msg);
     if (args->nowait && index_is_cold(log, s, out))
         return ERR_AGAIN;
     int rc = plog__open(log, s, &file, msg);
@@ -113,7 +116,12 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     uint64_t pos = 0, end = s->size;
     rc = position_of(log, i, file, args->offset, args->nowait, &pos, msg);
     out->next_offset = seg_end;
-    if (rc == 0 && args->bound < seg_end) {
+    if (rc == 0 && hole && hole->from <= args->bound) {
+        end = hole->pos;
+        out->next_offset = hole->from;
+        if (pos >= end && hole->from < args->bound) // only a gap lies between the reader and the hole
+            rc = plog__damage_error(log, s, hole, msg);
+    } else if (rc == 0 && args->bound < seg_end) {
         rc = position_of(log, i, file, args->bound, args->nowait, &end, msg);
         out->next_offset = args->bound;
     }
@@ -148,6 +156,8 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
 static int renew_index(struct partition_log *log, unsigned i, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i], fresh = {.base = s->base, .size = s->size};
+    fresh.holes = s->holes;
+    fresh.holes_count = s->holes_count;
     char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;
     plog__place(log, dir, &at);
@@ -171,10 +181,23 @@ static int read_segment(struct partition_log *log, unsigned i, const struct plog
                         struct plog_range *out, struct errmsg *msg)
 {
     int rc = try_segment(log, i, args, out, msg);
-    if (rc != ERR_CORRUPT || !log->loaded->segments[i]->index_read)
+    const struct batch_hole *hole = plog__hole_from(log->loaded->segments[i], args->offset);
+    if (rc != ERR_CORRUPT || !log->loaded->segments[i]->index_read || (hole && hole->from <= args->offset))
         return rc;
     rc = renew_index(log, i, msg);
     return rc ? rc : try_segment(log, i, args, out, msg);
+}
+
+// A reader that finds nothing more in a closed segment must not skip offsets that a lost file held.
+static int check_gap(const struct partition_log *log, unsigned i, log_offset offset, struct errmsg *msg)
+{
+    const struct log_loaded *l = log->loaded;
+    if (i + 1 == l->count || log->no_producers || l->gap_limit >= 0 || offset < l->segments[i]->base ||
+        plog__gap_is_valid(log, offset, l->segments[i + 1]->base, false))
+        return 0;
+    return err_set(msg, ERR_CORRUPT, "%s-%d: offsets %lld to %lld are missing behind segment %lld",
+                   log->topic, (int)log->partition, (long long)offset,
+                   (long long)l->segments[i + 1]->base - 1, (long long)l->segments[i]->base);
 }
 
 int plog_read(struct partition_log *log, const struct plog_read_args *args, struct plog_range *out,
@@ -199,6 +222,9 @@ int plog_read(struct partition_log *log, const struct plog_read_args *args, stru
             return rc;
         if (args->max_bytes == 0 || (!args->min_one && out->pos < l->segments[i]->size))
             break; // there is a batch, but it does not fit
+        rc = out->pos < l->segments[i]->size ? 0 : check_gap(log, i, args->offset, msg);
+        if (rc)
+            return rc;
     }
     out->next_offset = args->offset;
     return 0;

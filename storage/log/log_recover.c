@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovery of a log after a stop that was not clean.
 //
-// Every segment from the one that holds the recovery point on is read batch by batch: checksum, rising
-// offsets, leader epochs that never fall. At the first bad batch the log ends. What follows it is copied to
-// OFFSET.cutoff (later segments are renamed to BASE.log.cutoff), counted and reported, and never comes back
-// into the log. Indexes, the transaction index, leader epochs and producer state are made from what was read.
+// Every segment from the one that holds the recovery point on is read batch by batch (segment_walk.h). A bad
+// batch that cannot be an unfinished write becomes a hole, and the records behind it stay. At any other the
+// log ends: what follows is copied to OFFSET.cutoff (later segments are renamed to BASE.log.cutoff), counted
+// and reported. Indexes, the transaction index, leader epochs and producer state are made from what was read.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
 
 // ---- reading a segment ------------------------------------------------------------------------------------
@@ -19,6 +19,7 @@ struct recovery {
     struct plog_recovery *report;
     struct segment_place at;
     unsigned first;           // first segment that is read
+    log_offset durable;       // the recovery point: everything below it was on disk
     log_offset next;          // offset after the last good batch
     leader_epoch epoch;       // of it
     struct txn_index aborted; // of the segment being read
@@ -28,13 +29,6 @@ struct recovery {
     uint64_t end;             // good bytes of the segment
 };
 
-static bool batch_is_good(const struct recovery *r, const struct segment *s, uint64_t pos, const uint8_t *b)
-{
-    return batch_base_offset(b) >= r->next && batch_base_offset(b) >= s->base &&
-           batch_last_offset(b) - s->base <= INT32_MAX && pos <= INT32_MAX &&
-           batch_leader_epoch(b) >= r->epoch && (batch_check_crc(b, NULL) == 0);
-}
-
 // What was read may be in the page cache only, counted as written by a kernel whose sync has failed.
 static int write_again(const struct recovery *r, struct vfs_file *file, uint64_t pos, const uint8_t *b,
                        size_t len)
@@ -43,40 +37,91 @@ static int write_again(const struct recovery *r, struct vfs_file *file, uint64_t
     return r->log->dir->in_doubt ? file->fs->ops->pwritev(file, &iov, 1, pos) : 0;
 }
 
-static int read_segment(struct recovery *r, struct segment *s, struct vfs_file *file, uint64_t size,
-                        struct errmsg *msg)
+static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, const uint8_t *b, size_t len)
 {
-    struct sparse_index *ix = segment_index_make(s);
+    if (pos == 0)
+        s->first_timestamp = batch_max_timestamp(b);
+    sparse_index_note(s->index, s->base, r->log->config->index_interval_bytes, pos, len, batch_last_offset(b),
+                      batch_max_timestamp(b));
+    plog__note_epoch(r->log, b);
+    epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
+    plog__note_producer(r->log, b, len, &r->aborted);
+}
+
+// Whether what lies behind the hole belongs to the log. It does not if the hole may be a write that a power
+// failure left unfinished: then it can be the rest of that write, or batches that a truncation had removed.
+static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_walk *w,
+                      const struct batch_hole *hole)
+{
+    const struct batch_hole *known = plog__hole_from(s, hole->from);
+    if (r->log->no_producers || hole->to <= hole->from)
+        return false;
+    if (hole->from < r->durable || (known && known->from < hole->to))
+        return hole->pos < hole->end || known || !plog__gap_is_valid(r->log, hole->from, hole->to, w->sparse);
+    return segment_walk_is_flipped_bit(w, hole);
+}
+
+// Leader epoch of the first batch of segment `i`; -1 if there is none.
+static leader_epoch first_epoch(const struct recovery *r, unsigned i)
+{
+    const struct log_loaded *l = r->log->loaded;
+    struct vfs_file *file;
+    if (i >= l->count || segment_open(l->segments[i], &r->at, 0, &file, NULL) != 0)
+        return -1;
     struct batch_scan scan;
-    batch_scan_init(&scan, file, 0, size, NULL, BATCH_SCAN_LONG_BYTES);
+    uint8_t buf[BATCH_HEADER_BYTES];
     const uint8_t *b;
-    size_t len;
-    int rc;
-    while ((rc = batch_scan_whole(&scan, &b, &len)) == 0) {
-        if (!batch_is_good(r, s, scan.pos, b)) {
-            rc = ERR_CORRUPT;
-            break;
+    size_t size;
+    batch_scan_init(&scan, file, 0, l->segments[i]->size, buf, sizeof buf);
+    leader_epoch epoch = batch_scan_header(&scan, &b, &size) == 0 ? batch_leader_epoch(b) : -1;
+    vfs_file_unref(file);
+    return epoch;
+}
+
+// Reads up to the end of the segment, or to the first bad batch that is_damage does not explain.
+static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, struct errmsg *msg)
+{
+    struct segment *s = r->log->loaded->segments[i];
+    struct segment found = {.base = s->base}; // collects the holes
+    struct segment_walk w;
+    plog__walk_init(&w, r->log, i, file);
+    log_offset end = w.end;
+    w.end = end <= r->durable ? end : -1;
+    w.next = r->next;
+    w.epoch = r->epoch;
+    w.sparse = r->sparse;
+    w.epoch_behind = first_epoch(r, i + 1);
+    segment_index_make(s);
+    int rc = 0;
+    while (rc == 0) {
+        const uint8_t *b;
+        size_t len;
+        rc = segment_walk_batch(&w, &b, &len);
+        r->next = w.next;
+        r->end = w.scan.pos;
+        if (rc == 0)
+            rc = write_again(r, file, w.scan.pos, b, len);
+        if (rc == 0) {
+            note_batch(r, s, w.scan.pos, b, len);
+            segment_walk_accept(&w, b);
+        } else if (rc == ERR_NOTFOUND || rc == ERR_AGAIN || rc == ERR_CORRUPT) {
+            struct batch_hole hole = segment_walk_skip(&w);
+            w.next = hole.to = hole.to < 0 ? end : hole.to;
+            if (!is_damage(r, s, &w, &hole))
+                break;
+            plog__hole_skipped(r->log, &hole);
+            (void)plog__hole_add(r->log, &found, hole);
+            rc = 0;
         }
-        rc = write_again(r, file, scan.pos, b, len);
-        if (rc)
-            break;
-        if (scan.pos == 0)
-            s->first_timestamp = batch_max_timestamp(b);
-        sparse_index_note(ix, s->base, r->log->config->index_interval_bytes, scan.pos, len,
-                          batch_last_offset(b), batch_max_timestamp(b));
-        plog__note_epoch(r->log, b);
-        epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
-        plog__note_producer(r->log, b, len, &r->aborted);
-        r->sparse =
-            r->sparse || batch_base_offset(b) > r->next || batch_count(b) <= batch_last_offset_delta(b);
-        r->next = batch_next_offset(b);
-        r->epoch = batch_leader_epoch(b);
-        batch_scan_skip(&scan, len);
     }
-    r->end = scan.pos;
+    r->epoch = w.epoch;
+    r->sparse = w.sparse;
     r->bad = rc == ERR_AGAIN || rc == ERR_CORRUPT;
     r->torn = rc == ERR_AGAIN;
-    batch_scan_fini(&scan);
+    batch_scan_fini(&w.scan);
+    mem_free(s->holes);
+    s->holes = found.holes;
+    s->holes_count = found.holes_count;
     if (rc == ERR_NOTFOUND || r->bad)
         return 0;
     return err_set(msg, rc, "cannot read %s/%020lld.log: %s", r->at.dir, (long long)s->base, err_text(rc));
@@ -207,7 +252,7 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
                            gap); // begins inside the one before, or batches between the two are lost
     if (!apart) {
         r->next = r->next > s->base ? r->next : s->base;
-        rc = read_segment(r, s, file, s->size, msg);
+        rc = read_segment(r, i, file, msg);
     } else {
         r->end = 0;
         r->bad = true;
@@ -246,7 +291,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     report->scanned = true;
     // A recovery point that is a segment's base says nothing of the side files of the one before: they are
     // written at the roll.
-    log_offset point = plog__load(&log->recovery);
+    log_offset point = r.durable = plog__load(&log->recovery);
     r.first = plog__segment_index(log, point > 0 ? point - 1 : point);
     if (l->count)
         r.next = l->segments[r.first]->base;

@@ -6,7 +6,7 @@
 // removes.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 // How many segments, oldest first, does a rule want to go?
 struct retention {
@@ -131,6 +131,7 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
     }
     memmove(l->segments, l->segments + done, (l->count - done) * sizeof(struct segment *));
     l->count -= done;
+    plog__holes_changed(log);
     plog__store(&log->first_base, -1); // until its name is on the disk: a crash may bring the others back
     l->compaction_canceled = true;
     l->generation++;
@@ -159,7 +160,7 @@ int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermar
         return rc;
     struct retention r = {.log = log, .now = now, .high_watermark = high_watermark};
     unsigned count = log->loaded->count ? count_by_size(&r, count_by_time(&r, count_by_start(&r))) : 0;
-    if (count == 0 && idle) { // it was only looked at
+    if (count == 0 && idle && !plog_is_damaged(log)) { // it was only looked at
         if (due < 0)
             log->last_epoch = epoch_cache_last(&log->loaded->epochs);
         log->epoch_due = due;

@@ -201,7 +201,10 @@ time_ms plog__segment_time(struct partition_log *log, unsigned i)
             return -1;
         s->max_timestamp = s->index->times_count ? s->index->times[s->index->times_count - 1].timestamp : -1;
     }
-    return s->max_timestamp;
+    // The newest records may have been in a hole, and retention must not take their copies too early.
+    bool ends_in_hole = s->holes_count && s->holes[s->holes_count - 1].end == s->size;
+    time_ms later = ends_in_hole ? plog__segment_time(log, i + 1) : -1;
+    return later > s->max_timestamp ? later : s->max_timestamp;
 }
 
 // ---- remembered positions ---------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 // Offsets by time, exact to the record, also inside compressed batches.
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 #define TIME_SCAN_BYTES (64u << 10) // usual reach of a search: an index interval and a batch
 
@@ -57,7 +57,7 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
     if (rc)
         return rc;
     struct batch_scan scan;
-    batch_scan_init(&scan, file, pos, s->size, NULL, TIME_SCAN_BYTES);
+    segment_scan_init(&scan, s, file, pos, NULL, TIME_SCAN_BYTES);
     const uint8_t *b;
     size_t size;
     *found = false;
@@ -65,7 +65,7 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
         if (scan.pos == pos && pos > 0 && batch_base_offset(b) > s->base + rel) {
             batch_scan_fini(&scan); // an index entry with a wrong offset: read all
             pos = 0;
-            batch_scan_init(&scan, file, pos, s->size, NULL, TIME_SCAN_BYTES);
+            segment_scan_init(&scan, s, file, pos, NULL, TIME_SCAN_BYTES);
             continue;
         }
         time_ms least = w->largest ? later(out->timestamp) : w->timestamp;
@@ -82,7 +82,10 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
         }
         batch_scan_skip(&scan, size);
     }
-    if (rc == ERR_NOTFOUND)
+    const struct batch_hole *hole = w->largest ? NULL : plog__hole_from(s, s->base + rel);
+    if ((rc == 0 || rc == ERR_NOTFOUND) && hole && hole->end <= scan.pos && hole->from < w->bound)
+        rc = plog__damage_error(log, s, hole, msg); // the first such record may be in there
+    else if (rc == ERR_NOTFOUND)
         rc = 0;
     else if (rc)
         rc =

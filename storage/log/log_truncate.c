@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
 
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
@@ -76,6 +76,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
         vfs_file_unref(file);
         return ERR_RANGE; // nothing from the log start on would be left
     }
+    if (rc == 0)
+        pos = plog__holes_cut(s, pos);
     if (rc == 0 && pos < s->size) {
         rc = at->fs->ops->truncate(file, pos);
         if (rc == 0) {
@@ -135,6 +137,7 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);
+    plog__holes_changed(log);
     plog__store(&log->end, end);
     if (plog__load(&log->recovery) > end)
         plog__store(&log->recovery, end);
@@ -217,6 +220,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         rc = ERR_IO; // half done, it cannot go on from here
     if (rc)
         return plog__failed(log, rc, msg, "cannot empty the log");
+    plog__holes_changed(log);
     epoch_cache_clear(&l->epochs);
     txn_index_fini(&l->aborted);
     if (l->producers)
@@ -255,6 +259,8 @@ int plog_advance_start(struct partition_log *log, log_offset offset, struct errm
                        (long long)plog__load(&log->end), log->topic, (int)log->partition);
     plog__store(&log->start, offset);
     epoch_cache_truncate_start(&log->loaded->epochs, offset);
+    if (plog_is_damaged(log))
+        plog__holes_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
     return 0;

@@ -15,6 +15,9 @@ storage_sources += files(
   'log_future.c',
   'log_gaps.c',
   'log_keep.c',
+  'log_check.c',
+  'log_holes.c',
+  'log_holes_file.c',
   'log_load.c',
   'log_open.c',
   'log_producers.c',
@@ -27,4 +30,5 @@ storage_sources += files(
   'log_truncate.c',
   'log_txn.c',
   'segment.c',
+  'segment_walk.c',
 )

@@ -19,6 +19,7 @@ void segment_free(struct segment *s, struct file_cache *files)
 {
     file_cache_close(files, &s->file);
     segment_index_drop(s);
+    mem_free(s->holes);
     mem_free(s);
 }
 
@@ -60,6 +61,14 @@ int segment_open(struct segment *s, const struct segment_place *at, int flags, s
     if (!layout_path(path, at->dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
     return file_cache_get(at->files, &s->file, at->fs, path, VFS_WRITE | flags, out, msg);
+}
+
+void segment_scan_init(struct batch_scan *scan, const struct segment *s, struct vfs_file *file, uint64_t pos,
+                       uint8_t *buf, size_t cap)
+{
+    batch_scan_init(scan, file, pos, s->size, buf, cap);
+    scan->holes = s->holes;
+    scan->holes_count = s->holes_count;
 }
 
 // ---- index files ------------------------------------------------------------------------------------------
@@ -151,7 +160,7 @@ int segment_rebuild_index(struct segment *s, const struct segment_place *at, int
         return rc;
     struct sparse_index *ix = segment_index_make(s);
     struct batch_scan scan;
-    batch_scan_init(&scan, file, 0, s->size, NULL, BATCH_SCAN_LONG_BYTES);
+    segment_scan_init(&scan, s, file, 0, NULL, BATCH_SCAN_LONG_BYTES);
     const uint8_t *b;
     size_t size;
     while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
@@ -192,7 +201,7 @@ int segment_scan_tail(struct segment *s, const struct segment_place *at, log_off
     uint64_t from = ix->offsets_count ? ix->offsets[ix->offsets_count - 1].pos : 0;
     struct batch_scan scan;
     uint8_t buf[BATCH_SCAN_BYTES];
-    batch_scan_init(&scan, file, from, s->size, buf, sizeof(buf));
+    segment_scan_init(&scan, s, file, from, buf, sizeof(buf));
     const uint8_t *b;
     size_t size;
     while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
@@ -223,7 +232,7 @@ void segment_read_first(struct segment *s, const struct segment_place *at)
         return;
     struct batch_scan scan;
     uint8_t buf[BATCH_HEADER_BYTES];
-    batch_scan_init(&scan, file, 0, s->size, buf, sizeof(buf));
+    segment_scan_init(&scan, s, file, 0, buf, sizeof(buf));
     const uint8_t *b;
     size_t size;
     if (batch_scan_header(&scan, &b, &size) == 0)
@@ -242,7 +251,7 @@ int segment_find(struct segment *s, struct vfs_file *file, log_offset offset, bo
     struct batch_scan scan;
     uint8_t buf[BATCH_SCAN_BYTES];
     uint64_t from = sparse_index_position(s->index, rel);
-    batch_scan_init(&scan, file, from, s->size, buf, sizeof(buf));
+    segment_scan_init(&scan, s, file, from, buf, sizeof(buf));
     scan.nowait = nowait;
     const uint8_t *b;
     size_t size;

@@ -10,6 +10,7 @@
 #include "core/base/types.h"
 #include "storage/file_cache.h"
 #include "storage/layout.h"
+#include "storage/format/batch_scan.h"
 #include "storage/format/sparse_index.h"
 #include "storage/vfs.h"
 
@@ -38,6 +39,10 @@ struct segment {
     bool has_aborted;           // there is a .txnindex
 
     const struct segment_pin *pin; // NULL except during a swap
+
+    struct batch_hole *holes;       // known damage, in file order (log_holes.h); NULL if there never was any
+    unsigned holes_count;           // of them
+    const struct plog_patch *patch; // being written for one of them; whatever outdates it clears this
 };
 
 // Where a segment lives: enough to open its files.
@@ -55,6 +60,9 @@ void segment_index_drop(struct segment *s);                     // frees the mem
 // The .log, counted.
 int segment_open(struct segment *s, const struct segment_place *at, int flags, struct vfs_file **out,
                  struct errmsg *msg);
+// batch_scan_init from `pos` to the segment's end, skipping its holes.
+void segment_scan_init(struct batch_scan *scan, const struct segment *s, struct vfs_file *file, uint64_t pos,
+                       uint8_t *buf, size_t cap);
 // Reads index files of a closed segment. ERR_NOTFOUND, ERR_CORRUPT: must be rebuilt.
 int segment_load_offsets(struct segment *s, const struct segment_place *at, struct errmsg *msg);
 int segment_load_times(struct segment *s, const struct segment_place *at, struct errmsg *msg);

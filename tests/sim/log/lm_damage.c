@@ -66,6 +66,9 @@ static bool behind_the_end(struct lm_life *f, int k, struct lm_injury *j)
     memcpy(j->bytes, x->bytes, j->len);
     if (like.epoch < 0 || (j->kind == OLD_EPOCH && (j->len < x->size || last->base < base)))
         return false;
+    const struct lm_batch *before = b->in_count > 1 ? b->in[b->in_count - 2] : NULL;
+    if (j->kind == OLD_EPOCH && (!before || before->base < base || before->epoch != last->epoch))
+        return false; // either of the two batches could be the bad one
     if (j->kind == PART_OF_A_BATCH)
         j->len = 12 + (size_t)lm_random(r, j->len - 12); // its length is not zero
     for (size_t i = 0; i < j->len && (j->kind == GARBAGE || j->kind == ZEROS); i++)
@@ -98,7 +101,7 @@ static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
         j->pos += b->in[n]->base >= j->segment ? b->in[n]->size : 0;
     (void)path_of(k, j->segment, j->path);
     uint64_t at = j->pos + 21 + lm_random(r, x->size - 21);
-    int rc = vfs_faulty_corrupt(f->disk, j->path, at, (uint8_t)(1u << lm_random(r, 8)));
+    int rc = vfs_faulty_corrupt(f->disk, j->path, at, (uint8_t)(3u << lm_random(r, 7))); // one bit: a hole
     LM_CHECK(r, "model", rc == 0, "%s cannot be damaged at %llu", j->path, (unsigned long long)at);
     j->end = x->base;
     return true;

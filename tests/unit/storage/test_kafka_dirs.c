@@ -14,6 +14,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/segment.h"
 #include "storage/small_file.h"
@@ -473,17 +474,21 @@ static void a_crashed_directory_recovers_to_the_end_offsets_of_kafka(void **stat
         // The node's own start added a transaction's abort marker to txn-0 after the recovery.
         long long added = strcmp(topic, "txn") == 0 && what[0] == 'e' ? 1 : 0;
         log_offset ours = what[0] == 's' ? plog_start_offset(o->log) : plog_end_offset(o->log);
+        if (strcmp(name, "/plain-zstd-0") == 0 && what[0] == 'e') // Kafka ends the log at the flipped bit
+            added = 979 - 1500;
         if (ours != offset - added)
             fail_msg("%s of %s: %lld, Kafka %lld", what, name, (long long)ours, offset);
         lines++;
     }
     (void)fclose(f);
     assert_int_equal(lines, 28);
-    const struct plog_recovery *zstd = &find(&w, "d2/plain-zstd-0")->report;
-    assert_true(zstd->cut && zstd->unreadable);
-    assert_int_equal(zstd->end_offset, 979);
-    assert_true(zstd->batches_after > 0);
-    assert_string_equal(zstd->kept_as, "00000000000000000979.cutoff");
+    const struct opened *zstd = find(&w, "d2/plain-zstd-0");
+    struct plog_damage damage;
+    assert_false(zstd->report.cut);
+    assert_int_equal(plog_damage_list(zstd->log, &damage, 1), 1);
+    assert_int_equal(damage.from, 979);
+    assert_true(damage.to < 1100);
+    assert_int_equal(plog_truncate_to(zstd->log, damage.from, NULL), 0); // for the comparison below
     const struct plog_recovery *lz4 = &find(&w, "d2/plain-lz4-1")->report;
     assert_true(lz4->cut);
     assert_int_equal(lz4->cut_bytes, 100);

@@ -72,13 +72,13 @@ static void a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside(void **sta
     store_fini(&s);
 }
 
-static void a_flipped_bit_ends_the_log_and_the_whole_batches_behind_it_are_counted(void **state)
+static void a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted(void **state)
 {
     struct store s;
     killed(&s, 1 << 20);
     uint64_t size = size_of(&s, SEGMENT0 ".log");
     uint64_t batch = size / 40;
-    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 10 * batch + 70, 0x04), 0);
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 10 * batch + 70, 0x5a), 0);
     struct plog_recovery rec;
     struct partition_log *log = store_reopen(&s, "t", false, &rec);
     assert_true(rec.cut && rec.unreadable);
@@ -110,7 +110,7 @@ static void segments_behind_the_damage_are_set_aside_whole(void **state)
 {
     struct store s;
     killed(&s, 1000);
-    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 1), 0);
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 0x5a), 0);
     struct plog_recovery rec;
     struct partition_log *log = store_reopen(&s, "t", false, &rec);
     assert_int_equal(plog_end_offset(log), 0);
@@ -128,7 +128,7 @@ static void damage_below_what_must_be_intact_is_refused_and_nothing_is_changed(v
     struct store s;
     killed(&s, 1 << 20);
     uint64_t size = size_of(&s, SEGMENT0 ".log"), batch = size / 40;
-    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 10 * batch + 70, 0x04), 0);
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 10 * batch + 70, 0x5a), 0);
     struct log_config *c = log_config_new(&s.config);
     struct plog_open_args args = {
         .topic = "t", .topic_id = s.topic_id, .config = c, .existing = true, .intact_below = 60};
@@ -407,7 +407,7 @@ static void a_complete_swap_is_finished(void **state)
     struct store s;
     killed(&s, 1000);
     copy_segment(&s, 0, ".swap");
-    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 1),
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 0x5a),
                      0); // the old one must not be read any more
     write_at(&s, "/data/t-0/00000000000000000000.log.deleted", 0, "x", 1);
     struct plog_recovery rec;
@@ -495,17 +495,18 @@ static void a_batch_of_a_lower_epoch_ends_the_log(void **state)
     store_init(&s, 1);
     struct partition_log *log = store_create(&s, "t");
     store_append_ok(&s, log, &(struct batch_spec){.base = 0, .epoch = 5});
+    store_append_ok(&s, log, &(struct batch_spec){.base = 1, .epoch = 5});
     plog_drop(log);
     store_drop_dir(&s);
     vfs_faulty_kill(s.disk);
-    struct slice old = batch_make(&(struct batch_spec){.base = 1, .epoch = 4});
+    struct slice old = batch_make(&(struct batch_spec){.base = 2, .epoch = 4});
     write_at(&s, SEGMENT0 ".log", size_of(&s, SEGMENT0 ".log"), old.data, old.len);
     batch_free(old);
     store_open_dir(&s);
     struct plog_recovery rec;
     log = store_reopen(&s, "t", false, &rec);
     assert_true(rec.cut);
-    assert_int_equal(plog_end_offset(log), 1);
+    assert_int_equal(plog_end_offset(log), 2);
     plog_drop(log);
     store_fini(&s);
 }
@@ -520,7 +521,7 @@ static void on_a_full_disk_recovery_gets_the_reserve(void **state)
     plog_drop(log);
     store_drop_dir(&s);
     vfs_faulty_kill(s.disk);
-    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 1), 0);
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT0 ".log", 70, 0x5a), 0);
     s.files = file_cache_new(16);
     struct log_dir_options opts = {
         .fs = vfs_faulty_fs(s.disk), .path = "/data", .files = s.files, .reserve_bytes = 1 << 20};
@@ -610,7 +611,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),
-        cmocka_unit_test(a_flipped_bit_ends_the_log_and_the_whole_batches_behind_it_are_counted),
+        cmocka_unit_test(a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted),
         cmocka_unit_test(damage_in_the_length_does_not_hide_the_batches_behind_it),
         cmocka_unit_test(segments_behind_the_damage_are_set_aside_whole),
         cmocka_unit_test(damage_below_what_must_be_intact_is_refused_and_nothing_is_changed),

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// The holes of a log's segments, and their public form as damaged ranges.
+#include "storage/log/log_holes.h"
+
+#include "core/base/mem.h"
+
+bool plog_is_damaged(const struct partition_log *log)
+{
+    return atomic_load_explicit(&log->damaged, memory_order_relaxed);
+}
+
+struct plog_damage plog__damage_of(const struct segment *s, const struct batch_hole *hole)
+{
+    return (struct plog_damage){.from = hole->from,
+                                .to = hole->to,
+                                .segment = s->base,
+                                .position = hole->pos,
+                                .missing = hole->pos == hole->end};
+}
+
+unsigned plog_damage_list(const struct partition_log *log, struct plog_damage *out, unsigned max)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; plog_is_damaged(log) && log->loaded && i < log->loaded->count; i++) {
+        const struct segment *s = log->loaded->segments[i];
+        for (unsigned k = 0; k < s->holes_count; k++) {
+            if (s->holes[k].to <= plog_start_offset(log))
+                continue;
+            if (count < max)
+                out[count] = plog__damage_of(s, &s->holes[k]);
+            count++;
+        }
+    }
+    return count;
+}
+
+int plog__damage_error(const struct partition_log *log, const struct segment *s,
+                       const struct batch_hole *hole, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    return err_set(msg, ERR_CORRUPT, "offsets %lld to %lld are damaged, at byte %llu of %s/%020lld.log",
+                   (long long)hole->from, (long long)hole->to - 1, (unsigned long long)hole->pos, dir,
+                   (long long)s->base);
+}
+
+struct batch_hole *plog__hole_from(const struct segment *s, log_offset offset)
+{
+    for (unsigned k = 0; k < s->holes_count; k++)
+        if (s->holes[k].to > offset)
+            return &s->holes[k];
+    return NULL;
+}
+
+void plog__holes_changed(struct partition_log *log)
+{
+    bool damaged = false;
+    for (unsigned i = 0; log->loaded && i < log->loaded->count && !damaged; i++)
+        damaged = plog__hole_from(log->loaded->segments[i], plog_start_offset(log)) != NULL;
+    atomic_store_explicit(&log->damaged, damaged, memory_order_relaxed);
+}
+
+static void widen(struct batch_hole *hole, const struct batch_hole *other)
+{
+    hole->pos = other->pos < hole->pos ? other->pos : hole->pos;
+    hole->end = other->end > hole->end ? other->end : hole->end;
+    hole->from = other->from < hole->from ? other->from : hole->from;
+    hole->to = other->to > hole->to ? other->to : hole->to;
+    if (other->undecided >= 0 && (hole->undecided < 0 || other->undecided < hole->undecided))
+        hole->undecided = other->undecided;
+}
+
+static void take_out(struct segment *s, unsigned k)
+{
+    s->holes_count--;
+    memmove(s->holes + k, s->holes + k + 1, (s->holes_count - k) * sizeof *s->holes);
+}
+
+bool plog__hole_add(struct partition_log *log, struct segment *s, struct batch_hole hole)
+{
+    unsigned at = 0;
+    while (at < s->holes_count && s->holes[at].to < hole.from)
+        at++;
+    if (at < s->holes_count && s->holes[at].from <= hole.from && s->holes[at].to >= hole.to)
+        return false;
+    if (s->holes_count == PLOG_DAMAGE_MAX) {
+        at -= at == s->holes_count;
+        widen(&hole, &s->holes[at]);
+    }
+    while (at < s->holes_count && s->holes[at].from <= hole.to) {
+        widen(&hole, &s->holes[at]);
+        take_out(s, at);
+    }
+    s->holes = mem_realloc(s->holes, (s->holes_count + 1) * sizeof *s->holes);
+    memmove(s->holes + at + 1, s->holes + at, (s->holes_count - at) * sizeof *s->holes);
+    s->holes[at] = hole;
+    s->holes_count++;
+    s->patch = NULL;
+    log->loaded->compaction_canceled = true;
+    plog__hints_clear(log);
+    plog__holes_changed(log);
+    return true;
+}
+
+void plog__hole_remove(struct partition_log *log, struct segment *s, const struct batch_hole *hole)
+{
+    take_out(s, (unsigned)(hole - s->holes));
+    s->patch = NULL;
+    plog__hints_clear(log);
+    plog__holes_changed(log);
+}
+
+uint64_t plog__holes_cut(struct segment *s, uint64_t pos)
+{
+    s->patch = NULL;
+    while (s->holes_count && s->holes[s->holes_count - 1].end >= pos) {
+        s->holes_count--;
+        pos = s->holes[s->holes_count].pos < pos ? s->holes[s->holes_count].pos : pos;
+    }
+    return pos;
+}
+
+void plog__hole_skipped(struct partition_log *log, struct batch_hole *hole)
+{
+    struct producer_states *producers = log->loaded->producers;
+    hole->undecided = hole->undecided < 0 ? hole->from : hole->undecided;
+    for (unsigned i = 0; producers && i < producer_states_count(producers); i++) {
+        log_offset first = producer_states_at(producers, i)->txn_first_offset;
+        if (first >= 0 && first < hole->undecided)
+            hole->undecided = first;
+    }
+}
+
+int plog__check_decided(const struct partition_log *log, log_offset from, log_offset to, struct errmsg *msg)
+{
+    for (unsigned i = 0; plog_is_damaged(log) && i < log->loaded->count; i++) {
+        const struct segment *s = log->loaded->segments[i];
+        for (const struct batch_hole *h = s->holes; h && h < s->holes + s->holes_count; h++)
+            if (h->undecided >= 0 && h->undecided < to && from < h->from)
+                return plog__damage_error(log, s, h, msg);
+    }
+    return 0;
+}
+
+void plog__walk_init(struct segment_walk *w, const struct partition_log *log, unsigned i,
+                     struct vfs_file *file)
+{
+    const struct log_loaded *l = log->loaded;
+    const struct segment *s = l->segments[i];
+    *w = (struct segment_walk){.base = s->base,
+                               .end = i + 1 < l->count ? l->segments[i + 1]->base : -1,
+                               .next = s->base,
+                               .epoch = -1,
+                               .epoch_behind = -1,
+                               .dense =
+                                   !plog__gap_is_valid(log, s->base, s->base + 1, false) && l->gap_limit < 0};
+    batch_scan_init(&w->scan, file, 0, s->size, NULL, BATCH_SCAN_LONG_BYTES);
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// How the files of storage/log keep track of damage: as holes in segments. All under the owner's lock.
+#ifndef KRAFT_STORAGE_LOG_HOLES_H
+#define KRAFT_STORAGE_LOG_HOLES_H
+
+#include "storage/log/log_damage.h"
+#include "storage/log/log_files.h"
+#include "storage/log/log_impl.h"
+#include "storage/log/segment_walk.h"
+
+// The first hole of the segment that ends behind `offset`, or NULL.
+struct batch_hole *plog__hole_from(const struct segment *s, log_offset offset);
+// Adds a hole, merging it with those it overlaps. False: it was known.
+bool plog__hole_add(struct partition_log *log, struct segment *s, struct batch_hole hole);
+void plog__hole_remove(struct partition_log *log, struct segment *s, const struct batch_hole *hole);
+// Before a segment is cut at `pos`: forgets the holes from there on. Returns where to cut instead, because a
+// log cannot end in a hole.
+uint64_t plog__holes_cut(struct segment *s, uint64_t pos);
+// Call after segments or holes have left the log.
+void plog__holes_changed(struct partition_log *log);
+// Producer state is being built without the hole's batches, so the transactions that are open now may have
+// ended in it.
+void plog__hole_skipped(struct partition_log *log, struct batch_hole *hole);
+
+struct plog_damage plog__damage_of(const struct segment *s, const struct batch_hole *hole);
+// Describes the hole in `msg` and returns ERR_CORRUPT.
+int plog__damage_error(const struct partition_log *log, const struct segment *s,
+                       const struct batch_hole *hole, struct errmsg *msg);
+// ERR_CORRUPT if a transaction with records in [from, to) may have been aborted inside a hole.
+int plog__check_decided(const struct partition_log *log, log_offset from, log_offset to, struct errmsg *msg);
+
+// Sets up a walk over segment `i` from its start. Free it with batch_scan_fini.
+void plog__walk_init(struct segment_walk *w, const struct partition_log *log, unsigned i,
+                     struct vfs_file *file);
+
+// ---- log_holes_file.c
+// Finds the holes of a log whose segments have just been listed: stored ones, and missing segments.
+// *outdated: the producer state must be rebuilt from this offset, whose batch is readable again; or -1. Slow.
+int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
+                     struct errmsg *msg);
+// Writes LOG_DAMAGE_NAME durably, or removes it.
+int plog__holes_store(struct partition_log *log, struct errmsg *msg);
+// The same under the owner's io_lock alone.
+int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg);
+
+#endif

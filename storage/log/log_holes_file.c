@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds a log's holes again when it is loaded.
+//
+// LOG_DAMAGE_NAME has a line "FROM TO UNDECIDED" for each hole (struct batch_hole). It only says where to
+// look: the load reads each segment that it names and believes what it finds. The file may therefore be older
+// than a patch, a truncation or a copy that an operator has put back.
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/format/text_scan.h"
+#include "storage/log/log_files.h"
+#include "storage/log/log_holes.h"
+#include "storage/small_file.h"
+
+static int file_path(const struct partition_log *log, char path[LAYOUT_PATH_BYTES], struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    return layout_join(path, dir, LOG_DAMAGE_NAME)
+               ? 0
+               : err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+}
+
+// ---- writing ----------------------------------------------------------------------------------------------
+static void format_holes(const struct partition_log *log, struct strbuf *text)
+{
+    strbuf_init(text);
+    for (unsigned i = 0; i < log->loaded->count; i++) {
+        const struct segment *s = log->loaded->segments[i];
+        for (unsigned k = 0; k < s->holes_count; k++)
+            strbuf_printf(text, "%lld %lld %lld\n", (long long)s->holes[k].from, (long long)s->holes[k].to,
+                          (long long)s->holes[k].undecided);
+    }
+}
+
+static int write_text(const struct partition_log *log, struct strbuf *text, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs *fs = log_dir_fs(log->dir);
+    int rc = file_path(log, path, msg);
+    if (rc == 0)
+        rc = text->len ? small_file_replace(fs, path, strbuf_slice(text), true, msg)
+                       : small_file_remove(fs, path, msg);
+    strbuf_fini(text);
+    return rc;
+}
+
+int plog__holes_store(struct partition_log *log, struct errmsg *msg)
+{
+    struct strbuf text;
+    format_holes(log, &text);
+    return write_text(log, &text, msg);
+}
+
+int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
+{
+    struct strbuf text;
+    mutex_lock(owner->lock);
+    const struct partition_log *log = *owner->log;
+    bool usable = log && log->loaded && !log_dir_is_offline(log->dir);
+    if (usable)
+        format_holes(log, &text);
+    mutex_unlock(owner->lock);
+    return usable ? write_text(log, &text, msg) : err_set(msg, ERR_CANCELED, "the log is gone");
+}
+
+// ---- reading ----------------------------------------------------------------------------------------------
+static int index_batches(struct partition_log *log, struct segment *s, struct segment_walk *w,
+                         bool tail_is_suspect)
+{
+    struct sparse_index *index = segment_index_make(s);
+    for (;;) {
+        const uint8_t *b;
+        size_t size;
+        int rc = segment_walk_batch(w, &b, &size);
+        if (rc == 0) {
+            sparse_index_note(index, s->base, log->config->index_interval_bytes, w->scan.pos, size,
+                              batch_last_offset(b), batch_max_timestamp(b));
+            segment_walk_accept(w, b);
+            continue;
+        }
+        struct batch_hole hole = segment_walk_skip(w);
+        bool is_gap = rc == ERR_NOTFOUND && !tail_is_suspect && hole.to > hole.from &&
+                      plog__gap_is_valid(log, hole.from, hole.to, w->sparse);
+        if (hole.to > hole.from && !is_gap)
+            (void)plog__hole_add(log, s, hole);
+        if (w->scan.pos == w->scan.end) // a bad end of the active segment is left to recovery
+            return hole.to < 0 && rc != ERR_NOTFOUND ? ERR_CORRUPT : 0;
+    }
+}
+
+// Reads all of segment `i`, adds the holes that it has and rebuilds its indexes. `tail_is_suspect`: a gap
+// behind its last batch is a hole even in a compacted log.
+static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspect, struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    struct vfs_file *file;
+    int rc = segment_open(s, &at, 0, &file, msg);
+    if (rc)
+        return rc;
+    struct segment_walk w;
+    plog__walk_init(&w, log, i, file);
+    bool whole = index_batches(log, s, &w, tail_is_suspect) == 0;
+    batch_scan_fini(&w.scan);
+    vfs_file_unref(file);
+    sparse_index_close(s->index, s->base);
+    if (whole && segment_write_indexes(s, &at, NULL) == 0)
+        log->loaded->names_changed++;
+    log->changed = true;
+    segment_index_drop(s);
+    return 0;
+}
+
+static bool read_line(struct slice *text, struct batch_hole *hole)
+{
+    struct slice line;
+    while (text_line(text, &line))
+        if (text_word_number(&line, &hole->from) && text_word_number(&line, &hole->to) &&
+            text_word_number(&line, &hole->undecided) && hole->from >= 0 && hole->from < hole->to)
+            return true;
+    return false;
+}
+
+// Whether a stored hole begins in segment `i`, and whether one reaches its end.
+static bool names_segment(struct slice text, const struct partition_log *log, unsigned i, bool *tail)
+{
+    const struct log_loaded *l = log->loaded;
+    log_offset end = i + 1 < l->count ? l->segments[i + 1]->base : INT64_MAX;
+    bool named = false;
+    *tail = false;
+    for (struct batch_hole h; read_line(&text, &h);) {
+        named = named || (h.from < end && h.to > l->segments[i]->base);
+        *tail = *tail || (h.from < end && h.to >= end);
+    }
+    return named;
+}
+
+// Returns the offset from which producer state lacks batches that are readable again, or -1.
+static log_offset restore_undecided(struct slice text, struct partition_log *log)
+{
+    log_offset outdated = -1;
+    for (struct batch_hole h; log->loaded->count && read_line(&text, &h);) {
+        const struct segment *s = log->loaded->segments[plog__segment_index(log, h.from)];
+        struct batch_hole *found = plog__hole_from(s, h.from);
+        if (h.undecided < 0 || h.to <= s->base)
+            continue;
+        if (found && found->from < h.to)
+            found->undecided = h.undecided < found->from ? h.undecided : found->from;
+        else if (outdated < 0)
+            outdated = h.from;
+    }
+    return outdated;
+}
+
+// Above the recovery point, only recovery can tell new damage from an unfinished write.
+static void drop_unnamed_holes(struct slice text, struct partition_log *log, struct segment *s)
+{
+    for (unsigned k = s->holes_count; k-- > 0;) {
+        bool keep = s->holes[k].from < plog_recovery_point(log);
+        struct slice rest = text;
+        for (struct batch_hole h; !keep && read_line(&rest, &h);)
+            keep = h.from < s->holes[k].to && h.to > s->holes[k].from;
+        if (!keep)
+            plog__hole_remove(log, s, &s->holes[k]);
+    }
+}
+
+static int find_stored(struct partition_log *log, log_offset *outdated, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES], *data = NULL;
+    size_t len;
+    int rc = file_path(log, path, msg);
+    if (rc == 0)
+        rc = small_file_read(log_dir_fs(log->dir), path, &data, &len, msg);
+    if (rc)
+        return rc;
+    bool tail;
+    for (unsigned i = 0; i < log->loaded->count && rc == 0; i++) {
+        if (!names_segment(slice_of(data, len), log, i, &tail))
+            continue;
+        rc = find_holes(log, i, tail, msg);
+        drop_unnamed_holes(slice_of(data, len), log, log->loaded->segments[i]);
+    }
+    *outdated = restore_undecided(slice_of(data, len), log);
+    mem_free(data);
+    return rc;
+}
+
+// ---- missing segments -------------------------------------------------------------------------------------
+// Puts an empty segment, which is one hole, where the first segments were.
+static int restore_front(struct partition_log *log, log_offset from, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    struct segment *s;
+    int rc = plog__new_segment(log, from, l->segments[0]->created, &s, msg);
+    if (rc)
+        return rc;
+    l->segments = mem_realloc(l->segments, (l->count + 1) * sizeof(struct segment *));
+    memmove(l->segments + 1, l->segments, l->count * sizeof(struct segment *));
+    l->segments[0] = s;
+    l->cap = ++l->count;
+    plog__note_first(log);
+    return find_holes(log, 0, true, msg);
+}
+
+int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
+                     struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    *outdated = -1;
+    if (log->no_producers || l->count == 0)
+        return 0;
+    int rc = 0;
+    bool from_manifest = plog_end_offset(log) > 0; // only then is the log start exact
+    if (from_manifest && plog_start_offset(log) < l->segments[0]->base)
+        rc = restore_front(log, plog_start_offset(log), msg);
+    return rc == 0 && files->has_damage ? find_stored(log, outdated, msg) : rc;
+}
