@@ -149,7 +149,8 @@ static void warn_of_weak_client_auth(const struct node_tls *t, const struct tls_
 {
     bool wanted =
         slice_equal_str(config_trim(config_values_get(t->use.values, "ssl.client.auth")), "required");
-    if (wanted && s->client_auth == TLS_AUTH_NONE && t->use.protocol == SECURITY_SASL_SSL)
+    if (wanted && s->client_auth == TLS_AUTH_NONE && t->use.protocol == SECURITY_SASL_SSL &&
+        strcmp(t->use.listener, HTTP_LISTENER_NAME) != 0)
         log_warn(t->owner->log, "tls",
                  "ssl.client.auth applies to a SASL listener only with the listener's prefix", "listener=%s",
                  t->use.listener);
@@ -355,6 +356,11 @@ int certificates_load(const struct server_config *config, struct log_sink *log, 
     if (!err && !server_config_listener(config, to_controllers))
         err = add_listener(
             c, (struct tls_use){&config->values, to_controllers, config->controller_security, .dials = true},
+            msg);
+    // As on a SASL listener, only the prefixed ssl.client.auth counts, and a certificate names no user.
+    if (!err && config->http.host && config->http.tls)
+        err = add_listener(
+            c, (struct tls_use){&config->values, HTTP_LISTENER_NAME, SECURITY_SASL_SSL, .accepts = true},
             msg);
     *out = !err && c->count > 0 ? &c->provider : NULL;
     if (!*out)

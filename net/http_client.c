@@ -2,10 +2,13 @@
 // Loads libcurl and runs one transfer per request.
 #include "net/http_client.h"
 
+#define CURL_DISABLE_DEPRECATION // the successor of CURLOPT_REDIR_PROTOCOLS needs libcurl 7.85
 #include <curl/curl.h>
 #include <pthread.h>
 
 #include "net/library.h"
+
+#define REDIRECTS_MAX 5L
 
 struct response {
     struct strbuf *body; // received so far
@@ -20,15 +23,19 @@ static struct {
     LIBRARY_FUNCTION(curl, easy_init);
     LIBRARY_FUNCTION(curl, easy_setopt);
     LIBRARY_FUNCTION(curl, easy_perform);
+    LIBRARY_FUNCTION(curl, easy_getinfo);
     LIBRARY_FUNCTION(curl, easy_cleanup);
 } curl = {.once = PTHREAD_ONCE_INIT};
 
 static void load_curl(void)
 {
-    const struct library_symbol symbols[] = {
-        LIBRARY_SYMBOL(curl, global_init),  LIBRARY_SYMBOL(curl, easy_init),
-        LIBRARY_SYMBOL(curl, easy_setopt),  LIBRARY_SYMBOL(curl, easy_perform),
-        LIBRARY_SYMBOL(curl, easy_cleanup), {0}};
+    const struct library_symbol symbols[] = {LIBRARY_SYMBOL(curl, global_init),
+                                             LIBRARY_SYMBOL(curl, easy_init),
+                                             LIBRARY_SYMBOL(curl, easy_setopt),
+                                             LIBRARY_SYMBOL(curl, easy_perform),
+                                             LIBRARY_SYMBOL(curl, easy_getinfo),
+                                             LIBRARY_SYMBOL(curl, easy_cleanup),
+                                             {0}};
     curl.err = library_load("libcurl.so.4", "libcurl4", symbols, &curl.why);
     if (curl.err == 0 && curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         curl.err = err_set(&curl.why, ERR_UNSUPPORTED, "libcurl failed to initialize");
@@ -48,6 +55,22 @@ static int progress_cb(void *data, curl_off_t to_receive, curl_off_t received, c
     return request->canceled && *request->canceled;
 }
 
+static void follow_redirects(CURL *transfer, const char *url)
+{
+    long schemes = strncmp(url, "http:", 5) == 0 ? CURLPROTO_HTTP | CURLPROTO_HTTPS : CURLPROTO_HTTPS;
+    if (curl.easy_setopt(transfer, CURLOPT_REDIR_PROTOCOLS, schemes) == CURLE_OK &&
+        curl.easy_setopt(transfer, CURLOPT_MAXREDIRS, REDIRECTS_MAX) == CURLE_OK)
+        (void)curl.easy_setopt(transfer, CURLOPT_FOLLOWLOCATION, 1L);
+}
+
+static CURLcode trust_only(CURL *transfer, struct slice pem)
+{
+    struct curl_blob blob = {(void *)(uintptr_t)pem.data, pem.len, CURL_BLOB_COPY};
+    (void)curl.easy_setopt(transfer, CURLOPT_CAINFO, NULL);
+    (void)curl.easy_setopt(transfer, CURLOPT_CAPATH, NULL);
+    return curl.easy_setopt(transfer, CURLOPT_CAINFO_BLOB, &blob);
+}
+
 int http_client_fetch(const struct http_client_request *request, struct strbuf *out, struct errmsg *msg)
 {
     (void)pthread_once(&curl.once, load_curl);
@@ -61,7 +84,6 @@ int http_client_fetch(const struct http_client_request *request, struct strbuf *
     (void)curl.easy_setopt(transfer, CURLOPT_URL, request->url);
     (void)curl.easy_setopt(transfer, CURLOPT_USERAGENT, "kraft");
     (void)curl.easy_setopt(transfer, CURLOPT_NOSIGNAL, 1L);
-    (void)curl.easy_setopt(transfer, CURLOPT_FAILONERROR, 1L);
     (void)curl.easy_setopt(transfer, CURLOPT_ERRORBUFFER, error);
     (void)curl.easy_setopt(transfer, CURLOPT_CONNECTTIMEOUT_MS, (long)request->connect_ms);
     (void)curl.easy_setopt(transfer, CURLOPT_TIMEOUT_MS, (long)(request->connect_ms + request->read_ms));
@@ -74,13 +96,18 @@ int http_client_fetch(const struct http_client_request *request, struct strbuf *
     (void)curl.easy_setopt(transfer, CURLOPT_PASSWORD, request->password);
     if (request->form)
         (void)curl.easy_setopt(transfer, CURLOPT_POSTFIELDS, request->form);
-    if (request->ca_file) {
-        (void)curl.easy_setopt(transfer, CURLOPT_CAINFO, request->ca_file);
-        (void)curl.easy_setopt(transfer, CURLOPT_CAPATH, NULL);
-    }
-    CURLcode result = curl.easy_perform(transfer);
+    else if (!request->user)
+        follow_redirects(transfer, request->url);
+    CURLcode result = request->authorities.len > 0 ? trust_only(transfer, request->authorities) : CURLE_OK;
+    if (result == CURLE_OK)
+        result = curl.easy_perform(transfer);
+    long status = 0;
+    (void)curl.easy_getinfo(transfer, CURLINFO_RESPONSE_CODE, &status);
     curl.easy_cleanup(transfer);
-    if (result == CURLE_SSL_CACERT_BADFILE)
-        return err_set(msg, ERR_IO, "%s: the provider's trust store must be a readable PEM file", error);
-    return result == CURLE_OK ? 0 : err_set(msg, ERR_IO, "%s (curl error %d)", error, (int)result);
+    if (result != CURLE_OK)
+        return err_set(msg, ERR_IO, "%s (curl error %d)", error, (int)result);
+    if (status / 100 == 3)
+        return err_set(msg, ERR_IO, "HTTP status %ld, a redirect that is not followed: use the new URL",
+                       status);
+    return status / 100 == 2 ? 0 : err_set(msg, ERR_IO, "HTTP status %ld", status);
 }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "net/http_tls.h"
 #include "net/library.h"
 #include "net/world.h"
 
@@ -29,7 +30,8 @@
 #define FUNCTIONS(F) \
     F(start_daemon) F(stop_daemon) F(run) F(get_timeout) F(get_daemon_info) F(get_connection_info) \
     F(get_connection_values) F(lookup_connection_value) F(suspend_connection) F(resume_connection) \
-    F(create_response_from_buffer) F(add_response_header) F(queue_response) F(destroy_response)
+    F(create_response_from_buffer) F(add_response_header) F(queue_response) F(destroy_response) \
+    F(add_connection)
 // clang-format on
 
 struct library {
@@ -41,6 +43,7 @@ struct http_server {
     struct http_server_opts opts;
     struct library mhd;
     struct MHD_Daemon *daemon;
+    struct http_tls *tls; // accepts instead of the library; NULL without TLS
     pthread_t thread;
     int wake_fd;         // resuming a connection does not wake the thread
     struct list clients; // not cut yet
@@ -246,7 +249,7 @@ static enum MHD_Result request_cb(void *data, struct MHD_Connection *connection,
     if (c->state != CLIENT_HEAD_READ || *body_size > 0 || s->stopping)
         return MHD_NO;
     c->state = CLIENT_SUSPENDED;
-    s->suspended++;
+    c->call.others = s->suspended++;
     s->mhd.suspend_connection(connection);
     s->opts.handle(s->opts.data, &c->call);
     return MHD_YES;
@@ -271,15 +274,25 @@ static void *serve(void *data)
 {
     struct http_server *s = data;
     int epoll_fd = s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
-    struct pollfd fds[] = {{.fd = epoll_fd, .events = POLLIN}, {.fd = s->wake_fd, .events = POLLIN}};
+    struct pollfd fds[] = {{.fd = epoll_fd, .events = POLLIN},
+                           {.fd = s->wake_fd, .events = POLLIN},
+                           {.fd = s->tls ? http_tls_fd(s->tls) : -1, .events = POLLIN}};
     eventfd_t wakeups;
     (void)pthread_setname_np(pthread_self(), "http");
     while (!s->stopping || s->suspended > 0 || s->replying > 0) {
+        int tls_ms = s->tls ? http_tls_run(s->tls) : -1;
         (void)s->mhd.run(s->daemon);
-        (void)poll(fds, 2, enforce_deadlines(s));
+        int wait_ms = enforce_deadlines(s);
+        (void)poll(fds, 3, tls_ms >= 0 && (wait_ms < 0 || tls_ms < wait_ms) ? tls_ms : wait_ms);
         (void)eventfd_read(s->wake_fd, &wakeups);
     }
     return NULL;
+}
+
+static void accepted_cb(void *data, int fd, const struct sockaddr *peer, socklen_t peer_len)
+{
+    struct http_server *s = data;
+    (void)s->mhd.add_connection(s->daemon, fd, peer, peer_len); // closes `fd` if it fails
 }
 
 static int load_library(struct library *mhd, struct errmsg *msg)
@@ -306,22 +319,27 @@ int http_server_start(const struct http_server_opts *opts, struct http_server **
     s->mhd = mhd;
     s->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     list_init(&s->clients);
+    if (opts->tls)
+        s->tls = http_tls_create(&(struct http_tls_opts){fds[0], opts->tls, accepted_cb, s});
     struct MHD_OptionItem options[] = {
-        {MHD_OPTION_LISTEN_SOCKET, fds[0], NULL},
         {MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS_MAX + CLOSING_CONNECTIONS_MAX, NULL},
         {MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES, NULL},
         {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)connection_cb, s},
         {MHD_OPTION_NOTIFY_COMPLETED, (intptr_t)completed_cb, s},
+        {opts->tls ? MHD_OPTION_END : MHD_OPTION_LISTEN_SOCKET, fds[0], NULL},
         {MHD_OPTION_END, 0, NULL},
     };
-    s->daemon = mhd.start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, request_cb, s,
-                                 MHD_OPTION_ARRAY, options, MHD_OPTION_END);
-    if (s->daemon && s->wake_fd >= 0 && pthread_create(&s->thread, NULL, serve, s) == 0) {
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (opts->tls ? MHD_USE_NO_LISTEN_SOCKET : 0);
+    s->daemon =
+        mhd.start_daemon(flags, 0, NULL, NULL, request_cb, s, MHD_OPTION_ARRAY, options, MHD_OPTION_END);
+    if (s->daemon && s->wake_fd >= 0 && (s->tls || !opts->tls) &&
+        pthread_create(&s->thread, NULL, serve, s) == 0) {
         *out = s;
         return 0;
     }
     if (s->daemon)
         mhd.stop_daemon(s->daemon);
+    http_tls_free(s->tls);
     (void)close(s->wake_fd);
     mem_free(s);
     return err_set(msg, ERR_IO, "cannot start the HTTP server; check the limits on open files and threads");
@@ -335,6 +353,7 @@ void http_server_stop(struct http_server *s)
     (void)eventfd_write(s->wake_fd, 1);
     (void)pthread_join(s->thread, NULL);
     s->mhd.stop_daemon(s->daemon);
+    http_tls_free(s->tls);
     (void)close(s->wake_fd);
     mem_free(s);
 }

@@ -16,6 +16,7 @@ struct http_server_opts {
     uint16_t port;
     void (*handle)(void *data, struct http_call *call); // on the server's thread; must not block
     void *data;
+    struct node_tls *tls; // NULL: plain HTTP
 };
 
 // Errors: ERR_UNSUPPORTED (libmicrohttpd is not installed), ERR_EXISTS, ERR_RESOLVE, ERR_IO.

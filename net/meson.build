@@ -6,8 +6,8 @@ http_client_deps = [library_dep, threads_dep]
 http_client_lib = static_library('http_client', files('http_client.c'), include_directories: root_inc, implicit_include_directories: false,
   dependencies: http_client_deps + [dependency('libcurl').partial_dependency(compile_args: true)])
 http_client_dep = declare_dependency(link_with: http_client_lib, dependencies: http_client_deps)
-subdir('sasl')
 subdir('tls')
+subdir('sasl')
 
 net_lib = static_library('net', files(
     'certificates.c',
@@ -17,6 +17,7 @@ net_lib = static_library('net', files(
     'conn_write.c',
     'dial.c',
     'http_server.c',
+    'http_tls.c',
     'listen.c',
     'loop.c',
     'node.c',

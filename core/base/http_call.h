@@ -14,6 +14,7 @@ struct http_call {
         const char *name, *value;
     } parameters[HTTP_PARAMETERS_MAX];
     unsigned parameters_count;
+    unsigned others; // calls that were in progress when this one arrived
 
     // The response. The two texts must be constants.
     unsigned status;

@@ -22,6 +22,25 @@ static int read_listener(struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
+static int read_locks(struct server_config *c, struct errmsg *msg)
+{
+    struct http_config *h = &c->http;
+    struct slice metrics = config__text(c, "kraft.http.metrics");
+    h->tls = config__bool(c, "kraft.http.tls");
+    h->metrics_locked = text_equal_fold(metrics, "token");
+    if (!h->metrics_locked && !text_equal_fold(metrics, "open"))
+        return err_set(msg, ERR_INVALID, "kraft.http.metrics is \"" SLICE_FMT "\": write open or token",
+                       SLICE_ARG(metrics));
+    if (h->metrics_locked && h->token.len == 0)
+        return err_set(msg, ERR_INVALID, "kraft.http.metrics is token: set kraft.http.token too");
+    if (h->tls && (server_config_listener(c, HTTP_LISTENER_NAME) ||
+                   strcmp(c->controller_listener_names[0], HTTP_LISTENER_NAME) == 0))
+        return err_set(msg, ERR_INVALID,
+                       "kraft.http.tls uses the listener name " HTTP_LISTENER_NAME
+                       ": give the Kafka listener another name");
+    return 0;
+}
+
 int config__make_http(struct server_config *c, struct errmsg *msg)
 {
     struct http_config *h = &c->http;
@@ -43,5 +62,6 @@ int config__make_http(struct server_config *c, struct errmsg *msg)
                        "kraft.http.token must have %d to %d characters; \"kraft-format random-uuid\" prints "
                        "a suitable one",
                        TOKEN_BYTES_MIN, HTTP_TOKEN_BYTES_MAX);
-    return read_listener(c, msg);
+    int err = read_locks(c, msg);
+    return err ? err : read_listener(c, msg);
 }

@@ -6,6 +6,7 @@
 #include "core/base/slice.h"
 
 #define HTTP_TOKEN_BYTES_MAX 256
+#define HTTP_LISTENER_NAME "HTTP" // for the prefix of its ssl.* keys
 
 enum console_mode { CONSOLE_AUTO, CONSOLE_OPEN, CONSOLE_OFF };
 
@@ -13,6 +14,8 @@ struct http_config {
     const char *host; // NULL: HTTP is off; "": every address
     uint16_t port;
     bool loopback;                 // only this machine can connect
+    bool tls;                      // kraft.http.tls
+    bool metrics_locked;           // kraft.http.metrics is token
     enum console_mode console;     // kraft.http.console
     struct slice token;            // kraft.http.token; empty: none
     struct slice hosts;            // kraft.http.hosts

@@ -22,6 +22,17 @@ static const struct config_key keys[] = {
      .type = CONFIG_LIST,
      .doc = "Host names under which the console may be opened, besides IP addresses, localhost and the names "
             "in this node's listeners."},
+    {.name = "kraft.http.metrics",
+     OURS,
+     .value = "open",
+     .type = CONFIG_STRING,
+     .doc = "Who may read /metrics and /can-restart: open (anybody) or token (needs kraft.http.token)."},
+    {.name = "kraft.http.tls",
+     OURS,
+     .value = "false",
+     .type = CONFIG_BOOLEAN,
+     .doc = "Serves HTTPS instead of HTTP, with the node's ssl.* keys or those with the prefix "
+            "listener.name.http."},
     {.name = "kraft.http.token",
      OURS,
      .type = CONFIG_PASSWORD,

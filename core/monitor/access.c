@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Who may use the listener: the Host check against DNS rebinding, and the console's token.
+// Who may use the listener: the Host check against DNS rebinding, and the token.
 #include <strings.h>
 
 #include "core/base/base64.h"
@@ -53,15 +53,17 @@ static bool has_token(struct slice token, const char *header)
     return colon && same_secret(token, slice_of(colon + 1, len - (size_t)(colon + 1 - decoded)));
 }
 
-bool access_check(const struct server_config *config, struct http_call *call, bool console)
+bool access_check(const struct server_config *config, struct http_call *call, enum audience audience)
 {
+    bool console = audience >= CONSOLE;
     const struct http_config *c = &config->http;
     if ((console || c->loopback) && !host_is_ours(config, call->host))
         reply_text(call, 421,
                    "This host name is not known. Use an IP address, or add the name to kraft.http.hosts.\n");
     else if (console && c->console == CONSOLE_OFF)
         reply_text(call, 403, "The console is turned off by kraft.http.console.\n");
-    else if (console && c->token.len > 0 && !has_token(c->token, call->authorization))
+    else if ((console || (audience == SCRAPER && c->metrics_locked)) && c->token.len > 0 &&
+             !has_token(c->token, call->authorization))
         reply_text(call, 401, "Log in with any user name and kraft.http.token as the password.\n");
     else if (console && c->token.len == 0 && c->console == CONSOLE_AUTO && !c->loopback)
         reply_text(

@@ -15,7 +15,8 @@ struct exposition {
     struct slice name;                  // of the current family
     const char *alias;                  // a second name under which the family is repeated; may be NULL
     size_t family_start, samples_start; // in `out`
-    int64_t refused_for_descriptors, partitions_left_out, offsets_left_out; // noted for later families
+    int64_t refused_for_descriptors, partitions_left_out; // noted for later families
+    int64_t offsets_left_out, groups_left_out;            // the same
 };
 
 // A name that ends in _total is a counter, and any other a gauge.

@@ -42,6 +42,8 @@ static void returned_cb(struct node_task *t)
     image_unref(w->latest.image);
     w->latest = w->next;
     w->away_since = 0;
+    monitor_refresh_image(w->monitor);
+    probe_publish(w->monitor);
 }
 
 static void visit_cb(struct node_task *t)

@@ -2,10 +2,10 @@
 // /metrics, and its part about the process, the disks and the state of the node.
 #include "core/base/chunk.h"
 #include "core/monitor/exposition.h"
-#include "core/monitor/reply.h"
 #include "core/monitor/restart_check.h"
 #include "core/security/tls_provider.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/server_sasl.h"
 
 static void write_process(struct exposition *e)
 {
@@ -153,9 +153,30 @@ static void write_certificates(struct exposition *e, struct tls_provider *tls)
         exposition_sample(e, LABEL(e, "listener", s.listener), s.refused);
 }
 
-void metrics_serve(struct monitor *m, struct http_call *call)
+static void write_key_sets(struct exposition *e)
 {
-    struct exposition e = {.monitor = m, .out = &call->body};
+    const struct monitor *m = e->monitor;
+    for (int age = 0; age < 2; age++) {
+        exposition_family(e, age ? "kraft_oauth_keys_age_seconds" : "kraft_oauth_keys",
+                          age ? "Time since the listener's key set was last fetched."
+                              : "Usable signing keys in the listener's key set.");
+        for (uint32_t i = 0; i < m->config->listeners_count; i++) {
+            struct oauth_source *keys = server_key_set(m->server, i);
+            if (!keys || (age && !keys->loaded))
+                continue;
+            struct slice lines = age ? SLICE_NULL : oauth_source_value(keys, &e->arena);
+            int64_t value = age ? ((int64_t)(monitor_now(m) / 1000) - keys->loaded_ms) / 1000 : 0;
+            for (size_t at = 0; at < lines.len; at++)
+                value += lines.data[at] == '\n';
+            exposition_sample(e, exposition_label(e, NO_LABELS, "listener", m->config->listeners[i].name),
+                              value);
+        }
+    }
+}
+
+void metrics_render(struct monitor *m, struct strbuf *out)
+{
+    struct exposition e = {.monitor = m, .out = out};
     arena_init(&e.arena);
     write_process(&e);
     write_network(&e);
@@ -166,6 +187,7 @@ void metrics_serve(struct monitor *m, struct http_call *call)
         metrics_requests(&e);
         metrics_quorum(&e);
         metrics_replicas(&e);
+        write_key_sets(&e);
     }
     if (m->server && m->server->opts.tls)
         write_certificates(&e, m->server->opts.tls);
@@ -174,11 +196,10 @@ void metrics_serve(struct monitor *m, struct http_call *call)
         metrics_groups(&e);
     }
     exposition_family(&e, "kraft_metrics_series_left_out",
-                      "Partitions and committed offsets that the kraft.metrics settings exclude.");
+                      "Partitions, groups and committed offsets that the kraft.metrics settings exclude.");
     exposition_sample(&e, LABEL(&e, "kind", "partition"), e.partitions_left_out);
     exposition_sample(&e, LABEL(&e, "kind", "group_offset"), e.offsets_left_out);
+    exposition_sample(&e, LABEL(&e, "kind", "group"), e.groups_left_out);
     exposition_end(&e);
     arena_fini(&e.arena);
-    call->content_type = "text/plain; version=0.0.4; charset=utf-8";
-    reply_text(call, 200, "");
 }

@@ -10,8 +10,17 @@
 
 #define TICK_MS 500
 #define MIN_ISR "min.insync.replicas"
+#define CALLS_MAX 48 // in progress; the listener's other connections are left to the probes
 
-enum audience { ANYBODY, CONSOLE, CONSOLE_API };
+// Carries an event from another thread to the monitor's loop.
+struct message {
+    struct node_task task;
+    struct list_node link; // in monitor->waiting or monitor->scrapes
+    struct monitor *monitor;
+    struct server *server;
+    struct http_call *call;
+    const struct route *route;
+};
 
 static void page_serve(struct monitor *m, struct http_call *call)
 {
@@ -25,14 +34,16 @@ static const struct route {
     enum audience audience;
     route_handler *handle;
     const struct table_type *table; // instead of a handler
+    probe_handler *probe;           // the same
+    bool scrape;                    // the same
 } routes[] = {
-    {"/metrics", ANYBODY, .handle = metrics_serve},
-    {"/livez", ANYBODY, .handle = probe_live},
-    {"/startupz", ANYBODY, .handle = probe_startup},
-    {"/readyz", ANYBODY, .handle = probe_ready},
-    {"/can-restart", ANYBODY, .handle = restart_check_start},
-    {"/v1/ready", ANYBODY, .handle = probe_strimzi_ready},
-    {"/v1/broker-state", ANYBODY, .handle = probe_strimzi_state},
+    {"/metrics", SCRAPER, .scrape = true},
+    {"/livez", PROBE, .probe = probe_live},
+    {"/startupz", PROBE, .probe = probe_startup},
+    {"/readyz", PROBE, .probe = probe_ready},
+    {"/can-restart", SCRAPER, .handle = restart_check_start},
+    {"/v1/ready", PROBE, .probe = probe_strimzi_ready},
+    {"/v1/broker-state", PROBE, .probe = probe_strimzi_state},
     {"/", CONSOLE, .handle = page_serve},
     {"/api/v1/overview", CONSOLE_API, .handle = overview_serve},
     {"/api/v1/brokers", CONSOLE_API, .table = &table_brokers},
@@ -44,16 +55,6 @@ static const struct route {
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},
-};
-
-// Carries an event from another thread to the monitor's loop.
-struct message {
-    struct node_task task;
-    struct list_node link; // in monitor->waiting
-    struct monitor *monitor;
-    struct server *server;
-    struct http_call *call;
-    const struct route *route;
 };
 
 static void post(struct message message, void (*run)(struct node_task *t))
@@ -118,6 +119,32 @@ static void answer(struct message *message)
     mem_free(message);
 }
 
+// Scrapes that arrive during one rendering share the next.
+static void render_cb(struct node_timer *t)
+{
+    struct monitor *m = LIST_ENTRY(t, struct monitor, render);
+    struct strbuf text = {0};
+    monitor_refresh_image(m);
+    metrics_render(m, &text);
+    for (struct list_node *n; (n = list_pop(&m->scrapes));) {
+        struct message *message = LIST_ENTRY(n, struct message, link);
+        if (list_is_empty(&m->scrapes))
+            message->call->body = text;
+        else
+            strbuf_add_slice(&message->call->body, strbuf_slice(&text));
+        message->call->content_type = "text/plain; version=0.0.4; charset=utf-8";
+        reply_text(message->call, 200, "");
+        mem_free(message);
+    }
+}
+
+static void queue_scrape(struct monitor *m, struct message *message)
+{
+    if (list_is_empty(&m->scrapes))
+        node_timer_start(m->loop, &m->render, 0);
+    list_add_tail(&m->scrapes, &message->link);
+}
+
 static void answer_waiting(struct monitor *m)
 {
     for (struct list_node *n; (n = list_pop(&m->waiting));)
@@ -131,6 +158,7 @@ void monitor_surveyed(struct monitor *m)
     if (r->quorum.state && image_offset(m->image) >= m->committed) {
         m->committed = r->quorum.state->high_watermark - 1;
         m->committed_seen = monitor_now(m);
+        probe_publish(m);
     }
     if (r->detailed)
         answer_waiting(m);
@@ -142,6 +170,8 @@ static void handle_cb(struct node_task *t)
     struct monitor *m = message->monitor;
     if (message->route->audience == CONSOLE_API && m->server && !m->stopped && !survey_want_details(m))
         list_add_tail(&m->waiting, &message->link);
+    else if (message->route->scrape && !m->stopped)
+        queue_scrape(m, message);
     else
         answer(message);
 }
@@ -163,7 +193,13 @@ void monitor_handle(void *monitor, struct http_call *call)
     const struct route *route = find_route(call->path);
     if (!route)
         reply_text(call, 404, "Not found. Try /, /metrics, /livez, /readyz, /startupz or /can-restart.\n");
-    else if (access_check(m->config, call, route->audience != ANYBODY))
+    else if (!access_check(m->config, call, route->audience))
+        return;
+    else if (route->probe)
+        probe_serve(m, route->probe, call);
+    else if (call->others >= CALLS_MAX)
+        reply_text(call, 503, "Too many requests are in progress. Try again later.\n");
+    else
         post((struct message){.monitor = m, .call = call, .route = route}, handle_cb);
 }
 
@@ -182,6 +218,7 @@ static void tick_cb(struct node_timer *t)
     struct monitor *m = LIST_ENTRY(t, struct monitor, tick);
     monitor_refresh_image(m);
     follow_leader(m);
+    probe_publish(m);
     loop_watch_sample_all(m);
     node_timer_start(m->loop, t, TICK_MS);
 }
@@ -208,6 +245,10 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
         mutex_init(&m->disks[i].lock);
     list_init(&m->waiting);
     list_init(&m->restart_checks);
+    list_init(&m->scrapes);
+    m->render.fire = render_cb;
+    mutex_init(&m->probed_lock);
+    probe_publish(m);
     hmap_init(&m->windows, HMAP_U64);
     survey_init(m);
     m->loop = node_loop_create(opts->node, "monitor");
@@ -245,7 +286,11 @@ static void stop_cb(struct node_task *t)
     struct monitor *m = message->monitor;
     m->stopped = true;
     node_timer_stop(m->loop, &m->tick);
+    node_timer_stop(m->loop, &m->render);
+    probe_publish(m);
     answer_waiting(m);
+    for (struct list_node *n; (n = list_pop(&m->scrapes));)
+        answer(LIST_ENTRY(n, struct message, link));
     restart_check_cancel_all(m);
     view_drop(m);
     survey_stop(m);
@@ -268,6 +313,8 @@ void monitor_free(struct monitor *m)
     loop_watch_free_all(m);
     exposition_free_windows(&m->windows);
     pattern_free(m->partition_topics);
+    image_unref(m->probed.image);
+    mutex_fini(&m->probed_lock);
     image_unref(m->image);
     for (uint32_t i = 0; i < m->config->log_dirs_count; i++)
         mutex_fini(&m->disks[i].lock);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The monitor's state and the entry points of its parts. All of it belongs to the monitor's loop.
+// The monitor's state and the entry points of its parts. All but `probed` belongs to the monitor's loop.
 #ifndef KRAFT_MONITOR_MONITOR_PRIV_H
 #define KRAFT_MONITOR_MONITOR_PRIV_H
 
@@ -11,6 +11,18 @@
 
 #define SECOND_US 1000000ull
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
+
+// What the probes need of the monitor's state. They run on the HTTP thread, so that they never wait for the
+// monitor's loop.
+struct probe_state {
+    struct server *server;     // NULL during recovery
+    const struct image *image; // one reference
+    log_offset committed;      // as in struct monitor
+    mono_us committed_seen;    // the same
+    bool started, live;        // every loop has run; none is stuck
+    bool leaving, stopped;     // the broker is shutting down; the monitor has
+    bool knows_leader;         // this controller knows the leader of the quorum
+};
 
 struct monitor {
     struct monitor_opts opts;
@@ -40,6 +52,11 @@ struct monitor {
     struct view *view;          // cached for the console; may be NULL
     struct list waiting;        // API calls that wait for a detailed survey
     struct list restart_checks; // in progress
+    struct list scrapes;        // calls that the next rendering answers
+    struct node_timer render;   // runs while there are any
+
+    struct mutex probed_lock;  // guards `probed`
+    struct probe_state probed; // see probe_publish
 
     struct pattern *partition_topics; // kraft.metrics.partition.topics
     struct hmap windows;              // see exposition_recent
@@ -68,7 +85,8 @@ static inline bool is_under_replicated(const struct image_partition *p) // a mov
 const char *monitor_address(const struct image_broker *b, struct arena *arena); // of its first listener
 
 // access.c: false if the call was refused and answered.
-bool access_check(const struct server_config *config, struct http_call *call, bool console);
+enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API };
+bool access_check(const struct server_config *config, struct http_call *call, enum audience audience);
 
 // probes.c. The values are those of Kafka's BrokerState.
 enum broker_state {
@@ -79,10 +97,14 @@ enum broker_state {
     BROKER_STOPPING = 7
 };
 enum broker_state probe_broker_state(const struct monitor *m);
+void probe_publish(struct monitor *m); // after a change of what struct probe_state holds
+typedef void probe_handler(const struct monitor *m, const struct probe_state *s, struct http_call *call);
+probe_handler probe_live, probe_startup, probe_ready, probe_strimzi_ready, probe_strimzi_state;
+void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call); // any thread
 
 // Each replies to the call, now or later.
 typedef void route_handler(struct monitor *m, struct http_call *call);
-route_handler probe_live, probe_startup, probe_ready, probe_strimzi_ready, probe_strimzi_state;
-route_handler restart_check_start, metrics_serve, overview_serve;
+route_handler restart_check_start, overview_serve;
+void metrics_render(struct monitor *m, struct strbuf *out);
 
 #endif

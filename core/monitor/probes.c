@@ -2,6 +2,7 @@
 // Liveness, startup and readiness. Each is about this node only, so one failure never spreads to the others.
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
+#include "core/server/server_sasl.h"
 
 #define STUCK_US (10 * SECOND_US)  // a loop that takes no task for this long is not live
 #define BEHIND_US (10 * SECOND_US) // a broker that lacks metadata committed this long ago is not ready
@@ -11,35 +12,54 @@ struct readiness {
     const char *reason; // NULL: ready
 };
 
-enum broker_state probe_broker_state(const struct monitor *m)
+static enum broker_state state_of(const struct monitor *m, const struct probe_state *s)
 {
-    if (!m->server)
+    if (!s->server)
         return BROKER_RECOVERY;
-    bool accepts = atomic_load(m->broker ? &m->server->broker_accepts : &m->server->controller_accepts);
-    if (m->broker && m->broker_watch->latest.leaving)
+    bool accepts =
+        atomic_load(m->config->is_broker ? &s->server->broker_accepts : &s->server->controller_accepts);
+    if (s->leaving)
         return accepts ? BROKER_LEAVING : BROKER_STOPPING;
     return accepts ? BROKER_RUNNING : BROKER_STARTING;
 }
 
-static struct readiness readiness_of(const struct monitor *m)
+enum broker_state probe_broker_state(const struct monitor *m)
 {
-    enum broker_state state = probe_broker_state(m);
-    const struct image_broker *self = image_broker(m->image, m->config->id);
+    return state_of(m, &m->probed); // only this thread changes it
+}
+
+static bool has_key_sets(const struct monitor *m, const struct server *server)
+{
+    for (uint32_t i = 0; i < m->config->listeners_count; i++)
+        if (server_key_set(server, i) && !server_key_set(server, i)->loaded)
+            return false;
+    return true;
+}
+
+static struct readiness readiness_of(const struct monitor *m, const struct probe_state *s, bool needs_leader)
+{
+    enum broker_state state = state_of(m, s);
+    const struct image_broker *self = image_broker(s->image, m->config->id);
     if (state == BROKER_RECOVERY)
         return (struct readiness){"recovery", "the node is loading its logs; see /startupz"};
+    if (!has_key_sets(m, s->server))
+        return (struct readiness){"starting", "the node has no OAuth key set yet; its log says why"};
+    if (needs_leader && m->config->is_controller && !s->knows_leader)
+        return (struct readiness){"leaderless", "the quorum has no leader; check that a majority of the "
+                                                "controllers is running and that this one is a voter"};
     if (state == BROKER_STARTING)
         return (struct readiness){
             "starting",
-            m->broker
+            m->config->is_broker
                 ? "the broker is not registered and unfenced yet; check that it can reach the controllers"
                 : "the metadata log is not open"};
-    if (!m->broker)
+    if (!m->config->is_broker)
         return (struct readiness){"running", NULL};
     if (state != BROKER_RUNNING || (self && self->in_controlled_shutdown))
         return (struct readiness){"stopping", "the broker is shutting down"};
     if (!self || self->fenced)
         return (struct readiness){"fenced", "the controller has fenced or unregistered this broker"};
-    if (image_offset(m->image) < m->committed && monitor_now(m) - m->committed_seen > BEHIND_US)
+    if (image_offset(s->image) < s->committed && node_clock(m->opts.node) > s->committed_seen + BEHIND_US)
         return (struct readiness){"behind",
                                   "the broker's metadata is more than 10 seconds behind the quorum"};
     return (struct readiness){"running", NULL};
@@ -50,18 +70,59 @@ static bool is_stuck(const struct monitor *m, const struct loop_watch *w)
     return w && w->latest.taken && w->away_since && monitor_now(m) - w->away_since > STUCK_US;
 }
 
-// Data loops are left out: they stop when a disk stalls, and a restart does not cure that.
-void probe_live(struct monitor *m, struct http_call *call)
+void probe_publish(struct monitor *m)
 {
-    bool live = !is_stuck(m, m->broker_watch) && !is_stuck(m, m->controller_watch);
-    reply_json(call, live ? 200 : 503, json_pack("{s:b}", "live", live));
+    struct probe_state next = {
+        .server = m->server,
+        .image = image_ref(m->image),
+        .committed = m->committed,
+        .committed_seen = m->committed_seen,
+        .started = m->server != NULL,
+        // Data loops are left out: they stop when a disk stalls, and a restart does not cure that.
+        .live = !is_stuck(m, m->broker_watch) && !is_stuck(m, m->controller_watch),
+        .leaving = m->broker && m->broker_watch->latest.leaving,
+        .stopped = m->stopped,
+        .knows_leader = m->controller_watch && m->controller_watch->latest.image &&
+                        m->controller_watch->latest.leader >= 0};
+    for (unsigned i = 0; i < m->watches_count; i++) // a loop takes its first task after it has loaded its log
+        next.started = next.started && m->watches[i].latest.taken;
+    const struct image *old = m->probed.image;
+    mutex_lock(&m->probed_lock);
+    m->probed = next;
+    mutex_unlock(&m->probed_lock);
+    image_unref(old);
 }
 
-static struct log_extent left_to_recover(const struct monitor *m, int64_t *bytes_done)
+// The server outlives the HTTP thread.
+void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call)
+{
+    mutex_lock(&m->probed_lock);
+    struct probe_state s = m->probed;
+    const struct image *published = image_ref(s.image);
+    mutex_unlock(&m->probed_lock);
+    const struct image *applied =
+        s.server && m->config->is_broker && !s.stopped ? broker_image(&s.server->broker) : NULL;
+    if (applied && image_offset(applied) > image_offset(published))
+        s.image = applied;
+    if (s.stopped)
+        reply_text(call, 503, "The node is stopping.\n");
+    else
+        probe(m, &s, call);
+    image_unref(applied);
+    image_unref(published);
+}
+
+void probe_live(const struct monitor *m, const struct probe_state *s, struct http_call *call)
+{
+    reply_json(call, s->live ? 200 : 503, json_pack("{s:b}", "live", s->live));
+}
+
+static struct log_extent left_to_recover(const struct monitor *m, const struct probe_state *s,
+                                         int64_t *bytes_done)
 {
     struct log_extent left = {0};
     *bytes_done = 0;
-    for (uint32_t i = 0; !m->server && i < m->config->log_dirs_count; i++) {
+    for (uint32_t i = 0; !s->server && i < m->config->log_dirs_count; i++) {
         left.logs += m->disks[i].logs_left;
         left.segments += m->disks[i].segments_left;
         left.bytes += m->disks[i].bytes_left;
@@ -70,17 +131,14 @@ static struct log_extent left_to_recover(const struct monitor *m, int64_t *bytes
     return left;
 }
 
-void probe_startup(struct monitor *m, struct http_call *call)
+void probe_startup(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
-    bool started = m->server != NULL;
-    for (unsigned i = 0; i < m->watches_count; i++) // a loop takes its first task after it has loaded its log
-        started = started && m->watches[i].latest.taken;
-    if (started) {
+    if (s->started) {
         reply_json(call, 200, json_pack("{s:b}", "started", true));
         return;
     }
     int64_t done;
-    struct log_extent left = left_to_recover(m, &done);
+    struct log_extent left = left_to_recover(m, s, &done);
     double elapsed_ms = (double)(node_wall(m->opts.node) - m->started);
     int64_t estimate = done > 0 ? (int64_t)(elapsed_ms * (double)left.bytes / (double)done) : -1;
     reply_json(call, 503,
@@ -89,28 +147,27 @@ void probe_startup(struct monitor *m, struct http_call *call)
                          reply_number(estimate)));
 }
 
-void probe_ready(struct monitor *m, struct http_call *call)
+void probe_ready(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
-    struct readiness r = readiness_of(m);
+    struct readiness r = readiness_of(m, s, strcmp(http_parameter(call, "quorum", "0"), "1") == 0);
     reply_json(call, r.reason ? 503 : 200,
                json_pack("{s:b, s:s, s:s*}", "ready", !r.reason, "state", r.state, "reason", r.reason));
 }
 
-void probe_strimzi_ready(struct monitor *m, struct http_call *call)
+void probe_strimzi_ready(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
-    if (probe_broker_state(m) >= BROKER_RUNNING)
+    if (state_of(m, s) >= BROKER_RUNNING)
         reply_text(call, 204, "");
     else
-        reply_json(call, 503, json_pack("{s:i}", "brokerState", probe_broker_state(m)));
+        reply_json(call, 503, json_pack("{s:i}", "brokerState", state_of(m, s)));
 }
 
-void probe_strimzi_state(struct monitor *m, struct http_call *call)
+void probe_strimzi_state(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
     int64_t done;
-    struct log_extent left = left_to_recover(m, &done);
-    json_t *recovery = m->server ? NULL
+    struct log_extent left = left_to_recover(m, s, &done);
+    json_t *recovery = s->server ? NULL
                                  : json_pack("{s:o, s:o}", "remainingLogsToRecover", reply_number(left.logs),
                                              "remainingSegmentsToRecover", reply_number(left.segments));
-    reply_json(call, 200,
-               json_pack("{s:i, s:o*}", "brokerState", probe_broker_state(m), "recoveryState", recovery));
+    reply_json(call, 200, json_pack("{s:i, s:o*}", "brokerState", state_of(m, s), "recoveryState", recovery));
 }

@@ -6,26 +6,39 @@
 #include "core/base/mem.h"
 #include "core/security/scan.h"
 
-#define SECONDS_MAX 1e12 // far in the future, and still safe to count in microseconds
+#define HEADER_BYTES_MAX 16384 // encoded; room for a certificate chain
+#define SECONDS_MAX 1e12       // far in the future, and still safe to count in microseconds
 
-static json_t *scan_part(struct slice *text)
+static json_t *decode_part(struct slice encoded)
 {
-    struct slice encoded = scan_until(text, '.');
     uint8_t *bytes = mem_alloc(BASE64_DECODED_BYTES(encoded.len));
     size_t len = 0;
     json_t *part = NULL;
-    if (scan_prefix(text, ".") && base64_decode(BASE64_URL, encoded, bytes, &len))
+    if (base64_decode(BASE64_URL, encoded, bytes, &len))
         part = json_loadb((const char *)bytes, len, JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
     mem_free(bytes);
     return part;
 }
 
-bool jwt_decode(struct slice text, struct jwt *out)
+bool jwt_decode_header(struct slice text, struct jwt *out)
 {
-    out->header = scan_part(&text);
-    out->claims = scan_part(&text);
-    out->signature = scan_until(&text, '.');
-    return json_is_object(out->header) && json_is_object(out->claims) && text.len == 0;
+    *out = (struct jwt){0};
+    struct slice rest = text, header = scan_until(&rest, '.');
+    if (header.len > HEADER_BYTES_MAX || !scan_prefix(&rest, "."))
+        return false;
+    out->payload = scan_until(&rest, '.');
+    out->signed_part = slice_of(text.data, text.len - rest.len);
+    if (!scan_prefix(&rest, "."))
+        return false;
+    out->signature = scan_until(&rest, '.');
+    out->header = decode_part(header);
+    return json_is_object(out->header) && rest.len == 0;
+}
+
+bool jwt_decode_claims(struct jwt *token)
+{
+    token->claims = decode_part(token->payload);
+    return json_is_object(token->claims);
 }
 
 void jwt_fini(struct jwt *token)

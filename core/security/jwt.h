@@ -9,11 +9,16 @@
 #include "core/base/types.h"
 
 struct jwt {
-    json_t *header, *claims; // objects
-    struct slice signature;  // still encoded; empty in an unsecured token
+    json_t *header, *claims;  // objects
+    struct slice payload;     // the claims, still encoded
+    struct slice signed_part; // header and payload
+    struct slice signature;   // still encoded; empty in an unsecured token
 };
 
-bool jwt_decode(struct slice text, struct jwt *out); // call jwt_fini whatever the result
+// Call jwt_fini whatever the result. The claims can be large, so decode a stranger's only after the signature
+// has been checked.
+bool jwt_decode_header(struct slice text, struct jwt *out);
+bool jwt_decode_claims(struct jwt *token);
 void jwt_fini(struct jwt *token);
 // A claim in seconds, as milliseconds. False if it is absent or no plausible time.
 bool jwt_time(const struct jwt *token, const char *claim, time_ms *out);

@@ -6,6 +6,7 @@ security_lib = static_library('security', files(
     'authorize.c',
     'authorizer.c',
     'jaas.c',
+    'jwk.c',
     'jwt.c',
     'oauth_client.c',
     'oauth_source.c',

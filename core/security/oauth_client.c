@@ -18,7 +18,7 @@ static int extract_token(const struct oauth_source *s, struct slice document, ti
     struct jwt token;
     time_ms expires = 0;
     int err = 0;
-    if (!jwt_decode(text, &token) || !jwt_time(&token, "exp", &expires))
+    if (!jwt_decode_header(text, &token) || !jwt_decode_claims(&token) || !jwt_time(&token, "exp", &expires))
         err = err_set(msg, ERR_INVALID, "the access token is not a JWT with an exp claim");
     else if (expires <= wall)
         err = err_set(msg, ERR_INVALID, "the access token has expired");

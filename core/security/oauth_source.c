@@ -2,6 +2,9 @@
 // Fetches a key set or an access token and schedules the next attempt.
 #include "core/security/oauth_source.h"
 
+#include "core/base/hash.h"
+#include "core/security/audit.h"
+#include "core/security/jwt.h"
 #include "core/security/scan.h"
 
 #define FILE_PERIOD_MS 1000 // a replaced file takes effect within this time
@@ -18,6 +21,12 @@ static int64_t duration(const struct sasl_config *c, const char *prefix, const c
                  INT32_MAX);
 }
 
+static const char *option(const struct sasl_config *c, const char *key)
+{
+    const char *value = jaas_option(c->jaas, key);
+    return value && *value ? value : NULL;
+}
+
 int oauth_source_open(const struct sasl_config *c, const char *key, const char *retry_prefix,
                       oauth_extract *extract, struct oauth_source **out, struct errmsg *msg)
 {
@@ -26,11 +35,17 @@ int oauth_source_open(const struct sasl_config *c, const char *key, const char *
     bool is_file = scan_prefix(&rest, "file:");
     if (!is_file && !scan_prefix(&rest, "https://") && !scan_prefix(&rest, "http://"))
         return err_set(msg, ERR_INVALID, "%s must begin with https://, http:// or file:", key);
+    struct sasl_trust trust = {option(c, "ssl.truststore.location"), option(c, "ssl.truststore.password"),
+                               option(c, "ssl.truststore.certificates")};
+    if (strncmp(url, "https:", 6) != 0)
+        trust = (struct sasl_trust){0};
+    else if (c->system->check_trust(&trust, msg) != 0)
+        return ERR_INVALID;
     struct oauth_source *s = *out = arena_alloc(c->arena, sizeof *s);
     *s = (struct oauth_source){.key = key,
                                .system = c->system,
                                .request = {.url = url,
-                                           .ca_file = jaas_option(c->jaas, "ssl.truststore.location"),
+                                           .trust = trust,
                                            .connect_ms = duration(c, "sasl.login", "connect.timeout.ms"),
                                            .read_ms = duration(c, "sasl.login", "read.timeout.ms")},
                                .is_file = is_file,
@@ -54,6 +69,19 @@ bool oauth_source_is_due(const struct oauth_source *s, int64_t now_ms)
     return now_ms >= s->due_ms || (s->outdated && now_ms >= s->fetched_ms + s->retry_ms_max);
 }
 
+// Adds the fields of an OAuth error response (RFC 6749, section 5.2) to the message.
+static void add_provider_reason(struct slice body, struct errmsg *msg)
+{
+    json_t *response = json_loadb((const char *)body.data, body.len, 0, NULL);
+    struct slice code = jwt_text(response, "error"), description = jwt_text(response, "error_description");
+    if (msg && code.len > 0) {
+        struct errmsg status = *msg;
+        (void)err_set(msg, ERR_IO, "%s: %s %s", status.text, AUDIT_TEXT(code),
+                      description.len > 0 ? AUDIT_TEXT(description) : "(no description)");
+    }
+    json_decref(response);
+}
+
 int oauth_source_refresh(struct oauth_source *s, int64_t now_ms, time_ms wall, struct errmsg *msg)
 {
     struct strbuf document = {0}, value = {0};
@@ -61,8 +89,14 @@ int oauth_source_refresh(struct oauth_source *s, int64_t now_ms, time_ms wall, s
     s->outdated = false;
     s->fetched_ms = now_ms;
     int err = s->system->fetch(&s->request, &document, msg);
-    if (err == 0)
+    if (err == 0) {
+        uint64_t hash = hash_bytes(strbuf_text(&document), document.len);
+        s->repeated = hash == s->document_hash;
+        s->document_hash = hash;
         err = s->extract(s, strbuf_slice(&document), wall, &value, &period_ms, msg);
+    } else {
+        add_provider_reason(strbuf_slice(&document), msg);
+    }
     strbuf_fini(&document);
     if (err != 0) {
         strbuf_fini(&value);
@@ -77,6 +111,8 @@ int oauth_source_refresh(struct oauth_source *s, int64_t now_ms, time_ms wall, s
     strbuf_fini(&s->value);
     s->value = value;
     mutex_unlock(&s->lock);
+    s->loaded_ms = now_ms;
+    s->loaded = true;
     return 0;
 }
 

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/base/types.h"
 #include "core/security/sasl_config.h"
@@ -27,6 +28,11 @@ struct oauth_source {
     int64_t retry_ms;                   // that pause; 0 after a success
     int64_t fetched_ms, due_ms;         // monotonic times of the last and the next refresh
     atomic_bool outdated;               // a reader missed something: refresh after retry_ms_max
+    struct log_sink *log;               // for remarks on a document; may be NULL
+    uint64_t document_hash;             // of the last one that was fetched
+    bool repeated;                      // it equals the one before, so it needs no remarks
+    atomic_bool loaded;                 // a refresh has succeeded
+    _Atomic int64_t loaded_ms;          // monotonic time of the last one that did
     struct mutex lock;                  // guards `value`
     struct strbuf value;                // empty before the first success
 };

@@ -3,57 +3,55 @@
 #include "core/security/oauth_validator.h"
 
 #include "core/config/check.h"
-#include "core/security/jwt.h"
+#include "core/security/audit.h"
+#include "core/security/jwk.h"
 #include "core/security/scan.h"
 
 #define KEY "sasl.oauthbearer."
-
-// Only public-key algorithms: with HS256, anybody could sign with the published key.
-static const char *key_type_of(struct slice algorithm)
-{
-    const char *type = NULL;
-    if (scan_prefix(&algorithm, "RS") || scan_prefix(&algorithm, "PS"))
-        type = "RSA";
-    else if (scan_prefix(&algorithm, "ES"))
-        type = "EC";
-    return type && config_list_has(SLICE_LIT("256,384,512"), (const char *)algorithm.data) ? type : NULL;
-}
 
 static bool is_absent_or(struct slice value, struct slice wanted)
 {
     return slice_is_null(value) || slice_equal(value, wanted);
 }
 
-// Appends the key unless it is of a kind that cannot verify tokens here; providers publish those too.
-static int add_key(const struct oauth_source *s, json_t *key, struct strbuf *lines, struct errmsg *msg)
+// Appends the key unless it cannot verify tokens; providers publish encryption keys too.
+static int add_key(const struct oauth_source *s, const json_t *key, struct strbuf *lines, struct errmsg *msg)
 {
-    struct slice type = jwt_text(key, "kty");
-    if (!(slice_equal_str(type, "RSA") || slice_equal_str(type, "EC")) ||
-        !is_absent_or(jwt_text(key, "use"), SLICE_LIT("sig")))
-        return 0;
     struct strbuf line = {0};
-    (void)json_object_del(key, "x5c"); // large, and not needed
-    jwt_add_json(&line, key);
-    int err = s->system->check_key(strbuf_slice(&line), msg);
-    if (err == 0)
+    bool signs = jwk_is_for_signatures(key);
+    const char *reason = signs ? jwk_normalize(key, &line) : "its use or key_ops excludes signatures";
+    int err = reason || slice_equal_str(jwt_text(key, "kty"), "OKP")
+                  ? 0
+                  : s->system->check_key(strbuf_slice(&line), msg);
+    if (err == ERR_INVALID)
+        reason = "it is not a valid public key";
+    if (!reason && err == 0)
         strbuf_printf(lines, "%s\n", strbuf_text(&line));
+    if (reason && !s->repeated)
+        log_write(s->log, signs ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "sasl", "skipped a key of the key set",
+                  "kid=%s reason=\"%s\"", AUDIT_TEXT(jwt_text(key, "kid")), reason);
     strbuf_fini(&line);
-    return err == ERR_INVALID ? 0 : err;
+    return reason ? 0 : err;
 }
 
+// A set without a usable key revokes the keys in use, but cannot be the first one.
 static int extract_keys(const struct oauth_source *s, struct slice document, time_ms wall,
                         struct strbuf *lines, int64_t *period_ms, struct errmsg *msg)
 {
     json_t *set = json_loadb((const char *)document.data, document.len, 0, NULL);
     const json_t *keys = json_object_get(set, "keys");
-    int err = 0;
+    int err = json_is_array(keys) ? 0 : err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set");
     for (size_t i = 0; err == 0 && i < json_array_size(keys); i++)
         err = add_key(s, json_array_get(keys, i), lines, msg);
     json_decref(set);
-    if (err == 0 && lines->len == 0)
-        return err_set(msg, ERR_INVALID,
-                       "the document is not a JSON Web Key Set with an RSA or EC signing key");
-    return err;
+    if (err != 0 || lines->len > 0)
+        return err;
+    if (!s->loaded)
+        return err_set(msg, ERR_INVALID, "the key set has no usable signing key");
+    if (!s->repeated)
+        log_warn(s->log, "sasl", "the key set has no usable signing key, so every token is refused", "%s",
+                 "");
+    return 0;
 }
 
 static int read_expected(const struct sasl_config *c, const char *claim, const char **out, struct errmsg *msg)
@@ -112,18 +110,26 @@ int oauth_validator_init(struct oauth_validator *v, const struct sasl_config *c,
     return err;
 }
 
-static bool key_fits(struct slice line, const json_t *header)
+// Each check returns the reason for a refusal, or NULL. This one returns `so_far` for a key that is not the
+// token's.
+static const char *check_with_key(const struct oauth_validator *v, struct slice line, const struct jwt *token,
+                                  struct slice text, const char *so_far)
 {
     json_t *key = json_loadb((const char *)line.data, line.len, 0, NULL);
-    struct slice algorithm = jwt_text(header, "alg");
-    bool fits = slice_equal_str(jwt_text(key, "kty"), key_type_of(algorithm)) &&
-                is_absent_or(jwt_text(key, "alg"), algorithm) &&
-                is_absent_or(jwt_text(header, "kid"), jwt_text(key, "kid"));
+    struct slice algorithm = jwt_text(token->header, "alg"), type = jwt_text(key, "kty");
+    const char *refusal = "the token's signature is wrong";
+    if (!is_absent_or(jwt_text(token->header, "kid"), jwt_text(key, "kid")))
+        refusal = so_far;
+    else if (!slice_equal_str(type, jwk_type_for(algorithm)) ||
+             !is_absent_or(jwt_text(key, "alg"), algorithm))
+        refusal = "the token's algorithm is not that of its key";
+    else if (slice_equal_str(type, "OKP") ? jwk_verify_eddsa(key, token)
+                                          : v->keys->system->verify(line, text))
+        refusal = NULL;
     json_decref(key);
-    return fits;
+    return refusal;
 }
 
-// Each check returns the reason for a refusal, or NULL.
 static const char *check_signature(const struct oauth_validator *v, const struct jwt *token,
                                    struct slice text, struct arena *arena)
 {
@@ -132,19 +138,14 @@ static const char *check_signature(const struct oauth_validator *v, const struct
         return slice_equal_str(algorithm, "none") && token->signature.len == 0
                    ? NULL
                    : "the listener has no key set for signed tokens";
-    if (!key_type_of(algorithm) || token->signature.len == 0 || json_object_get(token->header, "crit"))
+    if (!jwk_type_for(algorithm) || token->signature.len == 0 || json_object_get(token->header, "crit"))
         return "the token is not signed with a supported algorithm";
     const char *refusal = "the token's key is not in the key set";
-    for (struct slice lines = oauth_source_value(v->keys, arena); lines.len > 0;
-         (void)scan_prefix(&lines, "\n")) {
-        struct slice key = scan_until(&lines, '\n');
-        if (!key_fits(key, token->header))
-            continue;
-        if (v->keys->system->verify(key, text))
-            return NULL;
-        refusal = "the token's signature is wrong";
-    }
-    v->keys->outdated = true; // the provider may have rotated its keys
+    for (struct slice lines = oauth_source_value(v->keys, arena); refusal && lines.len > 0;
+         (void)scan_prefix(&lines, "\n"))
+        refusal = check_with_key(v, scan_until(&lines, '\n'), token, text, refusal);
+    if (refusal)
+        v->keys->outdated = true; // the provider may have rotated its keys
     return refusal;
 }
 
@@ -207,7 +208,9 @@ struct oauth_verdict oauth_validate(const struct oauth_validator *v, struct slic
     struct oauth_verdict out = {.status = "{\"status\":\"invalid_token\"}"};
     struct jwt token;
     out.refusal =
-        jwt_decode(text, &token) ? check_signature(v, &token, text, arena) : "the token is not a JWT";
+        jwt_decode_header(text, &token) ? check_signature(v, &token, text, arena) : "the token is not a JWT";
+    if (!out.refusal && !jwt_decode_claims(&token))
+        out.refusal = "the token's claims are not a JSON object";
     if (!out.refusal)
         out.refusal = check_times(v, &token, now, &out.expires);
     if (!out.refusal)

@@ -24,6 +24,11 @@ struct oauth_verdict {
 
 // The owner refreshes and closes `keys`. ERR_INVALID.
 int oauth_validator_init(struct oauth_validator *v, const struct sasl_config *c, struct errmsg *msg);
+// False until the first key set has arrived. Any thread.
+static inline bool oauth_validator_is_ready(const struct oauth_validator *v)
+{
+    return !v->keys || v->keys->loaded;
+}
 // Any thread; does not block. The verdict's texts are constant or in the arena.
 struct oauth_verdict oauth_validate(const struct oauth_validator *v, struct slice token, time_ms now,
                                     struct arena *arena);

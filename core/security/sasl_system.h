@@ -10,19 +10,27 @@
 
 #define SASL_DOCUMENT_BYTES_MAX (4u << 20) // of a key set, a token response or a JAAS file
 
+// The certificates that are trusted for a provider. Without a location or text, those of the system are.
+struct sasl_trust {
+    const char *location, *password; // of a PEM, PKCS12 or JKS file
+    const char *text;                // inline PEM
+};
+
 struct sasl_fetch {
     const char *url;             // file:, http: or https:
     const char *form;            // body of a POST; NULL for a GET
     const char *user, *password; // for basic authentication; may be NULL
-    const char *ca_file;         // trusted certificates as PEM; NULL: those of the system
+    struct sasl_trust trust;     // read for each https: request
     int64_t connect_ms, read_ms; // time limits
     const atomic_bool *canceled; // ends the transfer once it is true; may be NULL
 };
 
 // Any thread. ERR_UNSUPPORTED means that a library is not installed.
 struct sasl_system {
-    // Appends a document to `out`; blocks.
+    // Appends a document to `out`, or the body of an HTTP error; blocks.
     int (*fetch)(const struct sasl_fetch *request, struct strbuf *out, struct errmsg *msg);
+    // Whether a trust store can be read. ERR_INVALID.
+    int (*check_trust)(const struct sasl_trust *trust, struct errmsg *msg);
     // A system property as the JVM would have it, for a JAAS file. Null if it is not set.
     struct slice (*property)(struct slice name);
     // Whether a JSON Web Key can be used. ERR_INVALID.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents.
+#include "core/server/server_sasl.h"
+
 #include "core/base/mem.h"
 #include "core/server/link/peer_login.h"
 #include "core/server/request/login.h"
@@ -72,11 +74,24 @@ static void start_cb(struct node_task *t)
     check_cb(&LIST_ENTRY(t, struct refresher, start)->timer);
 }
 
+// A check of the configuration asks no provider, and a file may be absent until the node starts.
+static void check_file(struct server *s, struct oauth_source *source)
+{
+    struct errmsg why = {""};
+    if (source->is_file && oauth_source_refresh(source, 0, 0, &why) != 0)
+        log_warn(s->log, "sasl", "the node cannot start with this file as it is now", "%s", why.text);
+}
+
 // A bad file or a missing library stops the start. A provider that is down does not.
 static int keep_fresh(struct server *s, struct oauth_source *source, struct errmsg *msg)
 {
-    if (!source || !s->node) // see server_check_sasl
+    if (!source)
         return 0;
+    source->log = s->log;
+    if (!s->node) { // see server_check_sasl
+        check_file(s, source);
+        return 0;
+    }
     struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
     *r = (struct refresher){.server = s,
                             .source = source,
@@ -124,6 +139,11 @@ struct login_listener *server_sasl_listener(struct server *s, const struct confi
     return listener && sasl_is_required(listener->security)
                ? &s->sasl->listeners[listener - s->config->listeners]
                : NULL;
+}
+
+struct oauth_source *server_key_set(const struct server *s, uint32_t listener)
+{
+    return s->sasl->listeners[listener].policy.oauth.keys;
 }
 
 static int make_identity(struct server *s, const char *listener, const char *key, struct peer_identity **out,

@@ -151,3 +151,11 @@ groups:
         annotations:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
           runbook: Replace the key store. The log of the node says why a new one was refused.
+
+      - alert: KraftOAuthKeysStale
+        expr: kraft_oauth_keys == 0 or kraft_oauth_keys_age_seconds > 3 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} has no current OAuth keys'
+          runbook: Check the provider and `sasl.oauthbearer.jwks.endpoint.url`. The log of the node has the reason.

@@ -14,6 +14,8 @@
 #include "core/security/scan.h"
 #include "net/http_client.h"
 #include "net/library.h"
+#include "net/tls/keystore.h"
+#include "net/tls/settings.h"
 
 #define RSA_BITS_MIN 2048 // RFC 7518, section 3.3
 
@@ -55,25 +57,62 @@ static int fetch_file(const char *path, struct strbuf *out, struct errmsg *msg)
         strbuf_add(out, piece, len);
     int failure = ferror(file) ? errno : out->len > SASL_DOCUMENT_BYTES_MAX ? EFBIG : 0;
     (void)fclose(file);
-    unicode_decode_file(out);
     return failure ? err_set(msg, ERR_IO, "%s: %s", path, strerror(failure)) : 0;
+}
+
+// Converts the store to PEM, which is what libcurl takes. Adds nothing if there is no store.
+static int read_trust(const struct sasl_trust *trust, struct strbuf *pem, struct errmsg *msg)
+{
+    struct tls_settings files = {.trust = {.location = trust->location, .text = trust->text}};
+    struct keystore store = {0};
+    arena_init(&files.arena);
+    int err = tls_settings_read_stores(&files, msg);
+    if (err == 0 && !slice_is_null(files.trust.bytes))
+        err = keystore_parse(&(struct keystore_input){files.trust.bytes, .password = trust->password}, &store,
+                             msg);
+    if (err == 0 && store.anchors && !keystore_write_anchors(&store, pem))
+        err = err_set(msg, ERR_INVALID, "it holds no trusted certificate");
+    if (err != 0)
+        err_prefix(msg, "the provider's trust store");
+    keystore_fini(&store);
+    tls_settings_fini(&files);
+    return err;
+}
+
+static int check_trust(const struct sasl_trust *trust, struct errmsg *msg)
+{
+    struct strbuf pem = {0};
+    int err = read_trust(trust, &pem, msg);
+    strbuf_fini(&pem);
+    return err;
+}
+
+static int fetch_http(const struct sasl_fetch *request, struct strbuf *out, struct errmsg *msg)
+{
+    struct strbuf pem = {0};
+    int err = read_trust(&request->trust, &pem, msg);
+    const struct http_client_request http = {.url = request->url,
+                                             .form = request->form,
+                                             .user = request->user,
+                                             .password = request->password,
+                                             .authorities = strbuf_slice(&pem),
+                                             .connect_ms = request->connect_ms,
+                                             .read_ms = request->read_ms,
+                                             .response_bytes_max = SASL_DOCUMENT_BYTES_MAX,
+                                             .canceled = request->canceled};
+    err = err ? err : http_client_fetch(&http, out, msg);
+    strbuf_fini(&pem);
+    return err;
 }
 
 static int fetch(const struct sasl_fetch *request, struct strbuf *out, struct errmsg *msg)
 {
     struct slice path = slice_str(request->url);
-    if (scan_prefix(&path, "file://") || scan_prefix(&path, "file:"))
-        return fetch_file((const char *)path.data, out, msg);
-    const struct http_client_request http = {.url = request->url,
-                                             .form = request->form,
-                                             .user = request->user,
-                                             .password = request->password,
-                                             .ca_file = request->ca_file,
-                                             .connect_ms = request->connect_ms,
-                                             .read_ms = request->read_ms,
-                                             .response_bytes_max = SASL_DOCUMENT_BYTES_MAX,
-                                             .canceled = request->canceled};
-    return http_client_fetch(&http, out, msg);
+    int err = scan_prefix(&path, "file://") || scan_prefix(&path, "file:")
+                  ? fetch_file((const char *)path.data, out, msg)
+                  : fetch_http(request, out, msg);
+    unicode_decode_file(out);
+    return err;
 }
 
 static struct slice property(struct slice name)
@@ -113,6 +152,6 @@ static bool verify(struct slice key_text, struct slice token_text)
 
 const struct sasl_system *sasl_posix(void)
 {
-    static const struct sasl_system system = {fetch, property, check_key, verify};
+    static const struct sasl_system system = {fetch, check_trust, property, check_key, verify};
     return &system;
 }

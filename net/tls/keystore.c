@@ -243,3 +243,17 @@ void keystore_fini(struct keystore *store)
     sk_X509_free(store->anchors);
     sk_X509_pop_free(store->certificates, X509_free);
 }
+
+bool keystore_write_anchors(const struct keystore *store, struct strbuf *pem)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    bool ok = memory && sk_X509_num(store->anchors) > 0;
+    for (int i = 0; ok && i < sk_X509_num(store->anchors); i++)
+        ok = PEM_write_bio_X509(memory, sk_X509_value(store->anchors, i));
+    char *text = NULL;
+    long len = ok ? BIO_get_mem_data(memory, &text) : 0;
+    if (len > 0)
+        strbuf_add(pem, text, (size_t)len);
+    BIO_free(memory);
+    return len > 0;
+}

@@ -4,7 +4,7 @@
 #define KRAFT_NET_TLS_KEYSTORE_H
 
 #include "core/base/err.h"
-#include "core/base/slice.h"
+#include "core/base/strbuf.h"
 #include "net/tls/openssl.h"
 
 struct keystore_input {
@@ -25,6 +25,7 @@ struct keystore {
 // any case.
 int keystore_parse(const struct keystore_input *in, struct keystore *out, struct errmsg *msg);
 void keystore_fini(struct keystore *store);
+bool keystore_write_anchors(const struct keystore *store, struct strbuf *pem); // false if there are none
 
 // ---- shared by the formats
 #define KEYSTORE_WRONG_PASSWORD "the store's password is wrong, or the file is damaged"

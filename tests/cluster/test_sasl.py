@@ -243,7 +243,7 @@ REFUSED = [
 
 @pytest.mark.parametrize('options, cases', [([], REFUSED), (['--check-config'], REFUSED[:-1])], ids=['start', 'check'])
 def test_settings_that_cannot_work_are_refused(cluster, options, cases):
-    """The check fetches no key set."""
+    """The check only warns about a key set in a file."""
     node = sasl.single(cluster, {}, SASL='SASL_PLAINTEXT')
     for settings, advice in cases:
         overrides = [f'--override={key}={value}' for key, value in settings.items()]

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """OAUTHBEARER: which tokens a listener accepts, and how it follows its key set."""
+import base64
 import hmac
 import json
+import subprocess
 import time
 
 import pytest
 
 import certificates
 import kraft
+import monitoring
 import sasl
 import wire
 
@@ -27,6 +30,17 @@ def start(cluster, settings):
 
 def accepts(node, token):
     return sasl.accepts(node.ports['SASL'], 'OAUTHBEARER', None, token)
+
+
+def is_waiting_for_keys(node):
+    """The connection is closed without an error, which clients retry."""
+    with sasl.Client(node.ports['SASL']) as client:
+        client.send(sasl.HANDSHAKE, 1, wire.string('OAUTHBEARER'))
+        return client.frame() is None
+
+
+def run(node, *options):
+    return subprocess.run([node.program, node.config, *options], capture_output=True, text=True, timeout=60, check=False)
 
 
 def test_only_valid_tokens_are_accepted(cluster, provider, tmp_path):
@@ -64,9 +78,10 @@ def test_outages_of_the_provider_and_a_new_key(cluster, provider, tmp_path):
     old, new = provider.keys[0].token(), new_key.token()
     provider.down = True
     node = start(cluster, provider.settings)
-    assert not accepts(node, old)
+    assert is_waiting_for_keys(node) and 'no OAuth key set' in run(node, '--health').stderr
     provider.down = False
-    kraft.wait_for('first key set', lambda: accepts(node, old), step=0.05)
+    kraft.wait_for('first key set', lambda: not is_waiting_for_keys(node), step=0.05)
+    assert accepts(node, old) and run(node, '--health').returncode == 0
     provider.down, provider.requests = True, []
     assert not accepts(node, new)
     kraft.wait_for('failed refreshes', lambda: len(provider.requests) >= 2 or accepts(node, new), step=0.05)
@@ -74,6 +89,58 @@ def test_outages_of_the_provider_and_a_new_key(cluster, provider, tmp_path):
     provider.keys, provider.down = [new_key], False
     kraft.wait_for('second key set', lambda: accepts(node, new), step=0.05)
     assert not accepts(node, old)
+    provider.keys = []
+    kraft.wait_for('revocation', lambda: not accepts(node, old) and not accepts(node, new), step=0.05)
+
+
+def test_a_node_is_ready_once_it_has_keys_and_its_health_costs_no_token(cluster, provider):
+    between_nodes = {'inter.broker.listener.name': 'SASL', 'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER',
+                     **sasl.listener_settings('SASL', ['OAUTHBEARER'])}
+    provider.down = True
+    node = monitoring.enable(sasl.single(cluster, SETTINGS | provider.settings | between_nodes, (), SASL='SASL_PLAINTEXT')).start()
+    kraft.wait_for('the reason', lambda: 'no OAuth key set' in monitoring.get(node, '/readyz')['reason'])
+    assert 'no OAuth key set' in run(node, '--health').stderr
+    assert monitoring.Metrics(node).values('kraft_oauth_keys', listener='SASL') == [0]
+    provider.down, provider.requests = False, []
+    kraft.wait_for('health and a token', lambda: 'POST' in provider.requests and run(node, '--health').returncode == 0, step=0.1)
+    metrics = monitoring.Metrics(node)
+    assert metrics.values('kraft_oauth_keys') == [1] and len(metrics.values('kraft_oauth_keys_age_seconds')) == 1
+    provider.down, provider.requests = True, []
+    assert run(node, '--health').returncode == 0 and 'POST' not in provider.requests
+
+
+def test_keys_are_read_in_the_forms_that_providers_publish(cluster, provider, tmp_path):
+    def decoded(text):
+        return base64.urlsafe_b64decode(text + '==')
+
+    signed, rsa, edwards = provider.keys[0], sasl.Key(tmp_path, 'rsa', 'RS256'), sasl.Key(tmp_path, 'edwards', 'EdDSA')
+    short = sasl.Key(tmp_path, 'short', secret=379)  # its x begins with a zero byte
+    assert decoded(short.public['x'])[0] == 0
+    short.public['x'] = sasl.base64url(decoded(short.public['x'])[1:])
+    signed.public.update(y=sasl.base64url(b'\0' + decoded(signed.public['y'])), key_ops=['verify'])
+    rsa.public.update(n=base64.b64encode(b'\0' + decoded(rsa.public['n'])).decode(), alg='RSA')
+    unusable = {'encrypts': {'key_ops': ['encrypt']}, 'off-curve': {'x': 'AQ'}, 'too-long': {'x': 'B' * 48}, 'other-curve': {'crv': 'secp256k1'}}
+    provider.keys += [short, rsa, edwards]
+    for name, members in (unusable | {'other-algorithm': {'alg': 'ES384'}}).items():
+        provider.keys.append(sasl.Key(tmp_path, name))
+        provider.keys[-1].public.update(members)
+    node = start(cluster, provider.settings | {'sasl.oauthbearer.jwks.endpoint.url': provider.url + 'moved'})
+    assert [key.name for key in provider.keys if accepts(node, key.token())] == ['first', 'short', 'rsa', 'edwards']
+    header, _, signature = edwards.token().split('.')
+    assert not accepts(node, f'{header}.{edwards.token(sub="node").split(".")[1]}.{signature}')
+    assert not accepts(node, signed.token({'padding': 'x' * 20000}))
+    assert not accepts(node, f'{header}.{sasl.base64url(b"no JSON")}.{signature}')
+    kraft.wait_for('a second fetch', lambda: provider.requests.count('GET') >= 2)
+    node.stop()
+    log = node.log_tail(200)
+    assert [log.count(f'kid={name} reason') for name in unusable] == [1] * len(unusable)
+    assert log.count('signature is wrong') == 2 and 'claims are not' not in log
+
+
+def test_a_token_request_shows_the_reason_and_follows_no_redirect(provider, tmp_path, shared_node):
+    for path, reason in ('', 'HTTP status 401: invalid_client "unknown client or secret"'), ('moved', 'HTTP status 307'):
+        config = sasl.client_file(tmp_path / 'client', 'OAUTHBEARER', password='wrong', extra={'sasl.oauthbearer.token.endpoint.url': provider.url + path})
+        assert reason in kraft.admin(shared_node.address, 'topics', 'list', '--command-config', config, check=False).stderr
 
 
 def test_key_set_and_token_in_files(cluster, provider, tmp_path):
@@ -90,13 +157,25 @@ def test_key_set_and_token_in_files(cluster, provider, tmp_path):
     kraft.wait_for('new key set', lambda: list_topics().returncode == 0, step=0.1)
 
 
-@pytest.mark.parametrize('trusted', [True, False])
-def test_the_certificate_of_the_provider_is_checked(cluster, tmp_path, trusted):
+@pytest.mark.parametrize('store', ['system', 'pem', 'jks'])
+def test_the_certificate_of_the_provider_is_checked(cluster, tmp_path, store):
     authority = certificates.Authority(tmp_path)
-    entry = sasl.jaas('OAUTHBEARER', **(authority.properties() if trusted else {}))
+    (tmp_path / 'jks').write_bytes(certificates.jks('secret', [authority.der]))
+    options = {'system': {}, 'pem': authority.properties(), 'jks': {'ssl.truststore.location': tmp_path / 'jks', 'ssl.truststore.password': 'secret'}}
     with sasl.Provider(tmp_path, authority.issue('provider')) as provider:
-        node = start(cluster, {**provider.settings, 'listener.name.sasl.oauthbearer.sasl.jaas.config': entry})
-        assert accepts(node, provider.keys[0].token()) == trusted
+        node = start(cluster, {**provider.settings, 'listener.name.sasl.oauthbearer.sasl.jaas.config': sasl.jaas('OAUTHBEARER', **options[store])})
+        assert is_waiting_for_keys(node) if store == 'system' else accepts(node, provider.keys[0].token())
+    (tmp_path / 'jks').unlink()
+    assert ("the provider's trust store" in run(node, '--check-config').stderr) == (store == 'jks')
+
+
+def test_a_key_set_is_not_redirected_from_https_to_http(cluster, provider, tmp_path):
+    authority = certificates.Authority(tmp_path)
+    with sasl.Provider(tmp_path, authority.issue('provider')) as secure:
+        secure.moved_to = provider.url
+        node = start(cluster, secure.settings | {'sasl.oauthbearer.jwks.endpoint.url': secure.url + 'moved',
+                                                 'listener.name.sasl.oauthbearer.sasl.jaas.config': sasl.jaas('OAUTHBEARER', **authority.properties())})
+        assert is_waiting_for_keys(node) and provider.requests == [] and 'Protocol "http"' in node.log_tail(200)
 
 
 def test_unsecured_tokens(cluster, tmp_path):

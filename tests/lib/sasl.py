@@ -132,12 +132,20 @@ def base64url(data):
 
 
 class Key:
-    """A key that signs tokens with RS256 or ES256."""
+    """A key that signs tokens with RS256, ES256 or EdDSA. `secret` chooses the private number of an ES256 key."""
 
-    def __init__(self, directory, name, algorithm='ES256', bits=2048):
+    def __init__(self, directory, name, algorithm='ES256', bits=2048, secret=None):
         self.path, self.name, self.algorithm = pathlib.Path(directory) / f'{name}.key', name, algorithm
-        if algorithm == 'ES256':
-            certificates.openssl('genpkey', '-algorithm', *certificates.P256, '-out', self.path)
+        if algorithm == 'EdDSA':
+            certificates.openssl('genpkey', '-algorithm', 'ed25519', '-out', self.path)
+            point = certificates.openssl('pkey', '-in', self.path, '-pubout', '-outform', 'DER')[-32:]
+            self.public = {'kid': name, 'kty': 'OKP', 'crv': 'Ed25519', 'x': base64url(point)}
+        elif algorithm == 'ES256':
+            if secret:
+                der = bytes.fromhex(f'30310201010420{secret:064x}a00a06082a8648ce3d030107')
+                certificates.openssl('ec', '-inform', 'DER', '-out', self.path, input=der)
+            else:
+                certificates.openssl('genpkey', '-algorithm', *certificates.P256, '-out', self.path)
             point = certificates.openssl('pkey', '-in', self.path, '-pubout', '-outform', 'DER')[-64:]
             self.public = {'kid': name, 'kty': 'EC', 'crv': 'P-256', 'x': base64url(point[:32]), 'y': base64url(point[32:])}
         else:
@@ -150,6 +158,10 @@ class Key:
         parts = [{'alg': self.algorithm, 'kid': self.name, **(header or {})},
                  {'sub': 'alice', 'iss': 'issuer', 'aud': 'kafka', 'iat': int(time.time()) - 1000, 'exp': int(time.time()) + seconds, **claims}]
         signed = '.'.join(base64url({key: value for key, value in part.items() if value is not None}) for part in parts)
+        if self.algorithm == 'EdDSA':
+            message = self.path.with_suffix('.message')
+            message.write_text(signed)
+            return f'{signed}.{base64url(certificates.openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.path, "-in", message))}'
         padding = ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', 'rsa_pss_saltlen:digest'] if parts[0]['alg'] == 'PS256' else []
         signature = certificates.openssl('dgst', '-sha256', '-sign', self.path, *padding, input=signed.encode())
         if self.algorithm == 'ES256':  # from two DER integers to fixed width
@@ -161,8 +173,12 @@ class Key:
 class ProviderHandler(http.server.BaseHTTPRequestHandler):
     def reply(self, status, document):
         body = json.dumps(document).encode()
-        self.server.requests.append(self.command)
-        self.send_response(503 if self.server.down else status)
+        if self.path == '/moved':
+            self.send_response(307)
+            self.send_header('Location', self.server.moved_to)
+        else:
+            self.server.requests.append(self.command)
+            self.send_response(503 if self.server.down else status)
         self.send_header('Content-Length', str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -176,7 +192,7 @@ class ProviderHandler(http.server.BaseHTTPRequestHandler):
         if PASSWORDS.get(user) == secret and re.match(b'grant_type=client_credentials(&|$)', form):
             self.reply(200, {'access_token': self.server.keys[0].token(sub=user, seconds=self.server.token_seconds)})
         else:
-            self.reply(401, {'error': 'invalid_client'})
+            self.reply(401, {'error': 'invalid_client', 'error_description': 'unknown client or secret'})
 
     def log_message(self, *_):
         pass
@@ -192,7 +208,7 @@ class Provider(http.server.ThreadingHTTPServer):
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(identity.pem)
             self.socket = context.wrap_socket(self.socket, server_side=True)
-        self.url = f'{"https" if identity else "http"}://{kraft.HOST}:{self.server_port}/'
+        self.url = self.moved_to = f'{"https" if identity else "http"}://{kraft.HOST}:{self.server_port}/'
         self.settings = {'sasl.oauthbearer.jwks.endpoint.url': self.url, 'sasl.oauthbearer.token.endpoint.url': self.url,
                          'sasl.oauthbearer.expected.issuer': 'issuer', 'sasl.oauthbearer.expected.audience': 'brokers,kafka'}
 

@@ -1,21 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// The readiness check: one DescribeCluster request for each role of the node.
+// The readiness check: one DescribeCluster request for each role of the node. A node with OAUTHBEARER is
+// asked over HTTP if it can be, because a login would cost a token and depend on the provider.
 #include "tools/kraft-server/health.h"
 
+#include "core/config/check.h"
+#include "core/config/listener_config.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/sasl_handshake_request.h"
+#include "core/protocol/gen/sasl_handshake_response.h"
+#include "core/security/sasl_config.h"
 #include "tools/client/kclient.h"
+#include "tools/kraft-server/health_http.h"
 
 #define HEALTH_TIMEOUT_MS 2000 // below the three seconds that container health checks usually allow
 
 enum role { ROLE_BROKER = 1, ROLE_CONTROLLER = 2 }; // DescribeCluster's endpoint types
 
-static const char *local_host(const struct config_endpoint *listener)
+static const char *local_host(struct slice host)
 {
-    if (listener->host.len == 0 || slice_equal_str(listener->host, "0.0.0.0"))
+    if (host.len == 0 || slice_equal_str(host, "0.0.0.0"))
         return "127.0.0.1";
-    return slice_equal_str(listener->host, "::") ? "::1" : (const char *)listener->host.data;
+    return slice_equal_str(host, "::") ? "::1" : (const char *)host.data;
 }
 
 static int judge(const struct kp_describe_cluster_response *answer, enum role role, node_id id,
@@ -51,7 +58,7 @@ static int check_role(const struct server_config *config, const struct config_en
     request.endpoint_type = (int8_t)role;
     int err = kclient_security_of_node(&security, config, listener, msg);
     if (err == 0)
-        err = kclient_dial(&conn, local_host(listener), listener->port, &options, msg);
+        err = kclient_dial(&conn, local_host(listener->host), listener->port, &options, msg);
     if (err == 0)
         err = kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &request, &answer, &arena, msg);
     if (err == 0)
@@ -64,10 +71,63 @@ static int check_role(const struct server_config *config, const struct config_en
     return err;
 }
 
+static bool uses_oauth(const struct server_config *config, const struct config_endpoint *listener)
+{
+    return sasl_is_required(listener->security) &&
+           config_list_has(config_listener_get(&config->values, (const char *)listener->name.data,
+                                               "sasl.enabled.mechanisms"),
+                           sasl_mechanism_name(SASL_OAUTHBEARER));
+}
+
+// A listener without its key set closes the connection at the handshake. One that cannot be reached with the
+// node's own stores is not judged.
+static int check_key_set(const struct server_config *config, struct config_endpoint listener,
+                         struct errmsg *msg)
+{
+    struct kclient_security security;
+    const struct kclient_options options = {
+        .client_id = "kraft-health", .timeout_ms = HEALTH_TIMEOUT_MS, .security = &security};
+    const struct kp_sasl_handshake_request request = {.mechanism =
+                                                          slice_str(sasl_mechanism_name(SASL_OAUTHBEARER))};
+    struct kp_sasl_handshake_response answer;
+    struct kclient_conn *conn = NULL;
+    struct arena arena;
+    arena_init(&arena);
+    listener.security =
+        listener.security == SECURITY_SASL_SSL ? SECURITY_SSL : SECURITY_PLAINTEXT; // no login
+    bool refused = kclient_security_of_node(&security, config, &listener, NULL) == 0 &&
+                   kclient_dial(&conn, local_host(listener.host), listener.port, &options, msg) == 0 &&
+                   kclient_call(conn, KP_API_SASL_HANDSHAKE, -1, &request, &answer, &arena, msg) != 0;
+    kclient_hangup(conn);
+    kclient_security_fini(&security);
+    arena_fini(&arena);
+    return refused ? err_set(msg, ERR_NOTFOUND,
+                             "node %d is not ready: listener " SLICE_FMT
+                             " has no OAuth key set yet; its log says why",
+                             config->id, SLICE_ARG(listener.name))
+                   : 0;
+}
+
+static int check_over_http(const struct server_config *config, struct errmsg *msg)
+{
+    int err = health_http_check(config, local_host(slice_str(config->http.host)), HEALTH_TIMEOUT_MS, msg);
+    if (err != 0)
+        err_prefix(msg, "%s %d is not ready", config->is_broker ? "broker" : "controller", config->id);
+    return err;
+}
+
 int health_check(const struct server_config *config, struct errmsg *msg)
 {
-    int err =
-        config->is_controller ? check_role(config, config->controller_listener, ROLE_CONTROLLER, msg) : 0;
+    int err = 0;
+    for (uint32_t i = 0; err == 0 && i < config->listeners_count; i++) {
+        if (!uses_oauth(config, &config->listeners[i]))
+            continue;
+        if (config->http.host)
+            return check_over_http(config, msg);
+        err = check_key_set(config, config->listeners[i], msg);
+    }
+    if (err == 0 && config->is_controller)
+        err = check_role(config, config->controller_listener, ROLE_CONTROLLER, msg);
     if (err == 0 && config->is_broker)
         err = check_role(config, server_config_listener(config, config->inter_broker_listener), ROLE_BROKER,
                          msg);

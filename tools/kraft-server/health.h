@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-server --health: asks a running node over the Kafka protocol whether it is ready.
+// kraft-server --health: asks a running node whether it is ready.
 #ifndef KRAFT_TOOLS_SERVER_HEALTH_H
 #define KRAFT_TOOLS_SERVER_HEALTH_H
 

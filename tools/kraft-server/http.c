@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "net/http_tls.h"
 #include "net/net.h"
 
 static uint64_t clock_us(clockid_t clock)
@@ -59,6 +60,23 @@ static struct process_usage process_usage(void)
                                   .open_files_max = net_descriptors_max()};
 }
 
+unsigned http_files(const struct http_config *c)
+{
+    return c->host ? HTTP_CONNECTIONS_MAX + 32 + (c->tls ? 2 * HTTP_TLS_RELAYS_MAX : 0) : 0;
+}
+
+void http_warn_if_exposed(const struct server_config *config, struct log_sink *log)
+{
+    const struct http_config *c = &config->http;
+    if (c->host && !c->loopback && config->authorizer &&
+        !config_values_find(&config->values, SLICE_LIT("kraft.http.metrics")))
+        log_warn(
+            log, "config",
+            "/metrics and /can-restart show the names of topics and groups to anybody, whatever the ACLs "
+            "say; set kraft.http.metrics to token, or to open if that is intended",
+            "port=%u", c->port);
+}
+
 struct metrics *http_init(struct http *h)
 {
     *h = (struct http){0};
@@ -67,7 +85,7 @@ struct metrics *http_init(struct http *h)
 }
 
 int http_start(struct http *h, struct node *node, const struct server_config *config, struct loggers *loggers,
-               struct errmsg *msg)
+               struct tls_provider *tls, struct errmsg *msg)
 {
     const struct http_config *c = &config->http;
     if (!c->host)
@@ -81,13 +99,16 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     int err = monitor_create(&opts, &h->monitor, msg);
     if (err != 0)
         return err;
-    err = http_server_start(&(struct http_server_opts){node, c->host, c->port, monitor_handle, h->monitor},
-                            &h->server, msg);
+    http_warn_if_exposed(config, &loggers->sink);
+    const struct http_server_opts server = {node,       c->host,
+                                            c->port,    monitor_handle,
+                                            h->monitor, c->tls ? tls->find(tls, HTTP_LISTENER_NAME) : NULL};
+    err = http_server_start(&server, &h->server, msg);
     if (err != 0)
         err_prefix(msg, "http.listener");
     else
-        log_info(&loggers->sink, "server", "serving HTTP", "host=%s port=%u", *c->host ? c->host : "0.0.0.0",
-                 c->port);
+        log_info(&loggers->sink, "server", "serving HTTP", "host=%s port=%u%s",
+                 *c->host ? c->host : "0.0.0.0", c->port, c->tls ? " tls=true" : "");
     return err;
 }
 

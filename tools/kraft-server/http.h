@@ -4,9 +4,8 @@
 #define KRAFT_TOOLS_KRAFT_SERVER_HTTP_H
 
 #include "core/monitor/monitor.h"
+#include "core/security/tls_provider.h"
 #include "net/http_server.h"
-
-#define HTTP_FILES (HTTP_CONNECTIONS_MAX + 32) // descriptors that Kafka clients must leave for it
 
 struct http {
     struct metrics registry;
@@ -14,10 +13,12 @@ struct http {
     struct http_server *server;
 };
 
+unsigned http_files(const struct http_config *c); // descriptors that Kafka clients must leave for it
+void http_warn_if_exposed(const struct server_config *config, struct log_sink *log);
 struct metrics *http_init(struct http *h); // before node_create; returns the registry
 // Before server_create, so that the probes answer during recovery.
 int http_start(struct http *h, struct node *node, const struct server_config *config, struct loggers *loggers,
-               struct errmsg *msg);
+               struct tls_provider *tls, struct errmsg *msg);
 void http_stop(struct http *h); // before node_shutdown
 void http_fini(struct http *h); // after server_free
 

@@ -82,6 +82,7 @@ static void print_warning(struct log_sink *sink, const struct log_line *line)
 static int check_config(struct program *p, struct errmsg *msg)
 {
     struct log_sink warnings = {.write = print_warning, .level = LOG_LEVEL_WARN};
+    http_warn_if_exposed(p->config, &warnings);
     int err = certificates_load(p->config, &warnings, &p->tls, msg);
     certificates_free(p->tls);
     struct server_opts o = {.config = p->config, .log = &warnings, .sasl = sasl_posix()};
@@ -176,7 +177,7 @@ static int create(struct program *p, struct errmsg *msg)
     struct budget budget;
     server_size_budget(c, machine_bytes, &budget);
     struct net_options net = {
-        .descriptors_kept = files + OTHER_FILES + (c->http.host ? HTTP_FILES : 0),
+        .descriptors_kept = files + OTHER_FILES + http_files(&c->http),
         .metrics = http_init(&p->http),
         .log = &p->loggers.sink,
         .frame_memory_bytes = (uint64_t)budget.shares[BUDGET_FRAMES].limit,
@@ -189,7 +190,7 @@ static int create(struct program *p, struct errmsg *msg)
     if (err == 0)
         err = meta_dirs_complete(vfs_posix(), p->dirs, c->id, make_id, p->node, msg);
     if (err == 0)
-        err = http_start(&p->http, p->node, c, &p->loggers, msg);
+        err = http_start(&p->http, p->node, c, &p->loggers, p->tls, msg);
     if (err != 0)
         return err;
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);

@@ -247,6 +247,13 @@ void login_handshake(struct request *rq)
     if (!in)
         return;
     struct login *l = login_of(rq);
+    // Clients retry a closed connection, but give up after an authentication error.
+    if (may_begin(l) && slice_equal_str(in->mechanism, sasl_mechanism_name(SASL_OAUTHBEARER)) &&
+        !oauth_validator_is_ready(&l->listener->policy.oauth)) {
+        fail(l, "the node has not fetched the provider's key set yet");
+        request_reply_none(rq);
+        return;
+    }
     struct slice names[SASL_MECHANISMS];
     struct kp_sasl_handshake_response out = {.error_code = KE_ILLEGAL_SASL_STATE, .mechanisms = names};
     if (may_begin(l)) {
