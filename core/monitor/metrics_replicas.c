@@ -5,7 +5,9 @@
 // the active controller if there is none.
 #include "core/group/pattern.h"
 #include "core/monitor/exposition.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_retention.h"
 #include "core/server/partition/replica_sample.h"
 
 #define TOPIC_METRICS "kafka_server_brokertopicmetrics_"
@@ -159,6 +161,22 @@ static void add_replica(struct scan *s, const struct replica_sample *r)
         s->led[i] += figures[i];
 }
 
+static void write_set_aside(struct exposition *e, struct replica_manager *manager)
+{
+    exposition_family(e, "kraft_log_dir_set_aside_bytes", "Size of cutoff files and stray directories.");
+    for (unsigned i = 0; i < replica_manager_dirs(manager); i++) {
+        struct slice dir = LABEL(e, "dir", replica_manager_dir_path(manager, i));
+        for (enum aside_reason reason = 0; reason < ASIDE_REASONS; reason++)
+            exposition_sample(e, exposition_label(e, dir, "reason", slice_str(aside_reason_name(reason))),
+                              replica_aside_bytes(manager, i, reason));
+    }
+    exposition_single(e, "kraft_cutoff_dropped_bytes_total", replica_aside_dropped_bytes(manager),
+                      "Truncated records that were deleted or not kept for lack of space.");
+    exposition_single(
+        e, "kraft_clock_ahead_seconds", replica_retention_clock_lead_ms(manager) / 1000,
+        "How far this node's clock is ahead of every other one that it knows; 0 within a minute.");
+}
+
 static void write_totals(const struct scan *s, struct broker_sample sample)
 {
     struct exposition *e = s->e;
@@ -180,6 +198,7 @@ static void write_totals(const struct scan *s, struct broker_sample sample)
     for (unsigned i = 0; i < replica_manager_dirs(manager); i++)
         exposition_sample(e, LABEL(e, "dir", replica_manager_dir_path(manager, i)),
                           replica_sample_dir_bytes(sample, replica_manager_dir(manager, i)));
+    write_set_aside(e, e->monitor->broker->replicas);
 }
 
 static void write_traffic(struct exposition *e, struct broker_sample sample, const struct slice *labels)

@@ -7,6 +7,8 @@
 
 // DescribeLogDirs response, per partition: why its last compaction failed, as UTF-8.
 #define KP_TAG_UNCLEANABLE_REASON 10000
+// Fetch request of a follower: its wall clock in milliseconds (int64).
+#define KP_TAG_WALL_CLOCK 10001
 // ListOffsets request, per partition: a search by time ignores records below this offset (int64).
 #define KP_TAG_SEARCH_FROM_OFFSET 10000
 // AlterPartition request, per partition: an earlier copy of this proposal may still arrive (one byte, 1).

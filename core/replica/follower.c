@@ -80,9 +80,28 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
     return on_records(at, r, why);
 }
 
+// Apache Kafka and earlier releases apply retention on followers, and so did this replica while it led. So it
+// may start above its leader, as long as the records in between have expired.
+static struct follower_action check_start(const struct follower_position *at, enum follower_step asked,
+                                          int16_t error, log_offset offset, struct errmsg *why)
+{
+    if (error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_CORRUPT_MESSAGE) // no answer is ever to be had
+        return step(FOLLOWER_ACCEPT_START);
+    if (error != KE_NONE)
+        return on_error(error, why);
+    if (offset < 0 || offset >= at->log_start)
+        return step(FOLLOWER_ACCEPT_START);
+    if (asked == FOLLOWER_ASK_START && at->retention_ms >= 0)
+        return (struct follower_action){.step = FOLLOWER_ASK_UNEXPIRED, .offset = offset};
+    return follower_start_over(asked == FOLLOWER_ASK_START ? offset : at->leader_start,
+                               "it lacks the leader's oldest records, and they have not expired");
+}
+
 struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why)
 {
+    if (at->start_unchecked)
+        return check_start(at, asked, error, offset, why);
     if (error != KE_NONE)
         return on_error(error, why);
     if (offset < 0 || offset > OFFSET_MAX)

@@ -15,6 +15,11 @@ struct follower_position {
     log_offset log_end;        // the fetch offset
     log_offset high_watermark; // as far as it knows
     bool throttled;            // it is listed as a throttled follower and is not in the ISR
+
+    // A log start that comes from disk may hide a loss, so it is compared with the leader's before any fetch.
+    bool start_unchecked;    // that is still to be done
+    int64_t retention_ms;    // after which the topic's records expire; -1 never
+    log_offset leader_start; // the answer to FOLLOWER_ASK_START, while FOLLOWER_ASK_UNEXPIRED is under way
 };
 
 // One partition of a Fetch response. Nothing in it is trusted.
@@ -33,9 +38,11 @@ enum follower_step {
     FOLLOWER_TRUNCATE,  // cut the log at follower_truncation_offset()
     FOLLOWER_ASK_END,   // send ListOffsets for the leader's log end
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
-    FOLLOWER_RETRY,     // fetch again after the backoff
-    FOLLOWER_REJECT,    // no correct leader sends this response: fetch again after a long pause
-    FOLLOWER_STOP,      // the epoch is over: wait for metadata
+    FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
+    FOLLOWER_ACCEPT_START,  // the unchecked log start hides no loss: fetch
+    FOLLOWER_RETRY,         // fetch again after the backoff
+    FOLLOWER_REJECT,        // no correct leader sends this response: fetch again after a long pause
+    FOLLOWER_STOP,          // the epoch is over: wait for metadata
 };
 
 struct follower_action {
@@ -43,7 +50,7 @@ struct follower_action {
     struct slice records;      // whole, verified batches inside the response's bytes
     log_offset high_watermark; // the leader's
     log_offset log_start;      // the leader's
-    log_offset offset;         // RESTART: the new log start. TRUNCATE: where `epoch` or the leader's log ends
+    log_offset offset;         // TRUNCATE: where `epoch` or the leader's log ends. Else: its log start
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
     const char *start_over; // RESTART: why a log that the leader's start has not passed is given up; or NULL
 };
@@ -59,7 +66,7 @@ static inline struct follower_action follower_start_over(log_offset leader_start
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
 struct follower_action follower_on_fetch(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why);
-// The ListOffsets response to `asked`, which is FOLLOWER_ASK_END or FOLLOWER_ASK_START.
+// The ListOffsets response to `asked`, which is one of the FOLLOWER_ASK steps.
 struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why);
 // Where FOLLOWER_TRUNCATE cuts. `own_end`: the local end of the newest epoch not above a->epoch; -1 none.

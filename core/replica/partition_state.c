@@ -81,6 +81,7 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                                   .lag_ms_max = DEFAULT_LAG_MS,
                                   .epoch_start = -1,
                                   .log_start = log_start,
+                                  .unchecked_start = log_start,
                                   .log_end = log_end};
     s->high_watermark = high_watermark < log_start ? log_start
                         : high_watermark > log_end ? log_end

@@ -63,8 +63,9 @@ struct partition_state {
     int32_t min_isr;                 // min.insync.replicas of the topic
     log_offset epoch_start;          // log end when we became leader of `epoch`; -1 as follower
     log_offset log_start;            // first offset that may be read
-    log_offset log_end;              // next offset to be written
-    log_offset high_watermark;       // what consumers may see ends here
+    log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
+    log_offset log_end;         // next offset to be written
+    log_offset high_watermark;  // what consumers may see ends here
 };
 
 // A member of a proposed ISR.

@@ -15,6 +15,7 @@
 #include "core/metadata/delta.h"
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_retention.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -246,6 +247,12 @@ static void follower_image(void *data, struct image *image, log_offset offset)
     server_broker_image(data, image);
 }
 
+static void follower_clock(void *data, time_ms wall)
+{
+    struct server *s = data;
+    replica_retention_witness(s->broker.replicas, RETENTION_WITNESS_CONTROLLER, wall);
+}
+
 // ---- the metadata log of a node without the controller role ---------------------------------------------
 struct metadata_entry {
     bool found, clean;
@@ -309,6 +316,7 @@ static void start_follower(struct server *s)
                                        .existing = m.found,
                                        .clean = m.clean,
                                        .on_image = follower_image,
+                                       .on_clock = follower_clock,
                                        .data = s};
     int err = metadata_follower_start(&o, &s->follower, &msg);
     if (err != 0)

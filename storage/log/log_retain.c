@@ -4,9 +4,13 @@
 // A segment leaves the log at once; its files are renamed to *.deleted, so that readers that hold them go on,
 // and unlinked after file.delete.delay.ms. A crash in between leaves *.deleted files, which the next load
 // removes.
+#include "storage/log/log_retain.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/log/log_holes.h"
+
+#define RESTS_AS_FOLLOWER                                                                                    \
+    (-1) // rests_until: nothing is below the log start; the other rules were not applied
 
 // How many segments, oldest first, does a rule want to go?
 struct retention {
@@ -31,6 +35,14 @@ static unsigned count_by_start(const struct retention *r)
     while (n + 1 < l->count && l->segments[n + 1]->base <= plog__load(&r->log->start) && may_go(r, n))
         n++;
     return n;
+}
+
+// Also the active one: no other rule would ever take it from an idle follower.
+static unsigned count_as_follower(const struct retention *r)
+{
+    unsigned n = count_by_start(r);
+    bool all_deleted = plog__load(&r->log->start) == plog__load(&r->log->end);
+    return n + (all_deleted && n + 1 == r->log->loaded->count && may_go(r, n));
 }
 
 static time_ms newest_of(const struct retention *r, unsigned i)
@@ -146,10 +158,18 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
 int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermark, struct plog_doomed *out,
                 struct errmsg *msg)
 {
+    struct plog_retention rules = {.now = now, .expiry_time = now, .high_watermark = high_watermark};
+    return plog_retain_by(log, &rules, out, msg);
+}
+
+int plog_retain_by(struct partition_log *log, const struct plog_retention *rules, struct plog_doomed *out,
+                   struct errmsg *msg)
+{
     *out = (struct plog_doomed){.count = 0};
     if (!log->on_disk) // nothing was written yet
         return plog__need_online(log, msg);
-    if (!log->loaded && now < log->rests_until)
+    if (!log->loaded && (rules->only_below_start ? log->rests_until == RESTS_AS_FOLLOWER
+                                                 : rules->expiry_time < log->rests_until))
         return plog__need_online(log, msg);
     if (log->loaded && log->loaded->compaction) // else a long pass might never complete
         return 0;
@@ -158,23 +178,26 @@ int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermar
     int rc = plog__need(log, msg);
     if (rc)
         return rc;
-    struct retention r = {.log = log, .now = now, .high_watermark = high_watermark};
-    unsigned count = log->loaded->count ? count_by_size(&r, count_by_time(&r, count_by_start(&r))) : 0;
+    struct retention r = {.log = log, .now = rules->expiry_time, .high_watermark = rules->high_watermark};
+    unsigned count = 0;
+    if (log->loaded->count)
+        count = rules->only_below_start ? count_as_follower(&r)
+                                        : count_by_size(&r, count_by_time(&r, count_by_start(&r)));
     if (count == 0 && idle && !plog_is_damaged(log)) { // it was only looked at
         if (due < 0)
             log->last_epoch = epoch_cache_last(&log->loaded->epochs);
         log->epoch_due = due;
         log->changed = changed;
-        time_ms rest = rest_of(&r);
+        time_ms rest = rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
         plog__unload(log);
         log->rests_until = rest;
     }
     if (count == 0)
         return 0;
     if (count == log->loaded->count) { // the active one as well: an empty one takes its place
-        rc = plog_roll(log, now, msg);
+        rc = plog_roll(log, rules->now, msg);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir)) // for what makes room
-            rc = plog_roll(log, now, msg);
+            rc = plog_roll(log, rules->now, msg);
         if (rc == ERR_NOSPACE && count > 1) { // the others make room for it
             rc = 0;
             count--;

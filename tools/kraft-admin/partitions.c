@@ -7,6 +7,7 @@
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/log_dirs_aside.h"
 #include "tools/kraft-admin/topics.h"
 
 #define ELECT_PREFERRED 0
@@ -212,6 +213,8 @@ static int log_dirs(struct admin *a)
         }
         for (int32_t k = 0; k < r.results_count; k++)
             add_dir(&r.results[k], broker, rows);
+        if ((rc = log_dirs_add_aside(a, broker, rows)))
+            status = rc;
     }
     if (!found && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
@@ -220,6 +223,8 @@ static int log_dirs(struct admin *a)
         .line = "broker {broker} cannot compact {topic}-{partition}: {reason}"};
     for (size_t i = 0; !a->json && i < json_array_size(rows); i++)
         view_print(&uncleanable, json_object_get(json_array_get(rows, i), "uncleanable"), stdout);
+    if (!a->json)
+        log_dirs_print_aside(rows);
     json_decref(rows);
     return status;
 }
@@ -254,7 +259,7 @@ const struct admin_verb partitions_verbs[] = {
       .example = "kraft-admin topics trim --topic orders --partition 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
-      .purpose = "show the brokers' log directories",
+      .purpose = "show the brokers' log directories and what is set aside in them",
       .options = log_dirs_options,
       .example = "kraft-admin log-dirs"},
      log_dirs},

@@ -52,10 +52,16 @@ static void lane_clear(struct producer *p, struct lane *l)
     l->done = 0;
 }
 
+static const char *position_name(const struct producer *p)
+{
+    return p->position_name ? p->position_name : "line";
+}
+
 static void lane_fail(struct producer *p, struct lane *l, const char *what, struct slice why)
 {
-    p->status = admin_refused(p->a, "line %lld: %s-%d: %s: " SLICE_FMT, (long long)l->lines[l->done],
-                              p->topic, (int)(l - p->lanes), what, SLICE_ARG(why));
+    p->status =
+        admin_refused(p->a, "%s %lld: %s-%d: %s: " SLICE_FMT, position_name(p), (long long)l->lines[l->done],
+                      p->topic, (int)(l - p->lanes), what, SLICE_ARG(why));
     lane_clear(p, l);
 }
 
@@ -66,9 +72,22 @@ static void seal(struct producer *p, struct lane *l, struct builder *b)
         lane_fail(p, l, "cannot build a batch", slice_str(p->a->err.text));
 }
 
-static bool has_room(const struct producer *p, const struct builder *b, struct slice key, struct slice value)
+static bool has_room(const struct producer *p, const struct builder *b, const struct record *r)
 {
-    return b->count == 0 || builder_size(b) + builder_record_bound(key, value, NULL, 0) <= p->batch_bytes;
+    size_t bytes = builder_record_bound(r->key, r->value, NULL, 0) + r->headers.len;
+    return b->count == 0 || builder_size(b) + bytes <= p->batch_bytes;
+}
+
+static void append(struct producer *p, struct builder *b, const struct record *r)
+{
+    struct slice rest = r->headers;
+    if (r->headers_count > p->headers_room) {
+        p->headers_room = r->headers_count;
+        p->headers = mem_realloc(p->headers, (size_t)p->headers_room * sizeof *p->headers);
+    }
+    for (int32_t i = 0; i < r->headers_count; i++)
+        (void)record_header_next(&rest, &p->headers[i]);
+    builder_append(b, r->timestamp, r->key, r->value, p->headers, r->headers_count);
 }
 
 static void build_next_part(struct producer *p, struct lane *l)
@@ -78,9 +97,9 @@ static void build_next_part(struct producer *p, struct lane *l)
     struct codec_cache *cache = codec_cache_create();
     builder_reset(&l->part, &p->opts);
     record_iter_init(&it, l->whole.data, cache, NULL);
-    while (record_iter_next(&it, &r, &p->a->err) == 0 && has_room(p, &l->part, r.key, r.value))
+    while (record_iter_next(&it, &r, &p->a->err) == 0 && has_room(p, &l->part, &r))
         if (r.offset >= l->done)
-            builder_append(&l->part, r.timestamp, r.key, r.value, NULL, 0);
+            append(p, &l->part, &r);
     record_iter_fini(&it);
     codec_cache_destroy(cache);
     if (l->part.count == 0)
@@ -231,7 +250,7 @@ static bool prepare_retry(struct producer *p, struct lane *l, int64_t *failing_s
     if (in_time && rc != ERR_NOTFOUND)
         return true;
     if (rc) {
-        err_prefix(&p->a->err, "line %lld", (long long)l->lines[l->done]);
+        err_prefix(&p->a->err, "%s %lld", position_name(p), (long long)l->lines[l->done]);
         p->status = admin_failed(p->a, rc);
     } else {
         lane_fail(p, l, "not accepted in time",
@@ -273,24 +292,31 @@ static int32_t choose_lane(struct producer *p, struct slice key)
     return p->turn;
 }
 
-int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line)
+int producer_add_record(struct producer *p, const struct record *r, int64_t position)
 {
-    struct lane *l = &p->lanes[choose_lane(p, key)];
-    if (!has_room(p, &l->gathered, key, value)) {
+    struct lane *l = &p->lanes[choose_lane(p, r->key)];
+    if (!has_room(p, &l->gathered, r)) {
         if (producer_flush(p))
             return p->status;
         p->turn = (p->turn + 1) % p->lanes_count;
-        l = &p->lanes[choose_lane(p, key)];
+        l = &p->lanes[choose_lane(p, r->key)];
     }
     if ((size_t)l->gathered.count == l->lines_room) {
         l->lines_room = 2 * l->lines_room + 16;
         l->lines = mem_realloc(l->lines, l->lines_room * sizeof *l->lines);
     }
-    l->lines[l->gathered.count] = line;
+    l->lines[l->gathered.count] = position;
+    append(p, &l->gathered, r);
+    return ADMIN_OK;
+}
+
+int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line)
+{
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
-    builder_append(&l->gathered, (time_ms)now.tv_sec * 1000 + now.tv_nsec / 1000000, key, value, NULL, 0);
-    return ADMIN_OK;
+    struct record r = {
+        .timestamp = (time_ms)now.tv_sec * 1000 + now.tv_nsec / 1000000, .key = key, .value = value};
+    return producer_add_record(p, &r, line);
 }
 
 static int take_producer_id(struct producer *p)
@@ -346,4 +372,5 @@ void producer_close(struct producer *p)
         mem_free(p->lanes[i].lines);
     }
     mem_free(p->lanes);
+    mem_free(p->headers);
 }

@@ -15,18 +15,24 @@ struct producer {
     int16_t acks;                // as on the wire
     bool idempotent;             // asks for a producer id
     size_t batch_bytes;          // before compression; shrinks when the broker refuses a batch
+    const char *position_name;   // what error messages call the position of a record; NULL: "line"
 
     struct lane *lanes;     // one per partition
     int32_t lanes_count;    // partitions
     int32_t turn;           // the partition for records without a key
     int status;             // ADMIN_OK until a record fails for good
     int64_t records, bytes; // acknowledged so far
+
+    struct record_header *headers; // of the record that is being added
+    int32_t headers_room;          // capacity of `headers`
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.
 int producer_open(struct producer *p);
 // Copies a record and may flush earlier ones. `line` identifies the record in error messages.
 int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line);
+// The same for a record of a batch, with its timestamp and headers.
+int producer_add_record(struct producer *p, const struct record *r, int64_t position);
 int producer_flush(struct producer *p);  // returns once every record is acknowledged or has failed
 void producer_close(struct producer *p); // also after a failed producer_open
 

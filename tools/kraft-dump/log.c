@@ -27,6 +27,8 @@ static show_file *kind_of(const char *path)
 {
     static const char *const behind[] = {".deleted", ".cleaned", ".swap", ".part"};
     size_t len = strlen(path);
+    if (ends_with(path, len, ".cutoff") || strstr(dump_base_name(path), ".cutoff."))
+        return dump_segment;
     for (size_t i = 0; i < sizeof(behind) / sizeof(behind[0]); i++)
         if (ends_with(path, len, behind[i])) {
             len -= strlen(behind[i]);
@@ -113,7 +115,8 @@ const struct dump_command dump_log = {
      .purpose = "print segments, snapshots and indexes",
      .operands = "FILE...",
      .details =
-         "FILE is a segment (.log), a metadata snapshot (.checkpoint), an index (.index, .timeindex, "
+         "FILE is a segment (.log), a cutoff file (.cutoff), a metadata snapshot (.checkpoint), an index "
+         "(.index, .timeindex, "
          ".txnindex) or a producer snapshot (.snapshot), optionally followed by .deleted, .cleaned or .swap.",
      .example = "kraft-dump log --records data/orders-0/*.log"},
     run,

@@ -195,6 +195,8 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
     struct slice run = slice_of(batches[0].data, (size_t)(last->data + last->len - batches[0].data));
     metadata_follower__replay(mf, run);
     mf->bytes_since_snapshot += run.len;
+    if (mf->opts.on_clock)
+        mf->opts.on_clock(mf->opts.data, batch_max_timestamp(last->data));
     return true;
 }
 

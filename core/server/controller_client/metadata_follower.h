@@ -46,6 +46,9 @@ struct metadata_follower_opts {
     bool clean;                         // it was stopped cleanly
     // A newer image; takes its own reference. `offset` = of the last record in it.
     void (*on_image)(void *data, struct image *image, log_offset offset);
+    // The timestamp of a batch that was just fetched: a controller's wall clock has come this far. May be
+    // NULL.
+    void (*on_clock)(void *data, time_ms wall);
     void *data; // first argument
 };
 

@@ -5,6 +5,7 @@
 
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_keep.h"
@@ -28,12 +29,25 @@ static enum follow_result check(const struct partition *p, const struct follower
     return FOLLOW_FAILED;
 }
 
+// A log that holds all that retention.bytes asks for lacks nothing.
+static bool start_is_unchecked(const struct partition *p)
+{
+    const struct log_config *c = p->rules->log;
+    bool is_whole =
+        c->cleanup_delete && c->retention_bytes >= 0 && plog_size(p->log) >= (uint64_t)c->retention_bytes;
+    return p->state.log_start > 0 && p->state.log_start == p->state.unchecked_start && !is_whole;
+}
+
 static enum follow_result read_position(struct partition *p, struct follower_position *at)
 {
     at->last_epoch = plog_last_epoch(p->log);
     at->log_start = p->state.log_start;
     at->log_end = p->state.log_end;
     at->high_watermark = p->state.high_watermark;
+    at->start_unchecked = start_is_unchecked(p);
+    if (!at->start_unchecked)
+        p->state.unchecked_start = 0;
+    at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->throttled = throttled_partitions_has(&p->rules->throttled_followers, p->index) &&
                     !partition_state_in_isr(&p->state, p->state.self);
     return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
@@ -50,6 +64,13 @@ enum follow_result partition_follow_position(struct partition *p, struct followe
         result = read_position(p, at);
     mutex_unlock(&p->lock);
     return result;
+}
+
+void partition_follow_accept_start(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    p->state.unchecked_start = 0;
+    mutex_unlock(&p->lock);
 }
 
 // The offsets are taken over even if the write fails: a higher log start may free a full disk.
@@ -100,7 +121,8 @@ static bool must_keep(const struct partition_state *s, const struct follower_act
                       enum aside_reason *reason)
 {
     if (a->step == FOLLOWER_RESTART) {
-        *reason = ASIDE_REPLACED;
+        // Before the first fetch, the leader has not said whether it has the end of this log.
+        *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
         return a->start_over != NULL;
     }
     bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
@@ -108,11 +130,14 @@ static bool must_keep(const struct partition_state *s, const struct follower_act
     return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
 }
 
-static void log_kept(const struct partition *p, const struct follower_action *a, const struct plog_keep *keep)
+static void report_kept(const struct partition *p, const struct follower_action *a,
+                        const struct plog_keep *keep)
 {
     if (p->manager == NULL)
         return;
     struct log_sink *log = p->manager->broker->log;
+    replica_aside_dropped(p->manager, keep->dropped_bytes);
+    replica_aside_changed(p->manager);
     if (a->start_over != NULL)
         log_warn(log, "replica", "copying the log again from the leader's log start",
                  "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
@@ -145,7 +170,7 @@ static int cut_and_keep(struct partition *p, const struct follower_position *at,
         partition_report_loss_locked(p, p->state.log_end);
     if (err == 0)
         err = plog_keep_cut(p->log, keep, why);
-    log_kept(p, a, keep);
+    report_kept(p, a, keep);
     plog_keep_fini(keep);
     return err;
 }

@@ -17,6 +17,8 @@ enum follow_result {
 // Reads where to fetch in at->epoch.
 enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,
                                              struct errmsg *why);
+// Carries out FOLLOWER_ACCEPT_START.
+void partition_follow_accept_start(struct partition *p);
 // Carries out an APPEND, RESTART or TRUNCATE that was decided at `at`, and moves `at`. If the log no longer
 // ends there, the action is skipped.
 enum follow_result partition_follow(struct partition *p, struct follower_position *at,

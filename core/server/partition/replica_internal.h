@@ -52,6 +52,7 @@ enum upkeep {
     UPKEEP_PRODUCERS,       // producer expiry
     UPKEEP_FLUSH,           // flush.ms
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
+    UPKEEP_ASIDE,           // the bound on cutoff files
     UPKEEP_COUNT
 };
 
@@ -96,6 +97,9 @@ struct replica_manager {
     struct list flush_wanted;               // partitions (one reference each) that wait for a flush
     bool flush_running;                     // the job is under way
     struct node_job flush_job;              // on the short pool
+
+    struct replica_aside *aside;         // sums of what is set aside
+    struct replica_retention *retention; // the clocks that retention goes by
 
     struct throttle throttles[THROTTLE_KINDS]; // of replication and moves
     struct log_mover *mover;                   // moves between log directories

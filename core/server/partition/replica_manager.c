@@ -5,7 +5,9 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/partition/cleaner.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/replica_retention.h"
 #include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
@@ -15,6 +17,8 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     struct replica_manager *m = mem_zalloc(sizeof *m);
     m->broker = b;
     m->traffic = traffic_create();
+    m->aside = replica_aside_create(b->settings.log_dirs_count);
+    m->retention = replica_retention_create(m);
     m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
     mutex_init(&m->lock);
     mutex_init(&m->flush_lock);
@@ -198,6 +202,8 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_fini(&m->throttles[i]);
     }
+    replica_retention_destroy(m->retention);
+    replica_aside_destroy(m->aside);
     traffic_free(m->traffic);
     file_cache_free(m->files);
     mem_free(m);

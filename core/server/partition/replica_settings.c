@@ -4,6 +4,7 @@
 #include "core/config/server_config.h"
 #include "core/metadata/metadata_version.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 
 static const char *const rate_keys[THROTTLE_KINDS] = {
@@ -49,6 +50,7 @@ void replica_read_settings(struct replica_manager *m, const struct image *image)
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
         throttle_set_rate(&m->throttles[i], config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
+    replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
     bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
     struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
     for (unsigned i = 0; i < m->dirs_count; i++)

@@ -8,7 +8,9 @@
 #include "core/config/resolve.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/cleaner.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/replica_retention.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000  // how precisely file.delete.delay.ms is kept
@@ -99,8 +101,8 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
         (void)plog_roll_if_old(p->log, now, NULL);
-        if (p->rules->log->cleanup_delete &&
-            plog_retain(p->log, now, p->state.high_watermark, &files, NULL) == 0 && files.count > 0) {
+        if (p->rules->log->cleanup_delete && replica_retention_step_locked(m, p, &files) == 0 &&
+            files.count > 0) {
             if (partition_state_log_start(&p->state, plog_start_offset(p->log))) {
                 partition_high_watermark_moved_locked(p, 0, &wl);
             }
@@ -123,6 +125,7 @@ static void retain(void *data, struct partition *p)
 static void work_retention(struct replica_manager *m)
 {
     replica_manager_each(m, retain, m);
+    replica_aside_changed(m); // by recovery, a deleted partition or an operator
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
             (void)log_dir_reserve_restore(m->dirs[i].dir, NULL);
@@ -258,6 +261,8 @@ void replica_manager_start_upkeep(struct replica_manager *m)
                                                                                     : 1000,
                           m->broker->pool_short, work_flush, flush_due},
         [UPKEEP_REMOVAL] = {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
+        [UPKEEP_ASIDE] = {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review,
+                          replica_aside_review_due},
     };
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         struct upkeep_job *u = &m->upkeep[i];

@@ -65,7 +65,8 @@ void fetcher_advance(struct fetcher *f)
 {
     if (f->line.state == PEER_LINE_READY && !f->pending.active)
         fetcher__apply_throttle(f);
-    bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START);
+    bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START) ||
+                fetcher__has(f, FOLLOWED_ASKING_UNEXPIRED);
     if (node_timer_running(&f->backoff) || (!asks && !fetcher__has(f, FOLLOWED_FETCHING)))
         return;
     if (f->line.state == PEER_LINE_CLOSED && f->host)

@@ -9,6 +9,7 @@
 //   FETCHING --load, truncate, flush, save the log start--> ON_DISK --done--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
+//   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
@@ -27,6 +28,7 @@ enum followed_state {
     FOLLOWED_ON_DISK,
     FOLLOWED_ASKING_END,
     FOLLOWED_ASKING_START,
+    FOLLOWED_ASKING_UNEXPIRED,
     FOLLOWED_REMOVED, // kept until the session has forgotten it
     FOLLOWED_STATES
 };
@@ -47,6 +49,7 @@ struct followed {
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch
+    bool asked;                     // the ListOffsets in flight names it, in its current state
     bool in_session;                // the leader's session holds it
 };
 
@@ -79,6 +82,7 @@ struct fetcher {
         int32_t correlation;        // of the request
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
+    mono_us clock_due;          // when a fetch next carries this node's wall clock
     struct arena arena;         // of the request being built or the response being read
     struct log_limit log_limit; // of warnings
 };

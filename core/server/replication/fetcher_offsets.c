@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// After OFFSET_OUT_OF_RANGE a fetcher asks where the leader's log ends and starts (ListOffsets).
-//
-// Only a response moves a partition into an ASKING state, and one request is in flight at a time. So every
-// partition that is ASKING when the response arrives was named in the request, in its current epoch.
+// A fetcher's ListOffsets requests: after OFFSET_OUT_OF_RANGE, and to check a log start that comes from disk.
 #include "core/server/replication/fetcher.h"
 
 #include "core/metadata/image.h"
@@ -14,22 +11,37 @@
 #define TIMESTAMP_LATEST (-1)
 #define TIMESTAMP_EARLIEST (-2)
 
-// A request asks for ends or for starts. A start is asked for only once no end is missing.
+// A request asks one kind of question, and the earlier steps come first.
 static enum followed_state asking(const struct fetcher *f)
 {
-    return fetcher__has(f, FOLLOWED_ASKING_END) ? FOLLOWED_ASKING_END : FOLLOWED_ASKING_START;
+    if (fetcher__has(f, FOLLOWED_ASKING_END))
+        return FOLLOWED_ASKING_END;
+    return fetcher__has(f, FOLLOWED_ASKING_START) ? FOLLOWED_ASKING_START : FOLLOWED_ASKING_UNEXPIRED;
 }
 
-static void add_partition(struct fetcher *f, struct kp_list_offsets_request *request,
-                          const struct followed *e)
+static enum follower_step step_of(enum followed_state state)
 {
+    if (state == FOLLOWED_ASKING_END)
+        return FOLLOWER_ASK_END;
+    return state == FOLLOWED_ASKING_START ? FOLLOWER_ASK_START : FOLLOWER_ASK_UNEXPIRED;
+}
+
+static time_ms timestamp_of(const struct followed *e)
+{
+    if (e->state != FOLLOWED_ASKING_UNEXPIRED)
+        return e->state == FOLLOWED_ASKING_END ? TIMESTAMP_LATEST : TIMESTAMP_EARLIEST;
+    time_ms now = node_wall(e->fetcher->broker->node);
+    return now > e->at.retention_ms ? now - e->at.retention_ms : 0;
+}
+
+static void add_partition(struct fetcher *f, struct kp_list_offsets_request *request, struct followed *e)
+{
+    e->asked = true;
     const struct image_topic *known = image_topic(f->home->image, e->key.topic_id);
     if (!known)
         return;
     struct kp_list_offsets_request_list_offsets_partition p = {
-        .partition_index = e->key.index,
-        .current_leader_epoch = e->at.epoch,
-        .timestamp = e->state == FOLLOWED_ASKING_END ? TIMESTAMP_LATEST : TIMESTAMP_EARLIEST};
+        .partition_index = e->key.index, .current_leader_epoch = e->at.epoch, .timestamp = timestamp_of(e)};
     request->topics[request->topics_count++] = (struct kp_list_offsets_request_list_offsets_topic){
         .name = topic_name(known), .partitions = arena_dup(&f->arena, &p, sizeof p), .partitions_count = 1};
 }
@@ -62,12 +74,11 @@ static void read_topic(struct fetcher *f,
                        const struct kp_list_offsets_response_list_offsets_topic_response *topic)
 {
     const struct image_topic *known = image_topic_named(f->home->image, topic->name);
-    enum follower_step asked =
-        f->pending.asking == FOLLOWED_ASKING_END ? FOLLOWER_ASK_END : FOLLOWER_ASK_START;
+    enum follower_step asked = step_of(f->pending.asking);
     for (int32_t i = 0; known && i < topic->partitions_count; i++) {
         const struct kp_list_offsets_response_list_offsets_partition_response *p = &topic->partitions[i];
         struct followed *e = fetcher__find(f, topic_id(known), p->partition_index);
-        if (!e || e->state != f->pending.asking)
+        if (!e || !e->asked || e->state != f->pending.asking)
             continue;
         struct errmsg why = {""};
         struct follower_action action = follower_on_offset(&e->at, asked, p->error_code, p->offset, &why);
@@ -85,7 +96,9 @@ int fetcher__read_list_offsets(struct fetcher *f, struct kp_reader *body)
         read_topic(f, &response.topics[t]);
     LIST_FOR_EACH_SAFE(node, &f->in_state[f->pending.asking])
     {
-        followed__retry(LIST_ENTRY(node, struct followed, link), "the ListOffsets response omits it");
+        struct followed *e = LIST_ENTRY(node, struct followed, link);
+        if (e->asked)
+            followed__retry(e, "the ListOffsets response omits it");
     }
     return 0;
 }

@@ -35,11 +35,12 @@ static void enter(struct followed *e, enum followed_state state)
     struct fetcher *f = e->fetcher;
     end_waits(e);
     e->state = (uint8_t)state;
+    e->asked = false;
     list_remove(&e->link);
     list_add_tail(&f->in_state[state], &e->link);
     if (!list_is_linked(&e->change_link))
         list_add_tail(&f->changed, &e->change_link);
-    if (state == FOLLOWED_FETCHING)
+    if (state == FOLLOWED_FETCHING || state == FOLLOWED_ASKING_START)
         f->pending.outdated = true;
     list_remove(&e->throttle_link);
     if (state == FOLLOWED_FETCHING && is_throttled(e))
@@ -76,7 +77,9 @@ void followed__retry(struct followed *e, const char *reason)
 
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
-    if (result == FOLLOW_READY && e->at.log_start > e->saved_start) {
+    if (result == FOLLOW_READY && e->at.start_unchecked) {
+        enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
+    } else if (result == FOLLOW_READY && e->at.log_start > e->saved_start) {
         enter(e, FOLLOWED_ON_DISK); // the fetch that reports a new log start acknowledges DeleteRecords
         followed__start_checkpoint(e);
     } else if (result == FOLLOW_READY) {
@@ -167,6 +170,14 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
         break;
     case FOLLOWER_ASK_START:
         enter(e, FOLLOWED_ASKING_START);
+        break;
+    case FOLLOWER_ASK_UNEXPIRED:
+        e->at.leader_start = a->offset;
+        enter(e, FOLLOWED_ASKING_UNEXPIRED);
+        break;
+    case FOLLOWER_ACCEPT_START:
+        partition_follow_accept_start(e->partition);
+        followed__resume(e);
         break;
     case FOLLOWER_RETRY:
         followed__retry(e, why->text);

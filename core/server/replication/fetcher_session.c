@@ -2,14 +2,17 @@
 // A fetcher's Fetch requests and responses. Within a session (KIP-227) both name only what changed.
 #include "core/server/replication/fetcher.h"
 
+#include "core/base/bytes.h"
 #include "core/config/server_config.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
 
 #define VERSION_MIN 13         // topic ids
 #define HIGH_WATERMARK_FROM 18 // the version that carries the follower's high watermark (KIP-1166)
 #define REPLICA_STATE_FROM 15  // the version that carries the broker epoch
+#define CLOCK_EVERY_US 1000000 // the leader takes a lock for each reading
 #define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
 
 struct fetch_builder {
@@ -112,6 +115,18 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
     r->session_epoch = f->session_epoch;
 }
 
+// The leader applies retention only as far as another node's clock has come.
+static void add_clock(struct fetcher *f, struct kp_fetch_request *r)
+{
+    mono_us now = node_now(f->loop);
+    if (now < f->clock_due && f->session_epoch > 0)
+        return;
+    uint8_t wall[sizeof(time_ms)];
+    bytes_store_be64(wall, (uint64_t)node_wall(f->broker->node));
+    kp_tag_add(&r->unknown_tags, KP_TAG_WALL_CLOCK, slice_of(wall, sizeof wall), &f->arena);
+    f->clock_due = now + CLOCK_EVERY_US;
+}
+
 void fetcher__send_fetch(struct fetcher *f)
 {
     int16_t version = peer_line_version(&f->line, KP_API_FETCH, VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
@@ -122,6 +137,7 @@ void fetcher__send_fetch(struct fetcher *f)
     struct fetch_builder b = {.with_high_watermark =
                                   version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
     fill_header(f, &b.request, version);
+    add_clock(f, &b.request);
     if (f->session_epoch == 0)
         mark_all_changed(f);
     add_changes(f, &b);

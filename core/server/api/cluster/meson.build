@@ -24,6 +24,7 @@ server_sources += files(
   'api_elect_leaders.c',
   'api_envelope.c',
   'api_list_partition_reassignments.c',
+  'api_manage_set_aside.c',
   'api_metadata.c',
   'api_remove_raft_voter.c',
   'api_retry_log_dirs.c',

@@ -14,7 +14,9 @@
 // a cold reader never stalls the loop. The job runs exactly while READING (or ENDED after it).
 #include "core/base/assert.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
+#include "core/server/partition/replica_retention.h"
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
 #include "core/server/partition/broker.h"
@@ -267,6 +269,10 @@ static void handle(struct request *rq)
     if (op->replica >= 0 && !authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         op->denied = true;
         op->replica = -1; // it must not get a follower's privileged session either
+    }
+    struct slice clock = kp_tag_get(&in->unknown_tags, KP_TAG_WALL_CLOCK);
+    if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
+        replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
     }
     rq->times.follower = op->replica >= 0;
     op->committed = in->isolation_level == 1 && op->replica < 0;

@@ -3,3 +3,5 @@ test('replica_partition_state', executable('test_partition_state', 'test_partiti
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
 test('replica_follower', executable('test_follower_decisions', 'test_follower.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+test('replica_retention_clock', executable('test_retention_clock', 'test_retention_clock.c',
+    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')

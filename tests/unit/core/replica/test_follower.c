@@ -119,6 +119,29 @@ static void out_of_range_asks_for_the_end_and_then_the_start(void **state)
     assert_int_equal(follower_on_offset(&at, FOLLOWER_ASK_START, KE_NONE, 11, NULL).step, FOLLOWER_RESTART);
 }
 
+static void a_log_start_above_the_leaders_needs_expired_records_in_between(void **state)
+{
+    struct follower_position from = {
+        .log_start = 7, .log_end = 9, .start_unchecked = true, .retention_ms = -1};
+    assert_int_equal(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 7, NULL).step,
+                     FOLLOWER_ACCEPT_START);
+    assert_int_equal(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NOT_LEADER_OR_FOLLOWER, -1, NULL).step,
+                     FOLLOWER_RETRY);
+    assert_int_equal(
+        follower_on_offset(&from, FOLLOWER_ASK_START, KE_TOPIC_AUTHORIZATION_FAILED, -1, NULL).step,
+        FOLLOWER_ACCEPT_START);
+    assert_non_null(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 3, NULL).start_over);
+    from.retention_ms = 1000;
+    struct follower_action a = follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 3, NULL);
+    assert_int_equal(a.step, FOLLOWER_ASK_UNEXPIRED);
+    from.leader_start = a.offset;
+    assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, -1, NULL).step, FOLLOWER_ACCEPT_START);
+    assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, 7, NULL).step, FOLLOWER_ACCEPT_START);
+    a = follower_on_offset(&from, a.step, KE_NONE, 6, NULL);
+    assert_non_null(a.start_over);
+    assert_int_equal(a.offset, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +153,7 @@ int main(void)
         cmocka_unit_test(an_empty_log_restarts_at_a_batch_that_spans_its_start),
         cmocka_unit_test(a_diverging_epoch_cuts_at_the_lower_end),
         cmocka_unit_test(out_of_range_asks_for_the_end_and_then_the_start),
+        cmocka_unit_test(a_log_start_above_the_leaders_needs_expired_records_in_between),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Limits the wall clock by what the clocks of other nodes have reached.
+#include "core/replica/retention_clock.h"
+
+#define WALL_MS_MAX (INT64_MAX / 2) // cannot overflow when it is carried forward
+
+static time_ms carried_forward(struct clock_reading r, int64_t steady_ms)
+{
+    return r.wall + (steady_ms - r.steady_ms);
+}
+
+void retention_clock_init(struct retention_clock *c, struct clock_reading own)
+{
+    *c = (struct retention_clock){.last = own, .jumped_at_ms = own.steady_ms};
+}
+
+static unsigned slot_for(struct retention_clock *c, node_id id)
+{
+    unsigned oldest = 0;
+    for (unsigned i = 0; i < c->count; i++) {
+        if (c->witnesses[i].id == id)
+            return i;
+        if (c->witnesses[i].reading.steady_ms < c->witnesses[oldest].reading.steady_ms)
+            oldest = i;
+    }
+    return c->count < RETENTION_WITNESSES_MAX ? c->count++ : oldest;
+}
+
+void retention_clock_witness(struct retention_clock *c, node_id id, struct clock_reading theirs)
+{
+    if (theirs.wall <= 0 || theirs.wall > WALL_MS_MAX)
+        return;
+    unsigned slot = slot_for(c, id);
+    c->witnesses[slot].id = id;
+    c->witnesses[slot].reading = theirs;
+}
+
+static time_ms latest_witness(const struct retention_clock *c, int64_t steady_ms)
+{
+    time_ms latest = RETENTION_TIME_NONE;
+    for (unsigned i = 0; i < c->count; i++) {
+        struct clock_reading r = c->witnesses[i].reading;
+        if (steady_ms - r.steady_ms <= RETENTION_WITNESS_AGE_MS_MAX && carried_forward(r, steady_ms) > latest)
+            latest = carried_forward(r, steady_ms);
+    }
+    return latest;
+}
+
+time_ms retention_clock_now(struct retention_clock *c, struct clock_reading own, int64_t wait_ms)
+{
+    if (own.wall - carried_forward(c->last, own.steady_ms) > RETENTION_CLOCK_TOLERANCE_MS)
+        c->jumped_at_ms = own.steady_ms;
+    c->last = own;
+    time_ms witness = latest_witness(c, own.steady_ms);
+    if (witness != RETENTION_TIME_NONE)
+        return own.wall - witness > RETENTION_CLOCK_TOLERANCE_MS ? witness : own.wall;
+    return own.steady_ms - c->jumped_at_ms >= wait_ms ? own.wall : RETENTION_TIME_NONE;
+}

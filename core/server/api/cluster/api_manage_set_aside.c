@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// ManageSetAside (Kraft's own): lists or removes cutoff files and stray directories.
+//
+// A name in the request never becomes a path. It only selects among the items that the broker has listed.
+#include "core/base/mem.h"
+#include "core/protocol/gen/manage_set_aside_request.h"
+#include "core/protocol/gen/manage_set_aside_response.h"
+#include "core/security/audit.h"
+#include "core/security/authorize.h"
+#include "core/server/api/api.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/replica_aside.h"
+#include "core/server/partition/replica_manager.h"
+#include "storage/log/log_aside.h"
+
+#define ITEMS_MAX 5000 // of one directory in a response, and of the names in a request
+
+typedef struct kp_manage_set_aside_response_set_aside_dir dir_answer;
+typedef struct kp_manage_set_aside_response_set_aside_item item_answer;
+
+struct aside_op {
+    struct node_job job;                          // lists and removes
+    struct request *rq;                           // its arena is the job's while that runs
+    struct broker *broker;                        // whose
+    const struct kp_manage_set_aside_request *in; // the request
+    int only_dir;                                 // index in log.dirs; -1 all
+    enum aside_reason only_reason;                // ASIDE_REASONS: all
+    struct kp_manage_set_aside_response out;      // filled by the job
+};
+
+static struct slice copy_text(struct aside_op *op, const char *text)
+{
+    return arena_dup_slice(&op->rq->arena, slice_str(text));
+}
+
+static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item *item, dir_answer *d)
+{
+    struct errmsg why;
+    bool removes = op->in->remove && !op->in->validate_only;
+    bool failed = removes && log_aside_remove(dir, item, &why) != 0;
+    item_answer *a = &d->items[d->items_count++];
+    *a = (item_answer){.name = copy_text(op, item->name),
+                       .reason = slice_str(aside_reason_name(item->reason)),
+                       .bytes = (int64_t)item->bytes,
+                       .offset = item->offset,
+                       .time_ms = item->time,
+                       .problem = failed ? copy_text(op, why.text) : SLICE_NULL};
+    if (item->removed)
+        audit_change(op->broker->log, op->rq->ctx, "set-aside data removed",
+                     "dir=%s name=%s reason=%s bytes=%lld", AUDIT_TEXT(d->path), AUDIT_TEXT(a->name),
+                     aside_reason_name(item->reason), (long long)a->bytes);
+}
+
+static void add_items(struct aside_op *op, struct log_dir *dir, const struct aside_list *list, dir_answer *d)
+{
+    bool *named = mem_calloc(list->count, sizeof *named);
+    for (int32_t i = 0; i < op->in->names_count; i++) {
+        const struct aside_item *item = aside_list_find(list, op->in->names[i]);
+        if (item != NULL)
+            named[item - list->items] = true;
+    }
+    d->items =
+        arena_alloc(&op->rq->arena, (list->count < ITEMS_MAX ? list->count : ITEMS_MAX) * sizeof *d->items);
+    for (size_t i = 0; i < list->count; i++) {
+        struct aside_item *item = &list->items[i];
+        if ((op->in->names_count > 0 && !named[i]) ||
+            (op->only_reason != ASIDE_REASONS && item->reason != op->only_reason))
+            continue;
+        d->bytes += (int64_t)item->bytes;
+        if (d->items_count < ITEMS_MAX)
+            add_item(op, dir, item, d);
+        else
+            d->omitted++;
+    }
+    mem_free(named);
+}
+
+static void add_dir(struct aside_op *op, unsigned index)
+{
+    struct replica_manager *m = op->broker->replicas;
+    struct log_dir *dir = replica_manager_dir(m, index);
+    struct aside_list list;
+    struct errmsg why;
+    dir_answer *d = &op->out.dirs[op->out.dirs_count++];
+    *d = (dir_answer){.path = slice_str(replica_manager_dir_path(m, index)),
+                      .limit_bytes = (int64_t)replica_aside_limit(m, index)};
+    if (log_aside_list(dir, &list, &why) != 0)
+        d->problem = copy_text(op, why.text);
+    else if (list.count > 0)
+        add_items(op, dir, &list, d);
+    aside_list_fini(&list);
+}
+
+static void work(struct node_job *j)
+{
+    struct aside_op *op = LIST_ENTRY(j, struct aside_op, job);
+    struct replica_manager *m = op->broker->replicas;
+    op->out.dirs = arena_alloc(&op->rq->arena, replica_manager_dirs(m) * sizeof *op->out.dirs);
+    for (unsigned i = 0; i < replica_manager_dirs(m); i++)
+        if (replica_manager_dir_is_online(m, i) && (op->only_dir < 0 || op->only_dir == (int)i))
+            add_dir(op, i);
+    if (op->in->remove)
+        replica_aside_changed(m);
+}
+
+static void done(struct node_job *j)
+{
+    struct aside_op *op = LIST_ENTRY(j, struct aside_op, job);
+    if (request_gone(op->rq))
+        request_abandon(op->rq);
+    else
+        REQUEST_REPLY(op->rq, manage_set_aside_response, &op->out);
+}
+
+static bool refuse(struct aside_op *op, int16_t error, const char *message)
+{
+    op->out.error_code = error;
+    op->out.error_message = slice_str(message);
+    return false;
+}
+
+static bool accept_request(struct aside_op *op)
+{
+    const struct kp_manage_set_aside_request *in = op->in;
+    const struct replica_manager *m = op->broker->replicas;
+    if (in->remove && !authorize(op->rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return refuse(op, KE_CLUSTER_AUTHORIZATION_FAILED, "removing needs ALTER on the cluster");
+    if (in->names_count > ITEMS_MAX)
+        return refuse(op, KE_INVALID_REQUEST, "too many names");
+    while (op->only_reason < ASIDE_REASONS &&
+           !slice_equal_str(in->reason, aside_reason_name(op->only_reason)))
+        op->only_reason++;
+    if (!slice_is_null(in->reason) && op->only_reason == ASIDE_REASONS)
+        return refuse(op, KE_INVALID_REQUEST,
+                      "the reason is replaced, unconfirmed, committed, recovery or stray");
+    if (slice_is_null(in->directory))
+        return true;
+    op->only_dir = replica_manager_dir_named(m, in->directory);
+    if (op->only_dir < 0)
+        return refuse(op, KE_LOG_DIR_NOT_FOUND, "the directory is not in this broker's log.dirs");
+    return replica_manager_dir_is_online(m, (unsigned)op->only_dir) ||
+           refuse(op, KE_KAFKA_STORAGE_ERROR, "the directory is offline");
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_manage_set_aside_request *in = REQUEST_DECODE(rq, manage_set_aside_request);
+    if (!in)
+        return;
+    struct aside_op *op = arena_alloc(&rq->arena, sizeof *op);
+    *op = (struct aside_op){.job = {.work = work, .done = done, .loop = rq->loop->loop},
+                            .rq = rq,
+                            .broker = request_broker(rq),
+                            .in = in,
+                            .only_dir = -1};
+    if (!accept_request(op)) {
+        REQUEST_REPLY(rq, manage_set_aside_response, &op->out);
+        return;
+    }
+    (void)request_keep_context(rq); // for the audit lines
+    node_pool_run(op->broker->pool_long, &op->job);
+}
+
+const struct request_api api_manage_set_aside = {.key = KP_API_MANAGE_SET_ASIDE, .on_broker = handle};

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Only a leader applies retention.ms and retention.bytes. A follower deletes what its leader's log start has
+// passed, so that neither its clock nor its segment boundaries decide what the partition keeps.
+#include "core/server/partition/replica_retention.h"
+
+#include "core/base/mem.h"
+#include "core/config/resolve.h"
+#include "core/server/partition/replica_internal.h"
+#include "storage/log/log_retain.h"
+
+struct replica_retention {
+    struct mutex lock;            // guards what follows; no other lock is taken under it
+    struct retention_clock clock; // the witnesses
+    bool held_back;               // by a witness, when that was last logged
+    int64_t wait_ms;              // kraft.log.retention.clock.wait.ms; constant
+};
+
+static struct clock_reading reading_of(const struct replica_manager *m, time_ms wall)
+{
+    return (struct clock_reading){wall, (int64_t)(node_clock(m->broker->node) / 1000)};
+}
+
+struct replica_retention *replica_retention_create(struct replica_manager *m)
+{
+    struct replica_retention *r = mem_zalloc(sizeof *r);
+    mutex_init(&r->lock);
+    retention_clock_init(&r->clock, reading_of(m, node_wall(m->broker->node)));
+    r->wait_ms = config_resolve_long(&(struct config_chain){.file = m->broker->settings.config},
+                                     CONFIG_KIND_BROKER, "kraft.log.retention.clock.wait.ms");
+    return r;
+}
+
+void replica_retention_destroy(struct replica_retention *r)
+{
+    mutex_fini(&r->lock);
+    mem_free(r);
+}
+
+void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wall)
+{
+    if (id == m->broker->settings.id)
+        return;
+    mutex_lock(&m->retention->lock);
+    retention_clock_witness(&m->retention->clock, id, reading_of(m, wall));
+    mutex_unlock(&m->retention->lock);
+}
+
+int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
+{
+    mutex_lock(&m->retention->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->broker->node));
+    time_ms agreed = retention_clock_now(&m->retention->clock, own, 0);
+    mutex_unlock(&m->retention->lock);
+    return own.wall - agreed;
+}
+
+// A topic that keeps records for less than the wait would fill the disk meanwhile, and has less to lose.
+static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
+{
+    struct replica_retention *r = m->retention;
+    mutex_lock(&r->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->broker->node));
+    time_ms agreed =
+        retention_clock_now(&r->clock, own, retention_ms < r->wait_ms ? retention_ms : r->wait_ms);
+    bool held_back = agreed != RETENTION_TIME_NONE && agreed < own.wall;
+    bool is_news = held_back && !r->held_back;
+    r->held_back = held_back;
+    mutex_unlock(&r->lock);
+    if (is_news)
+        log_warn(m->broker->log, "log", "this node's clock is ahead of all others, retention goes by theirs",
+                 "ahead_ms=%lld", (long long)(own.wall - agreed));
+    return agreed;
+}
+
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out)
+{
+    time_ms now = node_wall(m->broker->node);
+    struct plog_retention rules = {.now = now,
+                                   .expiry_time = now,
+                                   .high_watermark = p->state.high_watermark,
+                                   .only_below_start = p->state.role != REPLICA_LEADER || p->resigned};
+    if (!rules.only_below_start && p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
+        rules.expiry_time = agreed_time(m, p->rules->log->retention_ms);
+    return plog_retain_by(p->log, &rules, out, NULL);
+}

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which retention rules a replica applies, and by what time (core/replica/retention_clock.h). Any thread.
+#ifndef KRAFT_SERVER_REPLICA_RETENTION_H
+#define KRAFT_SERVER_REPLICA_RETENTION_H
+
+#include "core/replica/retention_clock.h"
+
+struct partition;
+struct plog_doomed;
+struct replica_manager;
+
+struct replica_retention *replica_retention_create(struct replica_manager *m);
+void replica_retention_destroy(struct replica_retention *r);
+
+// Another node's wall clock has just shown `wall`.
+void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wall);
+// How far this node's clock is ahead of the latest clock of any other node; 0 if they agree or none is known.
+int64_t replica_retention_clock_lead_ms(struct replica_manager *m);
+
+// One step of retention, with the errors of plog_retain. With both of the partition's locks held.
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out);
+
+#endif
