@@ -21,6 +21,7 @@ struct classic_member {
     struct shard_call *join, *sync;          // held requests, or NULL
     struct kp_join_group_response *join_out; // answer of `join`
     struct kp_sync_group_response *sync_out; // answer of `sync`
+    int64_t subscription_bytes;              // the least that it adds to the group's record
     bool is_new;                             // has not completed a join yet
     bool synced;                             // has sent SyncGroup in this generation
 };
@@ -34,6 +35,7 @@ struct classic_group {
     struct slice protocol;         // owned; of this generation; null while empty
     enum classic_state state;
     int32_t generation;
+    int64_t subscription_bytes; // of all members
     int32_t joined_count;       // members with a held join
     struct shard_timer phase;   // ends the join phase, then the sync phase
     int32_t delay_left_ms;      // by how much the initial delay may still be extended
@@ -59,6 +61,7 @@ struct classic_member *classic_new_member(struct classic_group *c); // the calle
 void classic_remove_member(struct classic_member *m, const char *reason);
 void classic_add_pending(struct classic_group *c, struct slice id, int32_t timeout_ms);
 bool classic_remove_pending(struct classic_group *c, struct slice id); // false: it was not pending
+void classic_set_protocol_type(struct classic_group *c, struct slice type);
 void classic_set_state(struct classic_group *c, enum classic_state state);
 void classic_write(struct classic_group *c);
 void classic_replay(struct group *g, const struct kp_group_metadata_value *value);

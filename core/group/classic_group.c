@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/group/classic.h"
 #include "core/group/embedded.h"
+#include "core/group/footprint.h"
 
 #define RECORD_VERSION 3 // the one Kafka writes
 
@@ -23,8 +24,21 @@ struct classic_group *classic_create(struct group *g)
     return c;
 }
 
+void classic_set_protocol_type(struct classic_group *c, struct slice type)
+{
+    group_charge(c->group, (int64_t)type.len - (int64_t)c->protocol_type.len);
+    text_set(&c->protocol_type, type);
+}
+
+static int64_t pending_bytes(const struct pending_member *p)
+{
+    return (int64_t)(sizeof *p + p->id.len) + FOOTPRINT_ENTRY_BYTES;
+}
+
 static void free_member(struct classic_member *m)
 {
+    m->group->subscription_bytes -= m->subscription_bytes;
+    group_charge(m->group->group, -m->base.bytes);
     roster_remove(&m->group->roster, &m->base, m->group->group->shard);
     text_free(&m->assignment);
     mem_free(m);
@@ -32,6 +46,7 @@ static void free_member(struct classic_member *m)
 
 static void free_pending(struct pending_member *p)
 {
+    group_charge(p->group->group, -pending_bytes(p));
     shard_timer_stop(p->group->group->shard, &p->expiry);
     text_free(&p->id);
     mem_free(p);
@@ -51,7 +66,7 @@ void classic_free(struct classic_group *c)
     hmap_fini(&c->pending);
     roster_fini(&c->roster);
     shard_timer_stop(c->group->shard, &c->phase);
-    text_free(&c->protocol_type);
+    classic_set_protocol_type(c, SLICE_NULL);
     text_free(&c->protocol);
     c->group->classic = NULL;
     mem_free(c);
@@ -99,6 +114,7 @@ void classic_add_pending(struct classic_group *c, struct slice id, int32_t timeo
     struct pending_member *p = mem_zalloc(sizeof *p);
     p->group = c;
     text_set(&p->id, id);
+    group_charge(c->group, pending_bytes(p));
     hmap_put(&c->pending, p->id, p);
     shard_timer_start(c->group->shard, &p->expiry, timeout_ms, pending_expired);
 }
@@ -128,7 +144,8 @@ void classic_write(struct classic_group *c)
     };
     LIST_FOR_EACH(it, &c->roster.members)
     {
-        const struct classic_member *m = classic_member_at(it);
+        struct classic_member *m = classic_member_at(it);
+        classic_member_account(m);
         value.members[value.members_count++] = (struct kp_group_metadata_value_member_metadata){
             .member_id = m->base.id,
             .group_instance_id = m->base.instance_id,
@@ -152,7 +169,7 @@ void classic_replay(struct group *g, const struct kp_group_metadata_value *value
     c->state = value->members_count > 0 ? CLASSIC_STABLE : CLASSIC_EMPTY;
     c->generation = value->generation;
     g->changed_at = value->current_state_timestamp;
-    text_set(&c->protocol_type, value->protocol_type);
+    classic_set_protocol_type(c, value->protocol_type);
     text_set(&c->protocol, value->protocol);
     for (int32_t i = 0; i < value->members_count; i++) {
         const struct kp_group_metadata_value_member_metadata *stored = &value->members[i];
@@ -181,6 +198,7 @@ void classic_activate(struct classic_group *c)
 {
     LIST_FOR_EACH(it, &c->roster.members)
     {
+        classic_member_account(classic_member_at(it));
         classic_renew_session(classic_member_at(it));
     }
     if (roster_count(&c->roster) > group_settings_of(c->group)->classic_size_max)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // JoinGroup in a classic group: new members, known members, and static members that restart.
-#include "core/group/classic.h"
+#include "core/group/footprint.h"
 
 #define ID_PREFIX_BYTES_MAX 1024 // keeps a member id within the protocol's string length
 #define SKIP_ASSIGNMENT_FROM 9   // JoinGroup version (KIP-814)
@@ -42,6 +42,7 @@ static int16_t await_rebalance(const struct join *j, struct classic_member *m, c
     struct classic_group *c = j->group;
     classic_answer_join(m, KE_REBALANCE_IN_PROGRESS); // an earlier attempt that the client gave up on
     member_set_join(&m->base, j->in);
+    classic_member_account(m);
     shard_hold(c->group->shard, j->call);
     m->join = j->call;
     m->join_out = j->out;
@@ -62,7 +63,7 @@ static int16_t add_member(const struct join *j)
     member_set_client(&m->base, c->group->shard, j->call);
     m->is_new = true;
     classic_renew_session(m);
-    text_set(&c->protocol_type, j->in->protocol_type);
+    classic_set_protocol_type(c, j->in->protocol_type);
     c->joined_while_delaying = true;
     return await_rebalance(j, m, "joined");
 }

@@ -2,8 +2,7 @@
 // JoinGroup, SyncGroup, Heartbeat and LeaveGroup. Those for a consumer group go on to consumer_classic.c.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
-
-#define GROUP_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 2) // of all subscriptions and assignments of a group
+#include "core/group/footprint.h"
 
 int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_join_group_request *in,
                    struct kp_join_group_response *out)
@@ -13,6 +12,9 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
     if (in->session_timeout_ms < settings->session_timeout_ms_min ||
         in->session_timeout_ms > settings->session_timeout_ms_max)
         return KE_INVALID_SESSION_TIMEOUT;
+    int16_t error = footprint_check_join(s, call, in);
+    if (error != KE_NONE)
+        return error;
     struct group *g = group_find(s, in->group_id);
     if (g && g->consumer && !group_is_empty(g)) {
         out->member_id = SLICE_LIT("");
@@ -53,7 +55,7 @@ static bool fits_in_record(struct classic_group *c)
         const struct classic_member *m = classic_member_at(it);
         bytes += m->assignment.len + member_metadata(&m->base, c->protocol).len;
     }
-    return bytes <= GROUP_BYTES_MAX;
+    return bytes <= CLASSIC_GROUP_BYTES_MAX;
 }
 
 static void refuse_assignment(struct classic_group *c)
@@ -61,7 +63,7 @@ static void refuse_assignment(struct classic_group *c)
     log_error(c->group->shard->log, "group",
               "the subscriptions and assignments are too large to store; split the group or use the consumer "
               "protocol",
-              "group=" SLICE_FMT " limit_bytes=%u", SLICE_ARG(c->group->id), GROUP_BYTES_MAX);
+              "group=" SLICE_FMT " limit_bytes=%u", SLICE_ARG(c->group->id), CLASSIC_GROUP_BYTES_MAX);
     LIST_FOR_EACH(it, &c->roster.members)
     {
         classic_answer_sync(classic_member_at(it), KE_UNKNOWN_SERVER_ERROR);
@@ -111,6 +113,9 @@ int16_t group_sync(struct shard *s, struct shard_call *call, const struct kp_syn
         return KE_INCONSISTENT_GROUP_PROTOCOL;
     if (c->state == CLASSIC_PREPARING)
         return KE_REBALANCE_IN_PROGRESS;
+    error = footprint_check_sync(g, call, in);
+    if (error != KE_NONE)
+        return error;
     classic_answer_sync(m, KE_REBALANCE_IN_PROGRESS); // an earlier attempt that the client gave up on
     shard_hold(s, call);
     m->sync = call;

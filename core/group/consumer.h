@@ -51,6 +51,7 @@ struct resolved_regex {
     struct name_set topics; // that matched
     log_offset version;     // offset of the image they were taken from
     time_ms resolved_at;    // wall clock
+    int64_t bytes;          // charged to the group
     bool too_complex;       // the matcher gave up; not stored
 };
 
@@ -61,10 +62,13 @@ struct consumer_group {
     struct hmap regexes;         // text -> struct resolved_regex
     struct regex_job *resolving; // the running resolution, or NULL
     int32_t epoch, target_epoch;
-    time_ms target_time;       // when the assignor last ran; 0 unknown
-    int64_t topics_hash;       // of the subscribed topics' ids and partition counts at `epoch`
-    log_offset topics_version; // the shard's topics_version when that was last checked
-    bool target_is_stale;      // taken over in mid-rebalance: the same step must bump the epoch
+    time_ms target_time;        // when the assignor last ran; 0 unknown
+    int64_t topics_hash;        // of the subscribed topics' ids and partition counts at `epoch`
+    log_offset topics_version;  // the shard's topics_version when that was last checked
+    struct hmap subscribers;    // topic id -> int32_t: the members and expressions that name it
+    uint64_t topics_sum;        // hash of these topics
+    log_offset counted_version; // the shard's topics_version at which they were counted; -1: not counted
+    bool target_is_stale;       // taken over in mid-rebalance: the same step must bump the epoch
 };
 
 // What a request changed about its member.
@@ -106,9 +110,15 @@ void consumer_renew_session(struct consumer_member *m);
 void consumer_start_rebalance_timer(struct consumer_member *m);
 bool consumer_is_stable(struct consumer_group *c);
 
+// consumer_topics.c
+// Replaces the topics of a member or an expression. Returns whether they changed.
+bool consumer_set_topics(struct consumer_group *c, struct name_set *set, const struct slice *names,
+                         int32_t count);
+int64_t consumer_hash_topics(struct consumer_group *c);
+void consumer_forget_topics(struct consumer_group *c);
+
 // consumer_target.c: the group epoch and the target assignment.
 void consumer_subscribed_topics(struct consumer_group *c, struct hmap *names);
-int64_t consumer_hash_topics(struct consumer_group *c);
 void consumer_update_epoch(struct consumer_group *c, bool changed); // bumps it if `changed`, or if topics did
 const struct assignor *consumer_assignor(struct consumer_group *c);
 void consumer_update_target(struct consumer_group *c);

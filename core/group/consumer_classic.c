@@ -39,7 +39,7 @@ static struct member_change update_member(struct consumer_member *m, const struc
     if (subscription->rack_id.len > 0)
         change.details |= text_set(&m->rack, subscription->rack_id);
     change.subscription = change.epoch =
-        name_set_assign(&m->topics, subscription->topics, subscription->topics_count);
+        consumer_set_topics(m->group, &m->topics, subscription->topics, subscription->topics_count);
     consumer_update_regex(m, call, SLICE_LIT(""), &change);
     return change;
 }

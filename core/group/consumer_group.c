@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 // The members of a consumer group: adding, replacing, removing and timing them out.
 #include "core/base/mem.h"
-#include "core/group/consumer.h"
+#include "core/group/footprint.h"
 
 #define FIRST_EPOCH 1 // of a new group and its empty target; 0 means "joining" to a member
 
 struct consumer_group *consumer_create(struct group *g)
 {
     struct consumer_group *c = mem_alloc(sizeof *c);
-    *c = (struct consumer_group){
-        .group = g, .epoch = FIRST_EPOCH, .target_epoch = FIRST_EPOCH, .topics_version = -1};
+    *c = (struct consumer_group){.group = g,
+                                 .epoch = FIRST_EPOCH,
+                                 .target_epoch = FIRST_EPOCH,
+                                 .topics_version = -1,
+                                 .counted_version = -1};
     roster_init(&c->roster);
     hmap_init_for_peers(&c->owners, HMAP_U64);
     hmap_init_for_peers(&c->regexes, HMAP_SLICE);
+    hmap_init(&c->subscribers, HMAP_UUID);
     g->consumer = c;
     return c;
 }
@@ -21,6 +25,7 @@ void consumer_free(struct consumer_group *c)
 {
     if (!c)
         return;
+    consumer_forget_topics(c);
     LIST_FOR_EACH_SAFE(it, &c->roster.members)
     {
         consumer_free_member(consumer_member_at(it));
@@ -37,9 +42,13 @@ void consumer_free(struct consumer_group *c)
 
 void consumer_activate(struct consumer_group *c)
 {
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->regexes, &at));)
+        consumer_regex_account(c, slot->value);
     LIST_FOR_EACH(it, &c->roster.members)
     {
         struct consumer_member *m = consumer_member_at(it);
+        consumer_member_account(m);
         consumer_claim_partitions(m);
         consumer_renew_session(m);
         if (m->current.state == MEMBER_UNREVOKED && m->current.epoch != EPOCH_STATIC_LEAVE)
@@ -83,7 +92,8 @@ void consumer_free_member(struct consumer_member *m)
     text_free(&m->rack);
     text_free(&m->assignor);
     text_free(&m->regex);
-    name_set_free(&m->topics);
+    consumer_set_topics(m->group, &m->topics, NULL, 0);
+    group_charge(m->group->group, -m->base.bytes);
     partition_set_free(&m->current.assigned);
     partition_set_free(&m->current.revoking);
     partition_set_free(&m->target);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // ConsumerGroupHeartbeat: joining, leaving and staying in a group under the consumer protocol.
 #include "core/config/check.h"
-#include "core/group/consumer.h"
+#include "core/group/footprint.h"
 #include "core/group/pattern.h"
 #include "core/security/authorize.h"
 
@@ -216,7 +216,7 @@ static struct member_change update_member(struct consumer_member *m, const struc
         change.epoch = consumer_assignor(c) != before;
     }
     if (in->subscribed_topic_names_count >= 0 &&
-        name_set_assign(&m->topics, in->subscribed_topic_names, in->subscribed_topic_names_count))
+        consumer_set_topics(c, &m->topics, in->subscribed_topic_names, in->subscribed_topic_names_count))
         change.subscription = change.epoch = true;
     consumer_update_regex(m, call, in->subscribed_topic_regex, &change);
     return change;
@@ -263,6 +263,8 @@ int16_t group_consumer_heartbeat(struct shard *s, struct shard_call *call, const
     int16_t error = check_assignor(s, call, in->server_assignor);
     if (error == KE_NONE)
         error = check_regex(c, call, in);
+    if (error == KE_NONE)
+        error = footprint_check_heartbeat(s, call, in);
     if (error == KE_NONE)
         error = (int16_t)(in->member_epoch == EPOCH_JOIN ? join(s, call, in, &m) : identify(c, call, in, &m));
     if (error != KE_NONE)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes and replays the records of a consumer group. Each writer is followed by its reader.
-#include "core/group/consumer.h"
+#include "core/group/footprint.h"
 
 typedef struct kp_consumer_group_member_metadata_value member_value;
 typedef struct kp_consumer_group_member_metadata_value_classic_member_metadata classic_details;
@@ -100,6 +100,7 @@ void consumer_write_member(struct consumer_member *m)
         .classic_member_metadata = consumer_is_classic(m) ? &classic : NULL,
     };
     put(m->group, RECORD_MEMBER, m->base.id, &value);
+    consumer_member_account(m);
 }
 
 static void replay_member(struct consumer_member *m, const member_value *value)
@@ -142,6 +143,7 @@ void consumer_write_target(struct consumer_member *m)
     }
     m->has_target = true;
     put(m->group, RECORD_TARGET, m->base.id, &value);
+    consumer_member_account(m);
 }
 
 static void replay_target(struct consumer_member *m, const target_value *value)
@@ -193,6 +195,7 @@ void consumer_write_assignment(struct consumer_member *m)
     value.partitions_pending_revocation =
         store_set(&a->revoking, scratch_of(m), &value.partitions_pending_revocation_count);
     put(m->group, RECORD_ASSIGNMENT, m->base.id, &value);
+    consumer_member_account(m);
 }
 
 static void replay_assignment(struct consumer_member *m, const assignment_value *value)

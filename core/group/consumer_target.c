@@ -3,12 +3,13 @@
 #include <stdlib.h>
 
 #include "core/base/hash.h"
-#include "core/group/consumer.h"
+#include "core/group/footprint.h"
+
+#define PARTITIONS_PER_MEMBER_FREE 8 // are assigned even if the memory budget is used up
 
 static bool same_subscription(const struct consumer_member *a, const struct consumer_member *b)
 {
-    return a->topics.hash == b->topics.hash && a->topics.count == b->topics.count &&
-           slice_equal(a->regex, b->regex);
+    return name_set_equal(&a->topics, &b->topics) && slice_equal(a->regex, b->regex);
 }
 
 static void add_names(struct hmap *names, const struct name_set *set)
@@ -58,7 +59,8 @@ static void list_topics(struct consumer_group *c, struct assignor_group *out)
     qsort(out->topics, (size_t)out->topics_count, sizeof *out->topics, compare_topics);
 }
 
-int64_t consumer_hash_topics(struct consumer_group *c)
+// The hash that release 0.1 stored.
+static int64_t hash_in_order(struct consumer_group *c)
 {
     struct assignor_group spec = {0};
     list_topics(c, &spec);
@@ -72,6 +74,8 @@ int64_t consumer_hash_topics(struct consumer_group *c)
 void consumer_update_epoch(struct consumer_group *c, bool changed)
 {
     int64_t hash = consumer_hash_topics(c);
+    if (c->topics_version < 0 && !changed && hash != c->topics_hash && hash_in_order(c) == c->topics_hash)
+        c->topics_hash = hash;
     c->topics_version = group_shard_of(c->group->shard)->topics_version;
     if (!changed && !c->target_is_stale && hash == c->topics_hash)
         return;
@@ -200,6 +204,21 @@ static void install_targets(struct consumer_group *c, const struct assignor_grou
     }
 }
 
+// One short subscription can stand for very many partitions.
+static int64_t target_growth(struct consumer_group *c, const struct assignor_group *spec)
+{
+    int64_t partitions = 0;
+    for (int32_t i = 0; i < spec->topics_count; i++)
+        partitions += spec->topics[i].partitions_count;
+    if (partitions <= (int64_t)spec->members_count * PARTITIONS_PER_MEMBER_FREE)
+        return 0;
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        partitions -= consumer_member_at(it)->target.count;
+    }
+    return partitions * FOOTPRINT_PARTITION_BYTES;
+}
+
 void consumer_update_target(struct consumer_group *c)
 {
     struct shard *s = c->group->shard;
@@ -210,6 +229,10 @@ void consumer_update_target(struct consumer_group *c)
         return; // changes within the interval share one run of the assignor
     const struct assignor *assignor = consumer_assignor(c);
     struct assignor_group spec = describe_group(c);
+    if (!group_may_grow(s, c->group, c->group->id, target_growth(c, &spec))) {
+        c->target_time = s->wall; // the members keep what they have until the next attempt
+        return;
+    }
     assignor->assign(&spec, &s->scratch);
     install_targets(c, &spec);
     c->target_epoch = c->epoch;

@@ -123,7 +123,7 @@ void migration_downgrade(struct consumer_group *c, bool rebalance)
         text_set(&m->assignment,
                  embedded_write_assignment(g->shard, &from->base, &from->target, &g->shard->scratch));
     }
-    text_set(&to->protocol_type, CONSUMER_PROTOCOL_TYPE);
+    classic_set_protocol_type(to, CONSUMER_PROTOCOL_TYPE);
     text_set(&to->protocol, roster_elect_protocol(&to->roster));
     consumer_write_tombstones(c);
     consumer_free(c);

@@ -29,13 +29,24 @@ static int compare_names(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
+size_t name_set_bytes(const struct slice *names, int32_t count)
+{
+    size_t size = (size_t)count * sizeof *names;
+    for (int32_t i = 0; i < count; i++)
+        size += names[i].len;
+    return size;
+}
+
+bool name_set_equal(const struct name_set *a, const struct name_set *b)
+{
+    return a->count == b->count && a->hash == b->hash;
+}
+
 static struct name_set make_set(const struct slice *names, int32_t count)
 {
     size_t table = (size_t)count * sizeof *names;
-    size_t size = table;
-    for (int32_t i = 0; i < count; i++)
-        size += names[i].len;
-    struct name_set set = {.names = mem_alloc(size)};
+    size_t size = name_set_bytes(names, count);
+    struct name_set set = {.names = mem_alloc(size), .bytes = size};
     memcpy(set.names, names, table);
     qsort(set.names, (size_t)count, sizeof *names, compare_names);
     uint8_t *bytes = (uint8_t *)set.names + table;
@@ -53,7 +64,7 @@ static struct name_set make_set(const struct slice *names, int32_t count)
 bool name_set_assign(struct name_set *set, const struct slice *names, int32_t count)
 {
     struct name_set next = count > 0 ? make_set(names, count) : (struct name_set){0};
-    bool changed = next.count != set->count || next.hash != set->hash;
+    bool changed = !name_set_equal(&next, set);
     name_set_free(set);
     *set = next;
     return changed;

@@ -3,6 +3,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
+#include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/security/authorize.h"
 
@@ -11,6 +12,7 @@
 #define TOPIC_IDS_FROM 10        // version of OffsetCommit and OffsetFetch
 #define RECORD_OVERHEAD_BYTES 80 // upper bound for an offset record without its strings
 #define COMMIT_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 4) // of the records of one commit
+#define OPEN_TRANSACTIONS_FREE 16
 
 typedef struct kp_offset_commit_request_offset_commit_request_topic commit_topic;
 typedef struct kp_offset_commit_request_offset_commit_request_partition commit_partition;
@@ -145,6 +147,21 @@ static int16_t check_committer(struct group *g, const struct shard_call *call, c
     return KE_UNKNOWN_MEMBER_ID;
 }
 
+// Replacing an offset is free. Pending copies count only beyond a few open transactions of the group.
+static int64_t growth(const struct group *g, const struct commit *c)
+{
+    bool copies = g && c->transactional && g->pending_count >= OPEN_TRANSACTIONS_FREE;
+    int64_t bytes = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct accepted_offset *a = &c->accepted[i];
+        const struct topic_offsets *t = g && !copies ? hmap_get(&g->offsets, topic_name(a->topic)) : NULL;
+        const struct committed_offset *o = offsets_find(t, a->partition->partition_index);
+        bytes += (int64_t)a->partition->committed_metadata.len +
+                 (o ? -(int64_t)o->metadata.len : FOOTPRINT_OFFSET_BYTES);
+    }
+    return bytes;
+}
+
 static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct commit c,
                               struct kp_offset_commit_response *out)
 {
@@ -156,6 +173,8 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
     int16_t error = check_committer(g, call, &c);
     if (error != KE_NONE || c.count == 0)
         return error;
+    if (!group_may_grow(s, g, in->group_id, growth(g, &c)))
+        return KE_INVALID_COMMIT_OFFSET_SIZE;
     if (!g)
         g = group_find_or_add(s, in->group_id);
     time_ms expires_at = -1;

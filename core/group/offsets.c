@@ -3,10 +3,11 @@
 #include "core/group/offsets.h"
 
 #include "core/base/mem.h"
-#include "core/group/classic.h"
+#include "core/group/footprint.h"
 
 #define RECORD_VERSION 4
 #define RECORD_VERSION_WITH_EXPIRY 1 // the only one that has the field
+#define PENDING_BYTES 512            // of an open transaction with its tables, without offsets
 
 // The offsets that one open transaction has sent for one group.
 struct pending_offsets {
@@ -42,17 +43,32 @@ const struct committed_offset *offsets_find(const struct topic_offsets *t, parti
     return at < t->count && t->items[at].partition == partition ? &t->items[at] : NULL;
 }
 
-static struct committed_offset *find_or_add(struct hmap *topics, struct slice topic, partition_id partition)
+static int64_t topic_bytes(const struct topic_offsets *t)
+{
+    return (int64_t)(sizeof *t + t->name.len) + FOOTPRINT_ENTRY_BYTES;
+}
+
+static void free_offset(struct topic_offsets *t, struct committed_offset *o)
+{
+    group_charge(t->group, -(FOOTPRINT_OFFSET_BYTES + (int64_t)o->metadata.len));
+    text_free(&o->metadata);
+}
+
+static struct committed_offset *find_or_add(struct group *g, struct hmap *topics, struct slice topic,
+                                            partition_id partition)
 {
     struct topic_offsets *t = hmap_get(topics, topic);
     if (!t) {
         t = mem_zalloc(sizeof *t);
+        t->group = g;
         text_set(&t->name, topic);
+        group_charge(g, topic_bytes(t));
         hmap_put(topics, t->name, t);
     }
     int32_t at = lower_bound(t, partition);
     if (at < t->count && t->items[at].partition == partition)
         return &t->items[at];
+    group_charge(g, FOOTPRINT_OFFSET_BYTES);
     if (t->count == t->cap) {
         t->cap += t->cap / 2 + 1;
         t->items = mem_realloc(t->items, (size_t)t->cap * sizeof *t->items);
@@ -66,7 +82,8 @@ static void free_topic(struct hmap *topics, struct topic_offsets *t)
 {
     hmap_remove(topics, t->name);
     for (int32_t i = 0; i < t->count; i++)
-        text_free(&t->items[i].metadata);
+        free_offset(t, &t->items[i]);
+    group_charge(t->group, -topic_bytes(t));
     text_free(&t->name);
     mem_free(t->items);
     mem_free(t);
@@ -78,7 +95,7 @@ static void remove_offset(struct hmap *topics, struct slice topic, partition_id 
     if (!offsets_find(t, partition))
         return;
     int32_t at = lower_bound(t, partition);
-    text_free(&t->items[at].metadata);
+    free_offset(t, &t->items[at]);
     memmove(t->items + at, t->items + at + 1, (size_t)(--t->count - at) * sizeof *t->items);
     if (t->count == 0)
         free_topic(topics, t);
@@ -100,6 +117,7 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
     o->committed_at = value->commit_timestamp;
     o->expires_at = value->expire_timestamp;
     o->topic_id = value->topic_id;
+    group_charge(g, (int64_t)value->metadata.len - (int64_t)o->metadata.len);
     text_set(&o->metadata, value->metadata);
 }
 
@@ -107,7 +125,7 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value)
 {
     if (value) {
-        store(g, find_or_add(&g->offsets, topic, partition), value);
+        store(g, find_or_add(g, &g->offsets, topic, partition), value);
         return;
     }
     remove_offset(&g->offsets, topic, partition);
@@ -136,6 +154,8 @@ static void free_pending(struct pending_offsets *p)
     if (list_is_empty(hmap_get_u64(producers, (uint64_t)p->producer_id)))
         mem_free(hmap_remove_u64(producers, (uint64_t)p->producer_id));
     free_topics(&p->topics);
+    p->group->pending_count--;
+    group_charge(p->group, -PENDING_BYTES);
     mem_free(p);
 }
 
@@ -179,6 +199,8 @@ static struct pending_offsets *find_or_add_pending(struct group *g, int64_t prod
     *p = (struct pending_offsets){.group = g, .producer_id = producer_id};
     hmap_init_for_peers(&p->topics, HMAP_SLICE);
     list_add_tail(&g->pending, &p->of_group);
+    g->pending_count++;
+    group_charge(g, PENDING_BYTES);
     list_add_head(groups, &p->of_producer);
     return p;
 }
@@ -186,7 +208,7 @@ static struct pending_offsets *find_or_add_pending(struct group *g, int64_t prod
 void offsets_replay_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
                             const struct kp_offset_commit_value *value)
 {
-    store(g, find_or_add(&find_or_add_pending(g, producer_id)->topics, topic, partition), value);
+    store(g, find_or_add(g, &find_or_add_pending(g, producer_id)->topics, topic, partition), value);
 }
 
 void offsets_write_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
@@ -212,7 +234,8 @@ static void commit_pending(struct pending_offsets *p)
     for (const struct hmap_slot *slot; (slot = hmap_next(&p->topics, &at));) {
         struct topic_offsets *t = slot->value;
         for (int32_t i = 0; i < t->count; i++) {
-            struct committed_offset *o = find_or_add(&p->group->offsets, t->name, t->items[i].partition);
+            struct committed_offset *o =
+                find_or_add(p->group, &p->group->offsets, t->name, t->items[i].partition);
             if (o->order > t->items[i].order)
                 continue;
             struct committed_offset replaced = *o;

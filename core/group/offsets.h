@@ -18,6 +18,7 @@ struct committed_offset {
 };
 
 struct topic_offsets {
+    struct group *group;            // its owner
     struct slice name;              // owned
     struct committed_offset *items; // sorted by partition; at least one
     int32_t count, cap;

@@ -11,16 +11,27 @@
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 
-#define STATES_MAX 2048                             // simultaneous states; bounds the work per character
-#define WORKSPACE_INTS ((size_t)STATES_MAX * 6 + 2) // two lists of three ints per state
-#define REPEAT_MAX 1000                             // RE2's limit for {n,m}
+#define STATES_FIRST 128 // simultaneous states that there is room for at first
+#define STATES_MAX 8192  // a character costs up to their square
+#define PIECE_BYTES 8    // of a name, matched in one call
+#define REPEAT_MAX 1000  // RE2's limit for {n,m}
+#define WIDE_RANGES_MAX                                                                                      \
+    16 // ranges beyond ASCII where case may be ignored: each takes milliseconds to compile
 
 struct pattern {
     pcre2_code *code;
     pcre2_match_data *match;
     pcre2_match_context *limits;
-    int workspace[WORKSPACE_INTS];
+    bool utf8;
+    size_t position; // in the name under way; 0 between names
+    size_t states;   // that `workspace` has room for
+    int *workspace;  // holds the states at `position`
 };
+
+static size_t workspace_ints(size_t states)
+{
+    return states * 6 + 2; // two lists of three ints per state
+}
 
 // ---- from RE2's syntax to PCRE2's. Each function returns what follows its construct, or NULL to refuse it.
 
@@ -153,16 +164,19 @@ static struct pattern *refuse_syntax(struct errmsg *msg)
     return NULL;
 }
 
-static struct pattern *compile(struct slice text, struct errmsg *msg)
+static struct pattern *compile(struct slice text, bool utf8, struct errmsg *msg)
 {
     pcre2_general_context *memory = pcre2_general_context_create(allocate, release, NULL);
     pcre2_compile_context *context = pcre2_compile_context_create(memory);
     int error = 0;
     size_t position = 0;
     struct pattern *p = mem_alloc(sizeof *p);
-    // Topic names are ASCII, so bytes are matched. Unicode case folding of wide ranges is slow to compile.
-    p->code = pcre2_compile(text.data, text.len, PCRE2_ANCHORED | PCRE2_NEVER_UTF | PCRE2_NO_AUTO_POSSESS,
-                            &error, &position, context);
+    *p = (struct pattern){.utf8 = utf8, .states = STATES_FIRST};
+    p->workspace = mem_alloc(workspace_ints(p->states) * sizeof *p->workspace);
+    // The start optimizations would look for a required character in the first piece of a name only.
+    uint32_t options = PCRE2_ANCHORED | PCRE2_NO_AUTO_POSSESS | PCRE2_DOLLAR_ENDONLY |
+                       PCRE2_NO_START_OPTIMIZE | (utf8 ? PCRE2_UTF : PCRE2_NEVER_UTF);
+    p->code = pcre2_compile(text.data, text.len, options, &error, &position, context);
     p->match = pcre2_match_data_create(1, memory);
     p->limits = pcre2_match_context_create(memory);
     pcre2_set_match_limit(p->limits, 1); // counts calls of the matcher, so it can never recurse
@@ -181,13 +195,39 @@ static struct pattern *compile(struct slice text, struct errmsg *msg)
     return NULL;
 }
 
-struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
+static struct pattern *translate_and_compile(struct slice text, bool utf8, struct errmsg *msg)
 {
     struct strbuf translated = {0};
     struct pattern *p =
-        translate(text, &translated) ? compile(strbuf_slice(&translated), msg) : refuse_syntax(msg);
+        translate(text, &translated) ? compile(strbuf_slice(&translated), utf8, msg) : refuse_syntax(msg);
     strbuf_fini(&translated);
     return p;
+}
+
+// Topic names are ASCII, so bytes are matched.
+struct pattern *pattern_compile(struct slice text, struct errmsg *msg)
+{
+    return translate_and_compile(text, false, msg);
+}
+
+static bool is_slow_to_compile(struct slice text)
+{
+    bool has_flags = false;
+    int wide_ranges = 0;
+    for (size_t i = 0; i + 2 < text.len; i++) {
+        const uint8_t *at = text.data + i;
+        has_flags |= at[0] == '(' && at[1] == '?' && is_one_of((char)at[2], "imsU");
+        wide_ranges += at[0] == '-' && (at[1] >= 0x80 || (at[1] == '\\' && (at[2] == 'x' || at[2] >= 0x80)));
+    }
+    return has_flags && wide_ranges > WIDE_RANGES_MAX;
+}
+
+struct pattern *pattern_compile_utf8(struct slice text, struct errmsg *msg)
+{
+    if (!is_slow_to_compile(text))
+        return translate_and_compile(text, true, msg);
+    err_set(msg, ERR_INVALID, "use at most %d ranges beyond ASCII together with flags", WIDE_RANGES_MAX);
+    return NULL;
 }
 
 void pattern_free(struct pattern *p)
@@ -197,15 +237,45 @@ void pattern_free(struct pattern *p)
     pcre2_match_context_free(p->limits);
     pcre2_match_data_free(p->match);
     pcre2_code_free(p->code);
+    mem_free(p->workspace);
     mem_free(p);
 }
 
-enum pattern_result pattern_match(struct pattern *p, struct slice name)
+static enum pattern_result grow_workspace(struct pattern *p)
 {
-    int found = pcre2_dfa_match(p->code, name.data, name.len, 0, 0, p->match, p->limits, p->workspace,
-                                WORKSPACE_INTS);
+    if (p->states == STATES_MAX)
+        return PATTERN_TOO_COMPLEX;
+    p->states *= 4;
+    p->workspace = mem_realloc(p->workspace, workspace_ints(p->states) * sizeof *p->workspace);
+    return PATTERN_UNFINISHED; // the name starts over
+}
+
+// The subject always begins with the name's first byte, so that ^ and \b see what came before the piece.
+enum pattern_result pattern_advance(struct pattern *p, struct slice name)
+{
+    size_t start = p->position;
+    size_t end = name.len - start > PIECE_BYTES ? start + PIECE_BYTES : name.len;
+    while (p->utf8 && end < name.len && (name.data[end] & 0xc0) == 0x80)
+        end++;
+    uint32_t options =
+        PCRE2_NO_UTF_CHECK | (start > 0 ? PCRE2_DFA_RESTART : 0) | (end < name.len ? PCRE2_PARTIAL_HARD : 0);
+    int found = pcre2_dfa_match(p->code, name.data, end, start, options, p->match, p->limits, p->workspace,
+                                workspace_ints(p->states));
+    p->position = found == PCRE2_ERROR_PARTIAL ? end : 0;
+    if (found == PCRE2_ERROR_PARTIAL)
+        return PATTERN_UNFINISHED;
+    if (found == PCRE2_ERROR_DFA_WSSIZE)
+        return grow_workspace(p);
     if (found < 0)
         return found == PCRE2_ERROR_NOMATCH ? PATTERN_NO_MATCH : PATTERN_TOO_COMPLEX;
     size_t longest = pcre2_get_ovector_pointer(p->match)[1];
     return longest == name.len ? PATTERN_MATCH : PATTERN_NO_MATCH;
+}
+
+enum pattern_result pattern_match(struct pattern *p, struct slice name)
+{
+    enum pattern_result result = PATTERN_UNFINISHED;
+    while (result == PATTERN_UNFINISHED)
+        result = pattern_advance(p, name);
+    return result;
 }

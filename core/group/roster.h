@@ -21,6 +21,7 @@ struct member {
     int32_t protocols_count;      // of them
     int32_t session_timeout_ms;   // of a classic client
     int32_t rebalance_timeout_ms; // how long it may take to rejoin or to revoke partitions
+    int64_t bytes;                // charged to the group
     struct shard_timer session;   // removes it when it stays silent
 };
 

@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/topic_name.h"
@@ -25,6 +26,7 @@ struct group *group_find_or_add(struct shard *s, struct slice id)
     text_set(&g->id, id);
     hmap_init_for_peers(&g->offsets, HMAP_SLICE);
     list_init(&g->pending);
+    group_charge(g, FOOTPRINT_GROUP_BYTES + (int64_t)id.len);
     hmap_put(&group_shard_of(s)->groups, g->id, g);
     return g;
 }
@@ -34,6 +36,8 @@ void group_free(struct group *g)
     classic_free(g->classic);
     consumer_free(g->consumer);
     offsets_free(g);
+    group_charge(g, -(FOOTPRINT_GROUP_BYTES + (int64_t)g->id.len));
+    MUST(g->bytes == 0);
     hmap_remove(&group_shard_of(g->shard)->groups, g->id);
     text_free(&g->id);
     mem_free(g);
@@ -154,6 +158,7 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
 const struct shard_type group_shard_type = {
     .name = "group",
     .topic = TOPIC_CONSUMER_OFFSETS,
+    .use = BUDGET_GROUPS,
     .create = create,
     .destroy = destroy,
     .replay = group_replay,

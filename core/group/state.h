@@ -34,7 +34,9 @@ struct group {
     struct consumer_group *consumer; // membership under the consumer protocol
     struct hmap offsets;             // topic name -> struct topic_offsets
     struct list pending;             // struct pending_offsets, one per open transaction
+    int32_t pending_count;           // of them
     uint64_t offsets_position;       // journal position of the last change of offsets
+    int64_t bytes;                   // charged to the shard; see footprint.h
     time_ms changed_at;              // last change of state or epoch; -1 unknown
 };
 

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 
 #define SCRATCH_KEEP_BYTES (16U << 10) // a broker has many shards, so each keeps little
+#define LARGE_GROWTH_BYTES (4 << 10)   // more in one request is refused first
 
 void shard_init(struct shard *s)
 {
@@ -57,8 +58,37 @@ struct uuid shard_random_id(struct shard *s)
     return id;
 }
 
+// The last quarter of the share is kept for ordinary clients, and the last eighth for ids that exist.
+bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
+{
+    if (!s->budget || bytes <= 0)
+        return true;
+    int64_t limit = s->budget->limit;
+    bool is_large = bytes > LARGE_GROWTH_BYTES || id_bytes > limit / 16;
+    int64_t reserve = is_large ? limit / 4 : id_bytes == 0 ? limit / 8 : 0;
+    if (budget_has_room(s->budget, bytes + reserve))
+        return true;
+    // Stored ids stay usable even if loading them has exceeded the share.
+    if (id_bytes > 0 && s->bytes + bytes <= s->loaded_bytes + s->loaded_bytes / 4 + limit / 256)
+        return true;
+    budget_count_refusal(s->budget);
+    log_warn(s->log, "coordinator", "memory for groups or transactional ids is used up, request refused",
+             "bytes=%lld limit_bytes=%lld setting=kraft.memory.budget.bytes", (long long)bytes,
+             (long long)limit);
+    return false;
+}
+
+static void end_hold(struct shard *s, struct shard_call *call)
+{
+    s->bytes -= (int64_t)call->held_bytes;
+    call->held_bytes = 0;
+    list_remove(&call->link);
+}
+
 void shard_hold(struct shard *s, struct shard_call *call)
 {
+    call->held_bytes = call->request_bytes;
+    s->bytes += (int64_t)call->held_bytes;
     list_add_tail(&s->held, &call->link);
 }
 
@@ -66,7 +96,7 @@ void shard_answer(struct shard *s, struct shard_call *call, int16_t error)
 {
     call->error = error;
     call->position = s->journal.position;
-    list_remove(&call->link);
+    end_hold(s, call);
     list_add_tail(&s->answered, &call->link);
 }
 
@@ -84,7 +114,7 @@ void shard_resume(struct shard *s, const void *awaits, int16_t error)
         if (call->awaits != awaits)
             continue;
         call->awaits = NULL;
-        list_remove(it);
+        end_hold(s, call);
         if (error != 0)
             shard_answer(s, call, error);
         else

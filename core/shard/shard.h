@@ -8,6 +8,7 @@
 #ifndef KRAFT_SHARD_SHARD_H
 #define KRAFT_SHARD_SHARD_H
 
+#include "core/base/budget.h"
 #include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/security/context.h"
@@ -24,10 +25,12 @@ struct shard_call {
     struct arena *arena;               // lives until the answer is sent
     const struct request_context *ctx; // who asks
     struct slice client_id;            // nullable
+    size_t request_bytes;              // memory that the request takes while it is held
     int16_t version;                   // of the API
     int16_t error;                     // out: enum kafka_error for the call as a whole
     const char *message;               // out: explains `error`; may be NULL
     uint64_t position;                 // out: the answer waits until this journal position is committed
+    size_t held_bytes;                 // charged to the shard while it is held
     const void *awaits;                // out: set while the call is deferred
 };
 
@@ -42,6 +45,7 @@ struct shard_timer {
 struct shard_job {
     struct list_node link;                  // in the shard's `jobs`
     bool (*advance)(struct shard_job *job); // does a small piece; false when none is left
+    uint64_t spent_us;                      // the driver's: time in `advance` so far
     void (*finish)(struct shard *s,
                    struct shard_job *job); // a step that frees the job; `s` is NULL if canceled
 };
@@ -65,8 +69,11 @@ struct shard {
     int64_t now;                        // monotonic milliseconds
     time_ms wall;                       // wall clock
     uint64_t random[2];                 // seed of generated ids
+    struct budget_share *budget;        // shared by the node's shards of this type; NULL: no limit
+    int64_t loaded_bytes;               // `bytes` after loading
 
     // Outputs.
+    int64_t bytes;               // memory of the state; the state machine keeps it up to date
     struct journal journal;      // records to append
     struct list held;            // calls that a later step will answer
     struct list answered;        // calls whose answer is ready
@@ -81,8 +88,9 @@ struct shard {
 
 // A kind of state machine. Its state is a struct that embeds `struct shard`.
 struct shard_type {
-    const char *name;  // component in log lines
-    const char *topic; // the internal topic that stores it
+    const char *name;    // component in log lines
+    const char *topic;   // the internal topic that stores it
+    enum budget_use use; // its share of the memory budget
     struct shard *(*create)(void);
     void (*destroy)(struct shard *s); // held calls are the driver's to fail
     // Applies a stored record while loading; no input is set yet. ERR_CORRUPT if it cannot be decoded.
@@ -102,6 +110,10 @@ void shard_init(struct shard *s);
 void shard_fini(struct shard *s);
 void shard_end_step(struct shard *s);
 struct uuid shard_random_id(struct shard *s);
+
+// Whether a client may add `bytes` to the state of one id, which has `id_bytes` so far (0: it is new).
+// Refusals are counted and logged. Loading never asks.
+bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes);
 
 void shard_hold(struct shard *s, struct shard_call *call);
 // Answers a call, held or not, once everything written so far is committed.

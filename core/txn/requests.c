@@ -6,6 +6,8 @@
 #include "core/metadata/topic_name.h"
 #include "core/txn/state.h"
 
+#define SMALL_TXN_BYTES 1024 // a few topics
+
 // The previous transaction is still ending. Waiting for it here spares the producer a backoff.
 static int16_t busy(struct shard *s, struct shard_call *call, const struct txn *t)
 {
@@ -64,6 +66,8 @@ int16_t txn_init_producer(struct shard *s, struct shard_call *call, struct txn_p
     int16_t error = (int16_t)(t ? make_way(s, call, t, producer) : KE_NONE);
     if (error != KE_NONE)
         return error;
+    if (!t && !txn_may_grow(s, NULL, producer->transactional_id.len))
+        return KE_POLICY_VIOLATION;
     bool retry = t && producer->id != TXN_NONE && !is_current(t, producer);
     bool needs_id = !t || (!retry && t->epoch >= TXN_EPOCH_LAST);
     int64_t id = needs_id ? txn_take_id(s, call) : t->producer_id;
@@ -102,6 +106,18 @@ static bool has_all(const struct txn *t, struct txn_partitions partitions)
     return true;
 }
 
+// A small transaction of a known id is never refused.
+static size_t growth(const struct txn *t, struct txn_partitions partitions)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < partitions.count; i++) {
+        struct slice topic = partitions.items[i].topic;
+        bool same_topic = i > 0 && slice_equal(topic, partitions.items[i - 1].topic);
+        bytes += TXN_PARTITION_BYTES + (same_topic ? 0 : TXN_TOPIC_BYTES + topic.len);
+    }
+    return t->bytes - t->id_len + bytes <= SMALL_TXN_BYTES ? 0 : bytes;
+}
+
 static int16_t add(struct shard *s, struct shard_call *call, const struct txn_producer *p,
                    struct txn_partitions partitions)
 {
@@ -116,6 +132,8 @@ static int16_t add(struct shard *s, struct shard_call *call, const struct txn_pr
         return KE_NONE;
     if (!can_store(s, p))
         return KE_UNSUPPORTED_VERSION;
+    if (!txn_may_grow(s, t, growth(t, partitions)))
+        return KE_POLICY_VIOLATION;
     for (int32_t i = 0; i < partitions.count; i++)
         txn_set_add(&t->partitions, partitions.items[i].topic, partitions.items[i].index);
     if (t->state != TXN_ONGOING)

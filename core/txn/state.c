@@ -30,8 +30,26 @@ struct txn *txn_create(struct shard *s, struct slice id)
     return t;
 }
 
+static void account(struct shard *s, struct txn *t)
+{
+    size_t bytes = TXN_BYTES + t->id_len;
+    for (int32_t i = 0; i < t->partitions.count; i++) {
+        const txn_topic *topic = &t->partitions.topics[i];
+        bytes +=
+            TXN_TOPIC_BYTES + topic->topic.len + (size_t)topic->partition_ids_count * TXN_PARTITION_BYTES;
+    }
+    s->bytes += (int64_t)bytes - t->bytes;
+    t->bytes = (uint32_t)bytes;
+}
+
+bool txn_may_grow(struct shard *s, const struct txn *t, size_t bytes)
+{
+    return t ? shard_may_grow(s, t->bytes, (int64_t)bytes) : shard_may_grow(s, 0, TXN_BYTES + (int64_t)bytes);
+}
+
 static void txn_free(struct shard *s, struct txn *t)
 {
+    s->bytes -= t->bytes;
     shard_timer_stop(s, &t->timer);
     hmap_remove(&txn_shard_of(s)->txns, txn_id(t));
     txn_set_clear(&t->partitions);
@@ -109,6 +127,7 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .next_producer_epoch = TXN_NONE,
     };
     write_record(s, t, &value);
+    account(s, t);
     if (!continues)
         schedule(s, t);
 }
@@ -208,6 +227,7 @@ static void activate(struct shard *s)
     ts->expiration_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "transactional.id.expiration.ms");
     ts->defer_ms =
         config_resolve_long(&chain, CONFIG_KIND_BROKER, "add.partitions.to.txn.retry.backoff.max.ms");
+    each_txn(s, account);
     each_txn(s, schedule);
 }
 
@@ -232,6 +252,7 @@ static void destroy(struct shard *s)
 const struct shard_type txn_shard_type = {
     .name = "txn",
     .topic = TOPIC_TRANSACTION_STATE,
+    .use = BUDGET_TRANSACTIONS,
     .create = create,
     .destroy = destroy,
     .replay = replay,

@@ -9,6 +9,11 @@
 #define TXN_NONE (-1)                  // producer id, epoch or time
 #define TXN_EPOCH_LAST (INT16_MAX - 1) // the one above is kept for the markers that fence it
 
+// Estimates of memory, with the allocator's overhead and the slots of tables.
+#define TXN_BYTES 256
+#define TXN_TOPIC_BYTES 128
+#define TXN_PARTITION_BYTES 8
+
 struct txn_shard {
     struct shard shard;
     struct hmap txns;       // transactional id -> struct txn
@@ -32,6 +37,7 @@ struct txn {
     int16_t epoch;
     int16_t last_epoch; // a producer that missed the last bump may still name it; not stored
     uint32_t id_len;
+    uint32_t bytes;   // charged to the shard
     uint8_t state;    // enum txn_state
     uint8_t failures; // rounds of markers that left partitions over
     bool bumps_epoch; // the last change was of transaction version 2
@@ -58,6 +64,8 @@ static inline bool txn_is_ending(const struct txn *t)
 // Also makes the answer wait until what it finds is committed. NULL: unknown.
 struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id);
 struct txn *txn_create(struct shard *s, struct slice id);
+// Whether the budget allows `bytes` more for this id; `t` is NULL if it is new.
+bool txn_may_grow(struct shard *s, const struct txn *t, size_t bytes);
 // Writes the record of the new state, with `producer_id`, and starts what the state calls for.
 void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id);
 int16_t txn_level(const struct shard *s); // transaction.version

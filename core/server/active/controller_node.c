@@ -341,8 +341,10 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
         c.mutations = quota_meter_mutations(op->rq, op->mutations);
     mono_us began = cn->stats ? node_clock(cn->opts.node) : 0;
     op->type->decide(op, &c, records);
-    if (op->rq)
+    if (op->rq) {
         quota_meter_charge_mutations(op->rq, &c.mutations);
+        request_update_charge(op->rq);
+    }
     op->mutations = c.mutations.spent;
     if (cn->stats && op->submitted) {
         metric_record_owned(&cn->stats->queue_time, began - op->submitted, 1);

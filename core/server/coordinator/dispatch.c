@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Splits a request into one visit per shard, carries the visits to their loops and back, and replies.
 #include "core/base/hash.h"
+#include "core/base/limits.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/server/coordinator/host.h"
 
 #define NO_ITEM (-1)
-#define VISIT_BYTES_MIN (16U << 20) // a visit's share of the request's memory limit is at least this
+#define VISIT_CHARGE_BYTES (64 << 10) // growth of a visit that is charged to the budget at a time
+#define VISIT_BYTES_MIN (16U << 20)   // a visit's share of the request's memory limit is at least this
 
 struct dispatch {
     struct coordinator *coordinator;
@@ -46,10 +48,17 @@ static void run_on(struct node_loop *loop, struct visit *v, void (*run)(struct n
         node_loop_post(loop, &v->task);
 }
 
+static struct budget_share *share_of(const struct dispatch *d)
+{
+    return d->coordinator->broker->budget[BUDGET_REQUESTS];
+}
+
 static void count_down(struct dispatch *d)
 {
     if (--d->outstanding > 0)
         return;
+    for (int32_t i = 0; i < d->count; i++) // the reply is charged in their place
+        budget_add(share_of(d), -d->visits[i].charged);
     if (d->rq)
         d->op->reply(d->rq, d->items);
     else
@@ -90,19 +99,35 @@ int16_t visit_admit(struct visit *v, struct partition *p)
     return error;
 }
 
+// The request's loop cannot see an answer grow on the shard's loop, so the visit charges it.
+static void charge_growth(struct visit *v, size_t before)
+{
+    v->grown += (int64_t)(v->call.arena->used - before);
+    if (v->grown - v->charged < VISIT_CHARGE_BYTES)
+        return;
+    struct budget_share *share = share_of(v->dispatch);
+    budget_add(share, v->grown - v->charged);
+    v->charged = v->grown;
+    v->over_budget = !budget_has_room(share, 0);
+    if (v->over_budget)
+        budget_count_refusal(share);
+}
+
 void visit_run(struct visit *v, struct shard *s)
 {
     struct dispatch *d = v->dispatch;
     for (int32_t i = v->current; i != NO_ITEM && !v->call.awaits; i = d->items[i].next) {
         v->current = i;
         v->call.message = NULL;
-        if (shard_call_is_full(&v->call))
+        size_t before = v->call.arena->used;
+        if (v->over_budget || shard_call_is_full(&v->call))
             d->items[i].error =
                 shard_refuse(&v->call, KE_INVALID_REQUEST, "The answer is too large; ask for less at once.");
         else
             d->items[i].error = d->op->run(s, &v->call, d->state, i);
         d->items[i].message = v->call.message;
         shard_end_step(s);
+        charge_growth(v, before);
     }
 }
 
@@ -153,6 +178,8 @@ void coordinator_submit(struct coordinator *c, struct request *rq, const struct 
                            .ctx = shard_copy_context(rq->ctx, &rq->arena)};
     plan_visits(d, count);
     d->outstanding = d->count + 1;
+    size_t request_bytes = sizeof *rq + ARENA_BLOCK_BYTES_FIRST + rq->arena.used;
+    request_lend_arena(rq);
     for (int32_t i = 0; i < d->count; i++) {
         struct visit *v = &d->visits[i];
         size_t share = rq->arena.limit / (size_t)d->count;
@@ -161,6 +188,7 @@ void coordinator_submit(struct coordinator *c, struct request *rq, const struct 
         v->call = (struct shard_call){.arena = d->count == 1 ? &rq->arena : &v->arena,
                                       .ctx = &d->ctx,
                                       .client_id = rq->client_id,
+                                      .request_bytes = request_bytes,
                                       .version = rq->version};
         run_on(home_of(v)->data->requests.loop, v, arrived_cb);
     }

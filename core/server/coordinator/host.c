@@ -29,9 +29,11 @@ static void job_work(struct node_job *j)
 {
     struct running_job *r = LIST_ENTRY(j, struct running_job, node);
     struct node *n = r->host->loop->coordinator->broker->node;
-    mono_us end = node_clock(n) + JOB_SLICE_US;
-    while (r->more && r->term == r->host->term && node_clock(n) < end)
+    mono_us start = node_clock(n);
+    mono_us now = start;
+    for (; r->more && r->term == r->host->term && now < start + JOB_SLICE_US; now = node_clock(n))
         r->more = r->job->advance(r->job);
+    r->job->spent_us += now - start;
 }
 
 static void job_done(struct node_job *j)
@@ -118,12 +120,20 @@ static void run_visit(struct host *h, struct visit *v)
         shard_answer(h->shard, &v->call, KE_NONE);
 }
 
+// Most steps leave the size as it is, and touch nothing that is shared.
+static void charge(struct host *h, int64_t bytes)
+{
+    budget_add(h->shard->budget, bytes - h->charged);
+    h->charged = bytes;
+}
+
 void host_end_step(struct host *h)
 {
     struct shard *s = h->shard;
     shard_end_step(s);
     for (struct visit *v; (v = visit_at(list_pop(&s->resumed)));)
         run_visit(h, v);
+    charge(h, s->bytes);
     for (struct visit *v; (v = visit_at(list_pop(&s->answered)));) {
         if (v->call.position <= h->committed)
             visit_finish(v, v->call.error);
@@ -238,6 +248,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     list_splice_tail(&early, &h->waiting);
     loaded->config = b->settings.config;
     loaded->log = b->log;
+    loaded->budget = b->budget[h->loop->coordinator->type->use];
     loaded->broker = b->settings.id;
     node_random(b->node, loaded->random, sizeof loaded->random);
     h->shard = loaded;
@@ -247,6 +258,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     h->log_end = log_end;
     host_begin_step(h);
     h->loop->coordinator->type->activate(loaded);
+    loaded->loaded_bytes = loaded->bytes;
     host_end_step(h);
     host_flush(h);
     for (struct visit *v; (v = visit_at(list_pop(&early)));)
@@ -258,6 +270,7 @@ void host_unload(struct host *h, int16_t error)
     h->term++;
     host_cancel_wait(h);
     if (h->shard) {
+        charge(h, 0);
         list_splice_tail(&h->waiting, &h->shard->held);
         h->loop->coordinator->type->destroy(h->shard);
     }

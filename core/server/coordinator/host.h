@@ -43,6 +43,9 @@ struct visit {
     int32_t first;   // item
     int32_t current; // the next item to run
     const struct coordinator_op *op;
+    int64_t grown;    // bytes that its steps took from the arena
+    int64_t charged;  // of them, to the budget for requests
+    bool over_budget; // its remaining items are refused
     int64_t deadline; // while it waits, in loop milliseconds
 };
 
@@ -61,6 +64,7 @@ struct host {
     int64_t timer_due;       // of `timer`
     int64_t retry_at;        // of a failed load or write; 0 none
     int16_t stalled;         // the error for writes while the log cannot be written, or KE_NONE
+    int64_t charged;         // of the shard's bytes, to the budget
     int64_t clock_lag;       // milliseconds for which the shard's clock has stood still
 
     // Journal positions: committed <= awaited <= written.

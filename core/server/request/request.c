@@ -75,6 +75,7 @@ static void release(struct request *rq)
     rq->out = NULL;
     rq->throttle_ms = 0;
     rq->reply_bytes = 0;
+    rq->lent = false;
     rq->answered = rq->paused = rq->suspended = rq->close_after = rq->unsupported_version = false;
     rq->next = l->free;
     l->free = rq;
@@ -88,6 +89,12 @@ static inline void charge_arena(struct request *rq)
     if (bytes > rq->charged) {
         request_memory_charge(rq, bytes);
     }
+}
+
+void request_lend_arena(struct request *rq)
+{
+    charge_arena(rq);
+    rq->lent = true;
 }
 
 void request_update_charge(struct request *rq)
@@ -531,7 +538,9 @@ static inline int run(struct request_conn *c, struct request *rq)
     }
     if (c->current != NULL) { // not answered yet
         c->current = NULL;
-        charge_arena(rq);
+        if (!rq->lent) {
+            charge_arena(rq);
+        }
         if (rq->suspended || rq->throttle_ms > 0 ||
             ((rq->api->flags & REQUEST_PIPELINED) == 0 && rq->interrupt == NULL)) {
             rq->paused = true;

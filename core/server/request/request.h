@@ -183,6 +183,7 @@ struct request {
     size_t charged;            // bytes charged to the budget
     size_t reply_bytes;        // memory of the finished reply
     struct list_node deferred; // in the loop's list while it waits for memory
+    bool lent;                 // request_lend_arena was called
     bool large;                // the arena has kept the blocks of a large request
     bool answered;             // reply is complete
     bool paused;               // the connection is paused for this request
@@ -237,6 +238,8 @@ void request_reply_end(struct request *rq, int err);
 void request_from_peer(struct request *rq);
 // For long work: whether the handler should go on in a later turn, by request_post.
 bool request_turn_is_over(const struct request *rq);
+// Another thread will allocate from the arena: charges it now, and not when the handler returns.
+void request_lend_arena(struct request *rq);
 // Charges what the arena has grown to since the handler returned. On the request's loop.
 void request_update_charge(struct request *rq);
 

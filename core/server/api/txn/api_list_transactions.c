@@ -6,6 +6,7 @@
 #include "core/server/api/txn/txn_api.h"
 
 #define MATCH_US_MAX 10000000 // a pattern that keeps a pool thread for longer is refused
+#define MATCH_SLICE_US 10000  // listings take turns on that thread
 
 struct listing {
     struct request *rq;
@@ -13,6 +14,10 @@ struct listing {
     struct txn_filter filter;
     struct hmap producers;
     struct node_job match;
+    struct pattern *compiled; // NULL before the first slice
+    mono_us spent_us;         // in slices so far
+    int32_t tried, kept;      // ids
+    struct slice subject;     // the id under way as valid UTF-8; null between ids
     struct kp_list_transactions_response out;
     int32_t count;                                // partitions of __transaction_state
     struct kp_list_transactions_response parts[]; // one for each
@@ -25,31 +30,64 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
     return KE_NONE;
 }
 
+// Java reads the bytes of an invalid id as replacement characters.
+static struct slice as_utf8(struct arena *arena, struct slice id)
+{
+    if (slice_is_utf8(id))
+        return id;
+    uint8_t *bytes = arena_dup(arena, id.data, id.len);
+    for (size_t i = 0; i < id.len; i++)
+        bytes[i] = bytes[i] < 0x80 ? bytes[i] : '?';
+    return slice_of(bytes, id.len);
+}
+
+static bool is_matching(const struct listing *l)
+{
+    return l->out.error_code == KE_NONE && l->tried < l->out.transaction_states_count;
+}
+
 static void match_work(struct node_job *job)
 {
     struct listing *l = LIST_ENTRY(job, struct listing, match);
     struct node *node = node_loop_node(job->loop);
-    mono_us deadline = node_clock(node) + MATCH_US_MAX;
-    struct errmsg ignored;
-    struct pattern *pattern = pattern_compile(l->pattern, &ignored);
-    bool usable = pattern != NULL;
-    int32_t kept = 0;
-    for (int32_t i = 0; usable && i < l->out.transaction_states_count; i++) {
-        enum pattern_result result = pattern_match(pattern, l->out.transaction_states[i].transactional_id);
+    mono_us start = node_clock(node);
+    if (!l->compiled)
+        l->compiled = pattern_compile_utf8(l->pattern, NULL);
+    if (!l->compiled || l->spent_us > MATCH_US_MAX)
+        l->out.error_code = KE_INVALID_REGULAR_EXPRESSION;
+    while (is_matching(l) && node_clock(node) < start + MATCH_SLICE_US) {
+        if (slice_is_null(l->subject))
+            l->subject = as_utf8(&l->rq->arena, l->out.transaction_states[l->tried].transactional_id);
+        enum pattern_result result = pattern_advance(l->compiled, l->subject);
+        if (result == PATTERN_UNFINISHED)
+            continue;
+        if (result == PATTERN_TOO_COMPLEX)
+            l->out.error_code = KE_INVALID_REGULAR_EXPRESSION;
         if (result == PATTERN_MATCH)
-            l->out.transaction_states[kept++] = l->out.transaction_states[i];
-        usable = result != PATTERN_TOO_COMPLEX && node_clock(node) < deadline;
+            l->out.transaction_states[l->kept++] = l->out.transaction_states[l->tried];
+        l->tried++;
+        l->subject = SLICE_NULL;
     }
-    pattern_free(pattern);
-    l->out.transaction_states_count = usable ? kept : 0;
-    l->out.error_code = usable ? KE_NONE : KE_INVALID_REGULAR_EXPRESSION;
+    l->spent_us += node_clock(node) - start;
 }
 
-static void reply(struct node_job *job)
+static void reply(struct listing *l)
 {
-    struct listing *l = LIST_ENTRY(job, struct listing, match);
     l->out.throttle_time_ms = l->rq->throttle_ms;
     REQUEST_REPLY(l->rq, list_transactions_response, &l->out);
+}
+
+// A stopping node closes its connections, which ends the match.
+static void match_done(struct node_job *job)
+{
+    struct listing *l = LIST_ENTRY(job, struct listing, match);
+    if (is_matching(l) && !request_gone(l->rq)) {
+        coordinator_run_job(request_broker(l->rq)->transactions, job);
+        return;
+    }
+    pattern_free(l->compiled);
+    l->out.transaction_states_count = l->out.error_code == KE_NONE ? l->kept : 0;
+    reply(l);
 }
 
 // A shard that is still loading fails the request, because a partial list would look complete.
@@ -69,13 +107,14 @@ static void collect(struct request *rq, const struct coordinator_item *items)
         for (int32_t j = 0; j < l->parts[i].transaction_states_count; j++)
             out->transaction_states[out->transaction_states_count++] = l->parts[i].transaction_states[j];
     if (l->pattern.len == 0 || out->error_code != KE_NONE) {
-        reply(&l->match);
+        reply(l);
         return;
     }
     for (size_t i = 0; i < total; i++) // the shards' answers are freed when this returns
         out->transaction_states[i].transactional_id =
             arena_dup_slice(&rq->arena, out->transaction_states[i].transactional_id);
-    l->match = (struct node_job){.work = match_work, .done = reply, .loop = rq->loop->loop};
+    request_update_charge(rq);
+    l->match = (struct node_job){.work = match_work, .done = match_done, .loop = rq->loop->loop};
     coordinator_run_job(request_broker(rq)->transactions, &l->match);
 }
 

@@ -128,7 +128,7 @@ static void bad_regexes_are_reported_to_the_member(void **state)
     assert_int_equal(beat(f, &(struct client){.id = SLICE_LIT("a"), .regex = "(["}),
                      KE_INVALID_REGULAR_EXPRESSION);
     assert_string_equal(listed_as(f), "absent");
-    struct client a = {.id = SLICE_LIT("a"), .regex = "(?:a*|b*|c*){900}"};
+    struct client a = {.id = SLICE_LIT("a"), .regex = "(?:a*|b*|c*|d*|e*|f*|g*|h*){900}"};
     assert_int_equal(beat(f, &a), KE_NONE);
     assert_int_equal(beat(f, &a), KE_INVALID_REGULAR_EXPRESSION);
 }

@@ -80,7 +80,7 @@ static void exponential_patterns_finish(void **state)
     assert_int_equal(match("(a+)+$", name), PATTERN_NO_MATCH);
     assert_int_equal(match("(a|aa)*[bc]", name), PATTERN_NO_MATCH);
     assert_int_equal(match("(.*a){20}-", name), PATTERN_MATCH);
-    assert_int_equal(match("(?:a*|b*|c*){900}", name), PATTERN_TOO_COMPLEX);
+    assert_int_equal(match("(?:a*|b*|c*|d*|e*|f*|g*|h*){900}", name), PATTERN_TOO_COMPLEX);
 }
 
 static void a_list_of_many_names_is_not_too_complex(void **state)
@@ -92,6 +92,77 @@ static void a_list_of_many_names_is_not_too_complex(void **state)
     strbuf_fini(&list);
 }
 
+static void a_list_of_anchored_names_is_not_too_complex(void **state)
+{
+    struct strbuf list = {0};
+    for (int i = 0; i < 2048; i++)
+        strbuf_printf(&list, "%s(^t-%d$)", i > 0 ? "|" : "", i);
+    assert_int_equal(match(strbuf_text(&list), "t-2047"), PATTERN_MATCH);
+    assert_int_equal(match(strbuf_text(&list), "t-2048"), PATTERN_NO_MATCH);
+    strbuf_fini(&list);
+}
+
+// The padding moves every character of the name onto the border between two pieces.
+static void the_result_does_not_depend_on_the_pieces(void **state)
+{
+    static const struct {
+        const char *text;
+        bool matches;
+    } cases[] = {{"ab\\.c", true},
+                 {"ab", false},
+                 {"ab$\\.c", false},
+                 {"ab\\.c$", true},
+                 {"a\\Bb\\b\\.\\bc\\b", true},
+                 {"a\\bb\\.c", false},
+                 {"ab\\B\\.c", false},
+                 {"a^b\\.c", false},
+                 {".{4}", true},
+                 {"[a-c.]{5}", false},
+                 {"(?:a|ab|ab\\.c)", true},
+                 {".*x", false},
+                 {"ab\\z.*", false},
+                 {"(?:ab)+\\.?c?", true},
+                 {"\\w+?\\W\\w", true}};
+    for (int padding = 1; padding < 20; padding++) {
+        for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+            char text[64];
+            char name[64];
+            (void)snprintf(text, sizeof text, "-{%d}%s", padding, cases[i].text);
+            (void)snprintf(name, sizeof name, "%.*sab.c", padding, "--------------------");
+            if ((match(text, name) == PATTERN_MATCH) != cases[i].matches)
+                fail_msg("%s on %s", text, name);
+        }
+    }
+}
+
+static void a_long_name_is_matched_in_many_steps(void **state)
+{
+    static char name[32001];
+    memset(name, 'a', sizeof name - 1);
+    struct pattern *p = pattern_compile(SLICE_LIT(".*a"), NULL);
+    int steps = 1;
+    enum pattern_result result;
+    for (; (result = pattern_advance(p, slice_str(name))) == PATTERN_UNFINISHED; steps++)
+        continue;
+    assert_int_equal(result, PATTERN_MATCH);
+    assert_in_range(steps, 1000, 32000);
+    pattern_free(p);
+}
+
+static void utf8_patterns_match_characters(void **state)
+{
+    struct pattern *p = pattern_compile_utf8(SLICE_LIT("-*(?i)z.rich\u00c4"), NULL);
+    assert_int_equal(pattern_match(p, SLICE_LIT("z\u00fcrich\u00e4")), PATTERN_MATCH);
+    assert_int_equal(pattern_match(p, SLICE_LIT("------z\u00fcrich\u00e4")), PATTERN_MATCH);
+    assert_int_equal(pattern_match(p, SLICE_LIT("zuerich\u00e4")), PATTERN_NO_MATCH);
+    pattern_free(p);
+    struct strbuf wide = {0};
+    for (int i = 0; i < 1000; i++)
+        strbuf_printf(&wide, "(?i)[a-\\x{10ffff}]");
+    assert_null(pattern_compile_utf8(strbuf_slice(&wide), NULL));
+    strbuf_fini(&wide);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -100,6 +171,10 @@ int main(void)
         cmocka_unit_test(what_re2_lacks_is_refused),
         cmocka_unit_test(exponential_patterns_finish),
         cmocka_unit_test(a_list_of_many_names_is_not_too_complex),
+        cmocka_unit_test(a_list_of_anchored_names_is_not_too_complex),
+        cmocka_unit_test(the_result_does_not_depend_on_the_pieces),
+        cmocka_unit_test(a_long_name_is_matched_in_many_steps),
+        cmocka_unit_test(utf8_patterns_match_characters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

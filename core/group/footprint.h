@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+// What groups take of the memory budget, and whether a request may add to it. Private to core/group.
+//
+// The sizes are estimates that include the allocator's overhead and the slots of tables.
+#ifndef KRAFT_GROUP_FOOTPRINT_H
+#define KRAFT_GROUP_FOOTPRINT_H
+
+#include "core/group/classic.h"
+#include "core/group/consumer.h"
+
+// Of all subscriptions and assignments of a classic group, which are one record.
+#define CLASSIC_GROUP_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 2)
+
+#define FOOTPRINT_ENTRY_BYTES 128 // of an allocation with its slot in a table
+#define FOOTPRINT_GROUP_BYTES 1200
+#define FOOTPRINT_OFFSET_BYTES 96
+#define FOOTPRINT_PARTITION_BYTES 160 // of a consumer group: in a target, an assignment and the owners
+
+void group_charge(struct group *g, int64_t bytes); // negative to give back
+// Whether the budget allows this group to grow, or a new one if `g` is NULL.
+bool group_may_grow(struct shard *s, const struct group *g, struct slice id, int64_t bytes);
+
+// These bring a charge up to date after a change.
+void classic_member_account(struct classic_member *m);
+void consumer_member_account(struct consumer_member *m);
+void consumer_regex_account(struct consumer_group *c, struct resolved_regex *r);
+
+// These run before the request changes anything. Error: GROUP_MAX_SIZE_REACHED.
+int16_t footprint_check_join(struct shard *s, struct shard_call *call,
+                             const struct kp_join_group_request *in);
+int16_t footprint_check_sync(struct group *g, struct shard_call *call,
+                             const struct kp_sync_group_request *in);
+int16_t footprint_check_heartbeat(struct shard *s, struct shard_call *call,
+                                  const struct kp_consumer_group_heartbeat_request *in);
+
+#endif
