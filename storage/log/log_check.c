@@ -140,6 +140,7 @@ static void walk(struct check *c)
                                         w->scan.pos < c->stop_after || w->scan.pos == w->scan.end)) {
         const uint8_t *b;
         size_t size;
+        uint64_t pos = w->scan.pos;
         int rc = segment_walk_batch(w, &b, &size);
         if (rc == ERR_IO) // a bad sector fails again
             rc = segment_walk_batch(w, &b, &size);
@@ -149,6 +150,8 @@ static void walk(struct check *c)
             c->out->digest += batch_last_offset(b) >= c->from ? digest_of(b) : 0;
             c->out->bytes += size;
             segment_walk_accept(w, b);
+        } else if (segment_walk_old_message(w)) {
+            c->out->bytes += w->scan.pos - pos;
         } else {
             c->hole = segment_walk_skip(w);
             c->out->bytes += c->hole.end - c->hole.pos;

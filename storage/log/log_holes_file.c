@@ -78,6 +78,8 @@ static int index_batches(struct partition_log *log, struct segment *s, struct se
             segment_walk_accept(w, b);
             continue;
         }
+        if (segment_walk_old_message(w))
+            continue;
         struct batch_hole hole = segment_walk_skip(w);
         bool is_gap = rc == ERR_NOTFOUND && !tail_is_suspect && hole.to > hole.from &&
                       plog__gap_is_valid(log, hole.from, hole.to, w->sparse);

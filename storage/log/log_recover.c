@@ -10,6 +10,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
+#include "storage/format/foreign.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
 
@@ -104,6 +105,8 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
         if (rc == 0) {
             note_batch(r, s, w.scan.pos, b, len);
             segment_walk_accept(&w, b);
+        } else if (segment_walk_old_message(&w)) {
+            rc = ERR_UNSUPPORTED;
         } else if (rc == ERR_NOTFOUND || rc == ERR_AGAIN || rc == ERR_CORRUPT) {
             struct batch_hole hole = segment_walk_skip(&w);
             w.next = hole.to = hole.to < 0 ? end : hole.to;
@@ -124,6 +127,8 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
     s->holes_count = found.holes_count;
     if (rc == ERR_NOTFOUND || r->bad)
         return 0;
+    if (rc == ERR_UNSUPPORTED)
+        return foreign_error(msg, FOREIGN_OLD_MESSAGES, r->at.dir);
     return err_set(msg, rc, "cannot read %s/%020lld.log: %s", r->at.dir, (long long)s->base, err_text(rc));
 }
 

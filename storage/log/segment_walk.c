@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
+#include "storage/format/foreign.h"
 
 #define WINDOW_BYTES (64U << 10)    // of one read in a search or a streamed checksum
 #define TRUSTED_SIZE_MAX (8U << 20) // a larger batch must pass its checksum before memory is allocated for it
@@ -129,6 +130,19 @@ void segment_walk_accept(struct segment_walk *w, const uint8_t *batch)
     w->next = batch_next_offset(batch);
     w->epoch = batch_leader_epoch(batch);
     batch_scan_skip(&w->scan, batch_size(batch));
+}
+
+bool segment_walk_old_message(struct segment_walk *w)
+{
+    uint8_t head[BATCH_OVERHEAD_BYTES];
+    size_t size = w->scan.pos < w->scan.end ? foreign_old_message_at(w->scan.file, w->scan.pos, w->scan.end) : 0;
+    if (size == 0 || !read_exactly(&w->scan, head, sizeof head, w->scan.pos))
+        return false;
+    log_offset last = batch_base_offset(head);
+    if (last >= w->next && last < (w->end < 0 ? INT64_MAX : w->end))
+        w->next = last + 1;
+    batch_scan_skip(&w->scan, size);
+    return true;
 }
 
 // Whether good batches resume at `pos`. If so, the walk is there and *offset is where they begin.

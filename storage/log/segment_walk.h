@@ -31,6 +31,8 @@ struct segment_walk {
 int segment_walk_batch(struct segment_walk *w, const uint8_t **batch, size_t *size);
 // Moves past the good batch that segment_walk_batch returned.
 void segment_walk_accept(struct segment_walk *w, const uint8_t *batch);
+// For a batch that is not good: if it is an intact v0 or v1 message, which is not damage, moves past it.
+bool segment_walk_old_message(struct segment_walk *w);
 // Moves from a bad batch to the next good one and describes what lies between. If there is none, the hole
 // reaches to the end of the segment and its `to` is `w->end`. Unreadable parts of the file count as bad.
 struct batch_hole segment_walk_skip(struct segment_walk *w);

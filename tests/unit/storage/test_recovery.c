@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
+#include <zlib.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/log/log_check.h"
 #include "tests/unit/storage/fixture.h"
 
 #define SEGMENT0 "/data/t-0/00000000000000000000"
@@ -606,10 +608,62 @@ static void what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on(v
     }
 }
 
+// Overwrites the second batch of the first segment with a v0 message of the same size.
+static void plant_old_message(struct store *s)
+{
+    const uint8_t *first = vfs_faulty_peek(s->disk, SEGMENT0 ".log", false).data, *second = first + batch_size(first);
+    size_t size = batch_size(second);
+    uint8_t *message = mem_zalloc(size);
+    bytes_store_be64(message, (uint64_t)batch_last_offset(second));
+    bytes_store_be32(message + 8, (uint32_t)batch_length(second));
+    bytes_store_be32(message + 22, (uint32_t)size - 26); // an empty key, and the rest is the value
+    bytes_store_be32(message + 12, (uint32_t)crc32_z(0, message + 16, size - 16));
+    write_at(s, SEGMENT0 ".log", batch_size(first), message, size);
+    mem_free(message);
+}
+
+static void recovery_does_not_cut_at_an_old_message(void **state)
+{
+    struct store s;
+    killed(&s, 1 << 20);
+    plant_old_message(&s);
+    uint64_t size = size_of(&s, SEGMENT0 ".log");
+    struct plog_recovery rec;
+    struct partition_log *log;
+    struct errmsg why;
+    assert_int_equal(store_try_reopen(&s, "t", false, &rec, &log, &why), ERR_UNSUPPORTED);
+    assert_non_null(strstr(why.text, "v0 or v1"));
+    assert_int_equal(size_of(&s, SEGMENT0 ".log"), size);
+    store_fini(&s);
+}
+
+static void a_check_does_not_take_an_old_message_for_damage(void **state)
+{
+    struct store s;
+    killed(&s, 1000);
+    struct plog_recovery rec;
+    struct partition_log *log = store_reopen(&s, "t", false, &rec);
+    plant_old_message(&s);
+    struct mutex io_lock, lock;
+    mutex_init(&io_lock);
+    mutex_init(&lock);
+    struct plog_check_args args = {.bound = plog_end_offset(log), .max_bytes = 1};
+    for (struct plog_check_result result; args.from < args.bound; args.from = result.next) {
+        assert_int_equal(plog_check(&(struct plog_owner){&io_lock, &lock, &log}, &args, &result, NULL), 0);
+        assert_true(!result.damaged && result.next > args.from);
+    }
+    mutex_fini(&io_lock);
+    mutex_fini(&lock);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
+        cmocka_unit_test(recovery_does_not_cut_at_an_old_message),
+        cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),
         cmocka_unit_test(a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted),
         cmocka_unit_test(damage_in_the_length_does_not_hide_the_batches_behind_it),
