@@ -135,7 +135,8 @@ void segment_walk_accept(struct segment_walk *w, const uint8_t *batch)
 bool segment_walk_old_message(struct segment_walk *w)
 {
     uint8_t head[BATCH_OVERHEAD_BYTES];
-    size_t size = w->scan.pos < w->scan.end ? foreign_old_message_at(w->scan.file, w->scan.pos, w->scan.end) : 0;
+    size_t size =
+        w->scan.pos < w->scan.end ? foreign_old_message_at(w->scan.file, w->scan.pos, w->scan.end) : 0;
     if (size == 0 || !read_exactly(&w->scan, head, sizeof head, w->scan.pos))
         return false;
     log_offset last = batch_base_offset(head);

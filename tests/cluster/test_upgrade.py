@@ -1,21 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The first release's directories open whole, and its clusters can be upgraded one node at a time."""
+"""The directories of earlier releases open whole, and their clusters can be upgraded one node at a time."""
+import contextlib
 import hashlib
 import json
 import os
 import subprocess
+import threading
 from pathlib import Path
 
 import confluent_kafka
 import pytest
+from confluent_kafka.admin import AdminClient
 
 import kraft
 import quorum
 import replicated
+import steady_load
 import wire
 
-FIRST_RELEASE = 'cb9acf6'
+FIRST_RELEASE, SECOND_RELEASE = 'cb9acf6', 'ba40852'
 STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
+STORED_SECOND = STORED.with_name(f'kraft-{SECOND_RELEASE}')
 ELR = 'eligible.leader.replicas.version=1'
 
 
@@ -44,10 +49,10 @@ def start_all(nodes):
         node.wait_answer()
 
 
-def unpack(cluster, name):
-    subprocess.run(['tar', '-C', cluster.root, '-xf', STORED / f'{name}.tar.zst'], check=True)
+def unpack(cluster, name, folder=STORED):
+    subprocess.run(['tar', '-C', cluster.root, '-xf', folder / f'{name}.tar.zst'], check=True)
     for number, home in enumerate(sorted(Path(cluster.root, name).glob('node*')), 1):
-        node = cluster.add(number, port=17100 + number if name == 'trio' else None)  # the trio's ports are fixed
+        node = cluster.add(number, port=17100 + number if name in ('trio', 'state') else None)  # their ports are fixed
         text = (home / 'server.properties').read_text().replace('@DIR@', str(home))
         text = text.replace('@PORT1@', str(node.port)).replace('@CPORT1@', str(node.controller_port))
         Path(node.config).write_text(text + '\nlog.cleaner.enable=false\n')
@@ -71,6 +76,41 @@ def test_stored_directories_open_whole(cluster, name):
     assert '5000000' in kraft.admin(brokers.bootstrap, 'configs', 'describe', '--topic', configured).stdout
 
 
+def committed_offsets(bootstrap, group):
+    admin = AdminClient({'bootstrap.servers': bootstrap, 'log_level': 0})
+    answer = admin.list_consumer_group_offsets([confluent_kafka.ConsumerGroupTopicPartitions(group)])[group].result(30)
+    return sorted([p.topic, p.partition, p.offset] for p in answer.topic_partitions)
+
+
+@pytest.mark.skipif(not STORED_SECOND.is_dir(), reason=f'{STORED_SECOND} is missing; set KRAFT_SHARED')
+def test_the_second_releases_directories_open_whole(cluster):
+    unpack(cluster, 'state', STORED_SECOND)
+    start_all(cluster.nodes)
+    brokers = replicated.Brokers(cluster.nodes)
+    expected = json.loads((STORED_SECOND / 'state.json').read_text())
+
+    def admin(*args):
+        return kraft.admin(brokers.bootstrap, *args, '--output', 'json').stdout
+
+    kraft.wait_for('abort of the open transaction', lambda: 'CompleteAbort' in admin('txn', 'list') and 'Ongoing' not in admin('txn', 'list'), step=0.1)
+    for topic, (count, digest) in expected['topics'].items():
+        layout = replicated.partitions(brokers[1], topic)
+        for index, partition in enumerate(layout):
+            brokers.wait_isr(topic, partition.replicas, index)
+        found = read(brokers.bootstrap, {(topic, index): confluent_kafka.OFFSET_BEGINNING for index in range(len(layout))})
+        rows = [(index, *record[:3]) for (_, index), records in found.items() for record in records]
+        if topic == 'compacted':
+            rows = list({row[2]: row for row in rows}.values())
+        assert len(rows) == count, topic
+        assert hashlib.sha256(repr(sorted(rows)).encode()).hexdigest()[:32] == digest, topic
+        brokers.produce(topic, wire.batch(records=wire.record(0, b'v', b'k')))
+    assert {group: committed_offsets(brokers.bootstrap, group) for group in expected['offsets']} == expected['offsets']
+    assert all(f'"{word}"' in admin('acls', 'list') for acl in expected['acls'] for word in acl)
+    assert all(f'"{user}"' in admin('users', 'list') for user in expected['users'])
+    assert '123456' in admin('quotas', 'list')
+    assert [row['broker'] for row in json.loads(admin('brokers', 'list')) if row['drained']] == [4]
+
+
 def test_a_removed_controller_can_be_unregistered(cluster):
     controllers, (broker,) = quorum.build(cluster, 2, 1)
     start_all(cluster.nodes)
@@ -87,21 +127,25 @@ def test_a_removed_controller_can_be_unregistered(cluster):
     assert 'not registered' in run('unregister').stderr
 
 
-@pytest.fixture(scope='module')
-def old_tools():
-    """The first release's programs: from $KRAFT_OLD_TOOLS, or built from the git history."""
-    if 'KRAFT_OLD_TOOLS' in os.environ:
-        return Path(os.environ['KRAFT_OLD_TOOLS'])
-    source = Path(kraft.BUILD, f'release-{FIRST_RELEASE}')
+def release_tools(commit, variable):
+    """An earlier release's programs: from the environment, or built once from the git history."""
+    if variable in os.environ:
+        return Path(os.environ[variable])
+    source = Path(kraft.BUILD, f'release-{commit}')
     if not (source / 'build' / 'build.ninja').exists():
-        archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', FIRST_RELEASE], capture_output=True, check=False)
+        archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', commit], capture_output=True, check=False)
         if archive.returncode:
-            pytest.skip(f'commit {FIRST_RELEASE} is not in this checkout; set KRAFT_OLD_TOOLS')
+            pytest.skip(f'commit {commit} is not in this checkout; set {variable}')
         source.mkdir(exist_ok=True)
         subprocess.run(['tar', '-x'], cwd=source, input=archive.stdout, check=True)
-        subprocess.run(['meson', 'setup', 'build', '-Doptimization=0'], cwd=source, check=True)
+        subprocess.run(['meson', 'setup', 'build', '-Doptimization=0', '-Ddebug=false', '-Dtests=false'], cwd=source, check=True)
     subprocess.run(['ninja', '-C', 'build', 'tools/kraft-server', 'tools/kraft-format'], cwd=source, check=True)
     return source / 'build' / 'tools'
+
+
+@pytest.fixture(scope='module')
+def old_tools():
+    return release_tools(FIRST_RELEASE, 'KRAFT_OLD_TOOLS')
 
 
 def restart_as(node, program):
@@ -178,3 +222,92 @@ def test_old_topics_get_more_replicas_and_old_brokers_read_the_plan(cluster, old
     kraft.admin(second.address, *grow)
     brokers.wait_equal('t', [11, 12])
     assert replicated.partitions(latecomer.start(), 't')[0].isr == [11, 12]
+
+
+class GroupMember:
+    """The only member of a group, which reads 'events' and commits while the block runs."""
+
+    def __init__(self, bootstrap, protocol):
+        self.consumer = confluent_kafka.Consumer({'bootstrap.servers': bootstrap, 'group.id': protocol, 'group.protocol': protocol,
+                                                  'auto.offset.reset': 'earliest', 'auto.commit.interval.ms': 100, 'log_level': 0})
+        self.records, self.assignments = [], []
+        self.consumer.subscribe(['events'], on_assign=lambda _, partitions: self.assignments.extend(p.partition for p in partitions))
+        self.stop = threading.Event()
+        self.thread = threading.Thread(target=self.consume)
+
+    def consume(self):
+        while not self.stop.is_set():
+            self.records += [(m.partition(), m.offset(), m.value()) for m in self.consumer.consume(1000, 0.05) if not m.error()]
+
+    def wait_for(self, count):
+        kraft.wait_for(f'{count} records in the group', lambda: len(self.records) >= count, 60)
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stop.set()
+        self.thread.join()
+        self.consumer.close()
+
+
+def wait_in_sync(brokers):
+    for topic in 'events', 'ledger', '__consumer_offsets', '__transaction_state':
+        for index in range(3):
+            brokers.wait_isr(topic, [1, 2, 3], index)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_rolling_upgrade_under_load(cluster, monkeypatch):
+    previous = release_tools(SECOND_RELEASE, 'KRAFT_PREVIOUS_TOOLS')
+    settings = {**replicated.SETTINGS, 'min.insync.replicas': 2, 'group.initial.rebalance.delay.ms': 0,
+                'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3}
+    with monkeypatch.context() as patch:
+        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
+        nodes, _ = quorum.build(cluster, 3, combined=True, extra=settings)
+    start_all(nodes)
+    brokers = replicated.Brokers(nodes)
+    kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(node.port)) == 3 for node in nodes))
+    for topic in 'events', 'ledger':
+        brokers.create_topic(topic, [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
+    ledger = confluent_kafka.Producer({'bootstrap.servers': brokers.bootstrap, 'transactional.id': 'ledger', 'log_level': 0})
+    ledger.init_transactions(60)
+    old, new, committed = previous / 'kraft-server', kraft.tool('kraft-server'), []
+
+    with contextlib.ExitStack() as stack:
+        members = [stack.enter_context(GroupMember(brokers.bootstrap, protocol)) for protocol in ('classic', 'consumer')]
+        with steady_load.Load(brokers, {'enable.idempotence': True}) as load:
+            # The first node goes back once. Each restart happens inside a transaction, and every other one commits.
+            for step, (node, program) in enumerate([(1, new), (1, old), (1, new), (2, new), (3, new)]):
+                load.wait_for_more()
+                for member in members:
+                    member.wait_for(len(load.acked))
+                ledger.begin_transaction()
+                for index in range(3):
+                    ledger.produce('ledger', b'%d' % step, partition=index)
+                assert ledger.flush(60) == 0
+                restart_as(brokers[node], program)
+                wait_in_sync(brokers)
+                kraft.admin(brokers.bootstrap, 'topics', 'elect', check=False)  # so that both releases lead and follow
+                if step % 2 == 0:
+                    ledger.commit_transaction(60)
+                    committed.append(b'%d' % step)
+                else:
+                    ledger.abort_transaction(60)
+            load.wait_for_more()
+        assert load.producer.flush(60) == 0 and not load.errors
+        for member in members:
+            member.wait_for(len(load.acked))
+
+    found = read(brokers.bootstrap, {(topic, index): 0 for topic in ('events', 'ledger') for index in range(3)})
+    assert sorted((index, record[0], record[2]) for index in range(3) for record in found['events', index]) == sorted(load.acked)
+    for index in range(3):
+        assert [record[2] for record in found['ledger', index]] == committed
+        brokers.wait_equal('events', [1, 2, 3], index)
+    ends = [['events', index, len(found['events', index])] for index in range(3)]
+    for member, group in zip(members, ('classic', 'consumer')):
+        assert sorted(member.records) == sorted(load.acked)
+        assert sorted(member.assignments) == [0, 1, 2], 'the group lost its member'
+        assert committed_offsets(brokers.bootstrap, group) == ends

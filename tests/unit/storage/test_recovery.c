@@ -611,7 +611,8 @@ static void what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on(v
 // Overwrites the second batch of the first segment with a v0 message of the same size.
 static void plant_old_message(struct store *s)
 {
-    const uint8_t *first = vfs_faulty_peek(s->disk, SEGMENT0 ".log", false).data, *second = first + batch_size(first);
+    const uint8_t *first = vfs_faulty_peek(s->disk, SEGMENT0 ".log", false).data,
+                  *second = first + batch_size(first);
     size_t size = batch_size(second);
     uint8_t *message = mem_zalloc(size);
     bytes_store_be64(message, (uint64_t)batch_last_offset(second));
