@@ -61,8 +61,8 @@ struct compaction *compaction_begin(const struct compaction_plan *plan, const st
     c->sources = mem_calloc(c->sources_count, sizeof *c->sources);
     for (unsigned i = 0; i < c->sources_count; i++) {
         const struct segment *s = l->segments[i];
-        c->sources[i] =
-            (struct compaction_source){s->base, plog__segment_end(log, i), s->size, s->has_aborted};
+        c->sources[i] = (struct compaction_source){s->base, plog__segment_end(log, i), s->size,
+                                                   s->has_aborted, segment_checksum(s, LAYOUT_TXNINDEX)};
     }
     note_producers(c, l->producers);
     note_aborted(c, &l->aborted);
@@ -95,6 +95,22 @@ static int flush_sources(struct compaction *c, struct partition_log *log, struct
     return rc ? rc : plog__gap_limit_write(log, gap_limit, true, msg);
 }
 
+// Only a damaged index, which the log must rebuild, is read under the locks.
+static int load_aborted(struct compaction *c, struct compaction_source *s, struct txn_index *out,
+                        struct errmsg *msg)
+{
+    int rc = plog__read_aborted(&c->at, s->base, &s->aborted_crc, out, msg);
+    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
+        return rc;
+    mutex_lock(c->options.io_lock);
+    struct partition_log *log = compaction__log(c);
+    mutex_lock(c->options.lock);
+    rc = log ? plog__load_aborted(log, plog__segment_index(log, s->base), out, msg) : ERR_CANCELED;
+    mutex_unlock(c->options.lock);
+    mutex_unlock(c->options.io_lock);
+    return rc;
+}
+
 static int prepare(struct compaction *c, struct errmsg *msg)
 {
     mutex_lock(c->options.io_lock);
@@ -104,7 +120,7 @@ static int prepare(struct compaction *c, struct errmsg *msg)
     for (unsigned i = 0; i < c->sources_count && rc == 0; i++) {
         struct txn_index index = {0};
         if (c->sources[i].has_aborted)
-            rc = txn_index_load(&index, c->at.fs, c->dir, c->sources[i].base, msg);
+            rc = load_aborted(c, &c->sources[i], &index, msg);
         note_aborted(c, &index);
         txn_index_fini(&index);
     }

@@ -22,6 +22,7 @@ struct compaction_plan {
     log_offset high_watermark;    // the batch that ends here stays, so that consumers reach the end
     log_offset first_dirty;       // the log is compacted below this offset
     log_offset first_uncleanable; // base offset of the first segment that must be left alone
+    bool keep_expired;            // purge no tombstone or marker (log_purge.h); for the owner to set
     double dirty_ratio;           // share of the bytes below that segment which are dirty
 };
 // Whether a pass is due by the log's configuration. False for a log that is not loaded, is being compacted

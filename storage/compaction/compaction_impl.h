@@ -20,6 +20,7 @@ struct compaction_source {
     log_offset base, end; // its base offset and that of the next segment
     uint64_t size;        // bytes
     bool has_aborted;     // it has a .txnindex
+    int64_t aborted_crc;  // its checksum, or CHECKSUM_UNKNOWN
 };
 
 struct compaction_producer {
@@ -35,6 +36,7 @@ struct compaction_output {
     struct txn_index aborted;             // its transaction index
     struct strbuf buffer;                 // batches that are not written yet
     unsigned first_source;                // it replaces the sources from this one on
+    log_offset purged_below;              // after the last batch that lost a tombstone or marker; 0 none
     bool differs;                         // some batch was dropped or rewritten
 };
 

@@ -12,6 +12,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "storage/compaction/compaction_impl.h"
 
 #define UNSYNCED_BYTES_MAX (64u << 20) // bounds the writeback that other syncs, and a shutdown, wait behind
@@ -72,6 +73,7 @@ static int write_index(struct compaction *c, enum layout_kind kind, struct errms
         sparse_index_encode_times(c->output.segment->index, &data, &len);
     else
         txn_index_encode(&c->output.aborted, &data, &len);
+    segment_set_checksum(c->output.segment, kind, crc32c(data, len));
     rc = write_file(c, kind, (struct iovec){data, len}, 0, true, msg);
     mem_free(data);
     return rc;
@@ -224,6 +226,7 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     fresh->pin = &pin;
     mutex_lock(c->options.lock);
     replace_segments(log, fresh, old, count);
+    plog__note_purge(log, c->output.purged_below);
     mutex_unlock(c->options.lock);
 
     *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->dir), .count = count};
@@ -243,6 +246,8 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     mutex_lock(c->options.lock);
     fresh->pin = NULL;
     segment_index_drop(fresh);
+    if (rc == 0 && plog__checksums_write(log, NULL))
+        log->loaded->names_changed++; // the next flush tries again
     mutex_unlock(c->options.lock);
     release(&c->output);
     return rc;

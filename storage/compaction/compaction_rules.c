@@ -3,7 +3,8 @@
 //
 // - A record goes if a later one has its key, if it has no key, or if its transaction was aborted.
 // - A tombstone gets a delete horizon in the first pass that maps it, and goes in a pass at or after that
-//   time. So does a transaction marker, from the first pass that finds no data of its transaction.
+//   time. So does a transaction marker, from the first pass that finds no data of its transaction. Unlike in
+//   Kafka, both stay while the owner asks for it.
 // - A batch without records stays if it is the last of a live producer or ends at the high watermark.
 #include <stdlib.h>
 #include "core/base/mem.h"
@@ -175,14 +176,17 @@ int compaction__map_batch(struct compaction *c, const uint8_t *header, struct er
 // What survives of a batch; the records' offset deltas are in compaction.kept.
 struct survivors {
     bool past_horizon;  // the batch's delete horizon has come
+    bool purged;        // a tombstone or marker was removed for that reason
     int32_t count;      // records
     bool needs_horizon; // one of them is a tombstone, or a marker without data
 };
 
 static void keep(struct compaction *c, struct survivors *s, log_offset delta, bool expires)
 {
-    if (expires && s->past_horizon)
+    if (expires && s->past_horizon) {
+        s->purged = true;
         return;
+    }
     if ((size_t)s->count == c->kept_cap) {
         c->kept_cap = c->kept_cap ? 2 * c->kept_cap : KEYS_AHEAD;
         c->kept = mem_realloc(c->kept, c->kept_cap * sizeof *c->kept);
@@ -247,10 +251,13 @@ int compaction__copy_batch(struct compaction *c, const uint8_t *header, struct e
 {
     const uint8_t *b = header;
     bool has_horizon = batch_has_delete_horizon(b);
-    struct survivors s = {.past_horizon = has_horizon && c->plan.now >= batch_base_timestamp(b)};
+    struct survivors s = {.past_horizon =
+                              has_horizon && !c->plan.keep_expired && c->plan.now >= batch_base_timestamp(b)};
     int rc = select_records(c, &b, &s, msg);
     if (rc)
         return rc;
+    if (s.purged)
+        c->output.purged_below = batch_next_offset(b);
     if (s.count == 0 && !is_last_of_producer(c, b) && batch_next_offset(b) != c->plan.high_watermark) {
         c->output.differs = true;
         return 0;

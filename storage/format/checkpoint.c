@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reading and writing of offset checkpoint files.
 #include "storage/format/checkpoint.h"
+#include "core/record/crc32c.h"
 #include "storage/format/text_scan.h"
+
+#define CHECKSUM_TOPIC "#crc32c" // no topic can have this name
 
 static bool parse_entry(struct slice line, struct checkpoint_entry *e)
 {
@@ -17,8 +20,9 @@ static bool parse_entry(struct slice line, struct checkpoint_entry *e)
     return true;
 }
 
-int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpoint_entry *), void *data,
-                     struct errmsg *msg)
+// Without `each`, only verifies the text.
+static int walk(struct slice text, int (*each)(void *, const struct checkpoint_entry *), void *data,
+                struct errmsg *msg)
 {
     struct slice line;
     int64_t version, count;
@@ -35,7 +39,10 @@ int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpo
         if (!parse_entry(line, &e))
             return err_set(msg, ERR_CORRUPT, "line %lld is not \"topic partition offset\"",
                            (long long)seen + 2);
-        int rc = each(data, &e);
+        bool is_checksum = slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC));
+        if (is_checksum && !each && e.offset != crc32c(text.data, text.len))
+            return err_set(msg, ERR_CORRUPT, "the entries do not match their checksum");
+        int rc = each && !is_checksum ? each(data, &e) : 0;
         if (rc)
             return rc;
     }
@@ -43,6 +50,13 @@ int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpo
         return err_set(msg, ERR_CORRUPT, "%lld entries where %lld were announced", (long long)seen,
                        (long long)count);
     return 0;
+}
+
+int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpoint_entry *), void *data,
+                     struct errmsg *msg)
+{
+    int rc = walk(text, NULL, NULL, msg);
+    return rc ? rc : walk(text, each, data, msg);
 }
 
 void checkpoint_begin(struct checkpoint_writer *w)
@@ -60,7 +74,9 @@ void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id
 void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out)
 {
     strbuf_init(out);
-    strbuf_printf(out, "0\n%u\n", w->count);
+    strbuf_printf(out, "0\n%u\n", w->count ? w->count + 1 : 0);
+    if (w->count)
+        strbuf_printf(out, CHECKSUM_TOPIC " 0 %u\n", crc32c(w->lines.data, w->lines.len));
     strbuf_add_slice(out, strbuf_slice(&w->lines));
     strbuf_fini(&w->lines);
 }

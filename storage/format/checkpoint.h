@@ -4,6 +4,9 @@
 //
 // recovery-point-offset-checkpoint, replication-offset-checkpoint (high watermarks),
 // log-start-offset-checkpoint and cleaner-offset-checkpoint of a log directory. Pure.
+//
+// Kraft's first entry is "#crc32c 0 CRC", the checksum of the lines behind it. Kafka and older releases take
+// it for a partition that they do not have, and leave it out when they write the file.
 #ifndef KRAFT_STORAGE_CHECKPOINT_H
 #define KRAFT_STORAGE_CHECKPOINT_H
 
@@ -23,8 +26,8 @@ struct checkpoint_entry {
     log_offset offset;
 };
 
-// Calls `each` for every entry; a non-zero answer ends it and is returned. ERR_CORRUPT: wrong version, count,
-// or a line that cannot be read (the line's number is in the message); entries before it were given.
+// Calls `each` for every entry; a non-zero answer ends it and is returned. ERR_CORRUPT: wrong version, count
+// or checksum, or a line that cannot be read; no entry was given then.
 int checkpoint_parse(struct slice text, int (*each)(void *data, const struct checkpoint_entry *e), void *data,
                      struct errmsg *msg);
 

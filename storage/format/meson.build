@@ -2,6 +2,7 @@
 storage_sources += files(
   'batch_scan.c',
   'checkpoint.c',
+  'checksums.c',
   'clean_mark.c',
   'epoch_cache.c',
   'foreign.c',
@@ -9,6 +10,7 @@ storage_sources += files(
   'mark.c',
   'meta_properties.c',
   'partition_metadata.c',
+  'producer_batches.c',
   'producer_snapshot.c',
   'producer_state.c',
   'sparse_index.c',

@@ -14,8 +14,8 @@
 //             26  8 timestamp             of the last batch or marker
 //             34  4 coordinator epoch     -1: no marker yet
 //             38  8 transaction's first offset   -1: none open
-// Only the last batch of each producer is kept. A crash may leave the file short or without its name: the
-// checksum tells, and the state is then read from the log.
+// Only the last batch of each producer fits; producer_batches.c keeps the others. A crash may leave the file
+// short or without its name: the checksum tells, and the state is then read from the log.
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"

@@ -266,6 +266,40 @@ void producer_states_restore(struct producer_states *p, int64_t producer_id, int
         open_transaction(p, e, txn_first_offset);
 }
 
+void producer_states_recall(struct producer_states *p, const struct producer_entry *saved)
+{
+    struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)saved->producer_id);
+    if (!s || s->e.producer_epoch != saved->producer_epoch || s->e.batches_count != 1)
+        return;
+    const struct producer_batch_meta last = s->e.batches[0];
+    for (uint8_t count = 1; count <= saved->batches_count; count++) {
+        const struct producer_batch_meta *m = &saved->batches[count - 1];
+        if (m->last_offset == last.last_offset && m->last_sequence == last.last_sequence &&
+            m->offset_delta == last.offset_delta) {
+            memcpy(s->e.batches, saved->batches, count * sizeof *m);
+            s->e.batches_count = count;
+        }
+    }
+}
+
+void producer_states_replace(struct producer_states *p, struct producer_states *from)
+{
+    producer_states_clear(p);
+    for (unsigned i = 0; i < from->count; i++) {
+        const struct producer_entry *old = &from->list[i]->e;
+        struct producer_entry *e = obtain(p, old->producer_id, old->producer_epoch);
+        *e = *old;
+        if (old->txn_first_offset >= 0)
+            open_transaction(p, e, old->txn_first_offset);
+    }
+    mem_free(p->decided);
+    p->decided = from->decided;
+    p->decided_count = from->decided_count;
+    p->decided_cap = from->decided_cap;
+    from->decided = NULL;
+    producer_states_free(from);
+}
+
 // ---- transactions -----------------------------------------------------------------------------------------
 bool producer_states_marker(struct producer_states *p, const struct producer_batch *b, bool commit,
                             int32_t coordinator_epoch, log_offset *txn_first)
@@ -292,6 +326,15 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     }
     p->decided[p->decided_count++] = (struct decided_txn){*txn_first, b->last_offset};
     return true;
+}
+
+void producer_states_forget_transaction(struct producer_states *p, int64_t producer_id)
+{
+    struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
+    if (s) {
+        s->e.txn_first_offset = -1;
+        list_remove(&s->open);
+    }
 }
 
 static log_offset first_open_but(const struct producer_states *p, int64_t except)

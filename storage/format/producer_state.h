@@ -11,6 +11,7 @@
 #include "core/base/types.h"
 #include "core/record/marker.h"
 
+#define PRODUCER_BATCHES_NAME "producer-batches" // see producer_batches.c
 #define PRODUCER_BATCHES 5 // batches remembered per producer: the most that a client may have in flight
 
 // The header fields of a batch that matter here.
@@ -115,6 +116,12 @@ log_offset producer_states_first_unstable(struct producer_states *p, log_offset 
 void producer_states_restore(struct producer_states *p, int64_t producer_id, int16_t epoch,
                              const struct producer_batch_meta *last, int32_t coordinator_epoch,
                              log_offset txn_first_offset);
+// Adds the batches of `saved` that precede the producer's only known one, if `saved` has that one too.
+void producer_states_recall(struct producer_states *p, const struct producer_entry *saved);
+// Closes the producer's transaction without a marker.
+void producer_states_forget_transaction(struct producer_states *p, int64_t producer_id);
+// Moves the contents of `from` into `p` and frees `from`. Verifications under way in `p` become invalid.
+void producer_states_replace(struct producer_states *p, struct producer_states *from);
 // Last stable offset once the transaction of `producer_id` has ended with a marker at `marker`: the first
 // offset of the oldest other open transaction, else the offset after the marker. What the transaction index
 // keeps.
@@ -125,5 +132,10 @@ log_offset producer_states_stable_after(const struct producer_states *p, int64_t
 void producer_states_encode(const struct producer_states *p, uint8_t **out, size_t *len);
 // Replaces the contents. ERR_CORRUPT: wrong version, length or checksum; contents are then empty.
 int producer_states_decode(struct producer_states *p, struct slice bytes, struct errmsg *msg);
+
+// The recent batches of all producers, which a snapshot has no room for. `*out` by mem_alloc.
+void producer_batches_encode(const struct producer_states *p, uint8_t **out, size_t *len);
+// Adds them to state that was just decoded from a snapshot. False if the bytes are damaged.
+bool producer_batches_merge(struct producer_states *p, struct slice bytes);
 
 #endif

@@ -296,7 +296,7 @@ void plog_doomed_fini(
 unsigned plog_expire_producers(struct partition_log *log, time_ms now);
 
 // ---- flush ------------------------------------------------------------------------------------------------
-#define PLOG_FLUSH_FILES 12
+#define PLOG_FLUSH_FILES 14
 struct plog_flush {
     struct partition_log *log;
     log_offset up_to;                         // recovery point after success
@@ -305,7 +305,7 @@ struct plog_flush {
     uint64_t generation;                      // guards against a truncation meanwhile
     uint32_t cuts;                            // cuts after failed writes until then
     bool metadata;                            // partition.metadata is among the files
-    bool epochs_behind;                       // the epoch file is one to sync
+    bool epochs_behind;                       // the epoch, checksums and producer-batches files are to sync
     uint32_t epochs;                          // epochs_written of the log then
     uint32_t names;                           // names_changed of the log then
     char *sync_dir;                           // directory to sync as well; NULL none

@@ -311,6 +311,8 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     log->changed = true; // even where it fails: a clean stop must sync what is cut off again
     if (flags & PLOG_AS_FOLLOWER)
         rc = plog__gaps_before_append(log, batches, count, msg);
+    else // an incomplete copy has become the leader
+        l->purge = plog_purge_state(log);
     if (rc == 0)
         rc = append_runs(log, batches, count, now, out, msg);
     if (rc) {

@@ -2,58 +2,84 @@
 // Reads, rebuilds and writes the leader-epoch-checkpoint of a log.
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_impl.h"
-#include "storage/small_file.h"
 
-// Epochs from the batches' headers below `upto`: the file is missing, cannot be read, or knows only later
-// ones.
+// Corrects the cache by the segment's batches below `upto`. With `first`, only reports the epoch of its first
+// batch instead.
+static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, leader_epoch *first,
+                        struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    int rc = plog__open(log, s, &file, msg);
+    if (rc)
+        return rc;
+    struct batch_scan scan;
+    segment_scan_init(&scan, s, file, 0, NULL, first ? BATCH_SCAN_BYTES : BATCH_SCAN_LONG_BYTES);
+    const uint8_t *b;
+    size_t len;
+    while ((rc = batch_scan_header(&scan, &b, &len)) == 0 && batch_base_offset(b) < upto) {
+        if (first) {
+            *first = batch_leader_epoch(b);
+            break;
+        }
+        plog__note_epoch(log, b);
+        epoch_cache_forget_within(&log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
+        batch_scan_skip(&scan, len);
+    }
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    return rc == ERR_IO
+               ? err_set(msg, rc, "cannot read %s-%d: %s", log->topic, (int)log->partition, err_text(rc))
+               : 0;
+}
+
+// Epochs never fall, so a segment is not read if the cache and the first batches agree that it lies within
+// one epoch. Entries that no batch contradicts stay: compaction may have removed their batches.
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    for (unsigned i = 0; i < l->count && l->segments[i]->base < upto; i++) {
-        struct vfs_file *file;
-        int rc = segment_open(l->segments[i], &at, 0, &file, msg);
-        if (rc)
-            return rc;
-        struct batch_scan scan;
-        batch_scan_init(&scan, file, 0, l->segments[i]->size, NULL, BATCH_SCAN_LONG_BYTES);
-        const uint8_t *b;
-        size_t len;
-        while ((rc = batch_scan_header(&scan, &b, &len)) == 0 && batch_base_offset(b) < upto) {
-            plog__note_epoch(log, b);
-            batch_scan_skip(&scan, len);
-        }
-        batch_scan_fini(&scan);
-        vfs_file_unref(file);
-        if (rc == ERR_IO)
-            return err_set(msg, rc, "cannot read %s: %s", dir, err_text(rc));
+    leader_epoch first = -1;
+    int rc = l->count ? scan_segment(log, 0, INT64_MAX, &first, msg) : 0;
+    for (unsigned i = 0; i < l->count && l->segments[i]->base < upto && rc == 0; i++) {
+        leader_epoch next = -1;
+        if (i + 1 < l->count)
+            rc = scan_segment(log, i + 1, INT64_MAX, &next, msg);
+        bool settled = next >= 0 && next == first &&
+                       epoch_cache_at(&l->epochs, l->segments[i]->base) == first &&
+                       epoch_cache_at(&l->epochs, l->segments[i + 1]->base) == first;
+        if (rc == 0 && !settled)
+            rc = scan_segment(log, i, upto, NULL, msg);
+        first = next;
     }
-    return 0;
+    return rc;
 }
 
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (!layout_join(path, dir, EPOCH_CACHE_NAME))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+    struct log_loaded *l = log->loaded;
+    int64_t recorded = l->checksums.recorded.epochs;
     char *text;
     size_t len;
     struct errmsg why;
-    int rc = small_file_read(log_dir_fs(log->dir), path, &text, &len, &why);
+    int rc = plog__read_file(log, EPOCH_CACHE_NAME, &text, &len, &why);
     if (rc == 0) {
-        rc = epoch_cache_parse(&log->loaded->epochs, slice_of(text, len), &why);
+        l->checksums.epochs = crc32c(text, len);
+        rc = epoch_cache_parse(&l->epochs, slice_of(text, len), &why);
         mem_free(text);
+        if (rc == 0 && recorded != CHECKSUM_UNKNOWN && recorded != l->checksums.epochs)
+            rc = ERR_CORRUPT;
         // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
-        log->loaded->epochs.dirty = log->loaded->epochs.dirty || rc == ERR_CORRUPT;
+        l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
     }
-    if (rc == ERR_NOTFOUND || rc == ERR_CORRUPT)
-        return plog__rebuild_epochs(log, INT64_MAX, msg);
-    return rc ? err_set(msg, rc, "%s", why.text) : 0;
+    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
+        return rc ? err_set(msg, rc, "%s", why.text) : 0;
+    l->checksums.epochs = 0; // a damaged file must not be trusted at the next load either
+    rc = plog__rebuild_epochs(log, INT64_MAX, msg);
+    log->changed |= l->epochs.dirty;
+    return rc;
 }
 
 int plog__write_epochs(struct partition_log *log, bool durable, struct errmsg *msg)
@@ -61,18 +87,15 @@ int plog__write_epochs(struct partition_log *log, bool durable, struct errmsg *m
     struct log_loaded *l = log->loaded;
     if (!l->epochs.dirty || !log->on_disk)
         return 0;
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (!layout_join(path, dir, EPOCH_CACHE_NAME))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
     struct strbuf text;
     epoch_cache_format(&l->epochs, &text);
-    int rc = small_file_replace(log_dir_fs(log->dir), path, strbuf_slice(&text), durable, msg);
-    strbuf_fini(&text);
+    int rc = plog__replace_file(log, EPOCH_CACHE_NAME, strbuf_slice(&text), durable, msg);
     if (rc == 0) {
+        l->checksums.epochs = crc32c(text.data, text.len);
         l->epochs.dirty = false;
         l->names_changed += !durable;
         l->epochs_written += !durable;
     }
+    strbuf_fini(&text);
     return rc;
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Making a log durable: what is dirty, syncing it without the lock, moving the recovery point.
 //
-// begin (lock): epoch file and transaction index are written if they are behind, handles of these, of
-// partition.metadata and of the oldest dirty segments taken. run (no lock): fdatasync of each; then the
+// begin (lock): epoch file, transaction index and checksums are written if they are behind, handles of these,
+// of partition.metadata and of the oldest dirty segments taken. run (no lock): fdatasync of each; then the
 // directory if names changed. end (lock): if no truncation came in between, the segments' synced sizes and
 // the recovery point move. A failed sync takes the directory offline: the kernel may have thrown the pages
 // away.
@@ -42,11 +42,10 @@ static int take_side(struct plog_flush *f, const struct segment_place *at, log_o
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
-// A log whose topic id is lost would be taken for that of a new topic of the same name.
-static int take_metadata(struct plog_flush *f, const struct segment_place *at)
+static int take_named(struct plog_flush *f, const struct segment_place *at, const char *name)
 {
     char path[LAYOUT_PATH_BYTES];
-    if (!layout_join(path, at->dir, PARTITION_METADATA_NAME))
+    if (!layout_join(path, at->dir, name))
         return ERR_TOO_LARGE;
     int rc = at->fs->ops->open(at->fs, path, VFS_WRITE, &f->files[f->count], NULL);
     f->count += rc == 0;
@@ -88,19 +87,18 @@ bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
     f->result = plog__write_epochs(log, false, &msg);
     if (f->result == 0)
         f->result = plog__write_aborted(log, &msg);
+    if (f->result == 0 && l->checksums.names != l->names_changed)
+        f->result = plog__checksums_write(log, &msg);
     f->epochs = l->epochs_written;
     f->epochs_behind = l->epochs_written != l->epochs_synced;
-    if (f->result == 0 && f->epochs_behind) {
-        char path[LAYOUT_PATH_BYTES];
-        if (layout_join(path, dir, EPOCH_CACHE_NAME))
-            f->result = at.fs->ops->open(at.fs, path, VFS_WRITE, &f->files[f->count], NULL);
-        f->count += f->result == 0;
-        if (f->result == ERR_NOTFOUND) // there are no epochs yet
-            f->result = 0;
-    }
+    static const char *const small_files[] = {EPOCH_CACHE_NAME, CHECKSUMS_NAME, PRODUCER_BATCHES_NAME};
+    size_t small_count = log->no_producers ? 1 : sizeof small_files / sizeof *small_files;
+    for (size_t i = 0; i < small_count && f->result == 0 && f->epochs_behind; i++)
+        f->result = take_named(f, &at, small_files[i]);
     f->metadata = log->metadata_unsynced;
+    // A log whose topic id is lost would be taken for that of a new topic of the same name.
     if (f->result == 0 && f->metadata)
-        f->result = take_metadata(f, &at);
+        f->result = take_named(f, &at, PARTITION_METADATA_NAME);
     f->up_to = plog__load(&log->end);
     f->through = l->count;
     for (unsigned i = 0; i < l->count && f->result == 0; i++) {

@@ -96,6 +96,8 @@ static void copy_state(struct partition_log *future, const struct partition_log 
     epoch_cache_clear(&future->loaded->epochs);
     for (unsigned i = 0; i < epochs->count; i++)
         (void)epoch_cache_assign(&future->loaded->epochs, epochs->list[i].epoch, epochs->list[i].start);
+    future->loaded->purge = source->loaded->purge;
+    future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
     plog_set_config(future, source->config);
 }

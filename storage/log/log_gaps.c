@@ -2,50 +2,57 @@
 // Tells offset gaps that compaction left between segments from segments whose end was lost in a crash.
 //
 // Appends leave no gap between segments, and compaction only touches flushed ones. So a log that may have
-// gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME as a decimal number and a line feed:
-// a gap in front of a segment that starts above the limit is damage.
+// gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME as a line with a decimal number:
+// a gap in front of a segment that starts above the limit is damage. A second line has the first one's
+// checksum.
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_impl.h"
-#include "storage/small_file.h"
 
 // The one gap that an append does leave: a batch too far ahead for the 31-bit offsets of an index starts a
 // segment of its own. The segment before is synced first.
 #define WIDE_GAP_OFFSETS (INT32_MAX / 2)
 
-static int limit_path(const struct partition_log *log, char path[LAYOUT_PATH_BYTES], struct errmsg *msg)
+#define LIMIT_TEXT_BYTES 40
+
+static void format_limit(log_offset limit, char text[LIMIT_TEXT_BYTES])
 {
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    return layout_join(path, dir, LOG_GAP_LIMIT_NAME)
-               ? 0
-               : err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+    size_t len = (size_t)snprintf(text, LIMIT_TEXT_BYTES, "%lld\n", (long long)limit);
+    (void)snprintf(text + len, LIMIT_TEXT_BYTES - len, "%u\n", crc32c(text, len));
 }
 
 int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable, struct errmsg *msg)
 {
-    char path[LAYOUT_PATH_BYTES], text[24];
-    (void)snprintf(text, sizeof text, "%lld\n", (long long)limit);
-    int rc = limit_path(log, path, msg);
-    return rc ? rc : small_file_replace(log_dir_fs(log->dir), path, slice_str(text), durable, msg);
+    char text[LIMIT_TEXT_BYTES];
+    format_limit(limit, text);
+    return plog__replace_file(log, LOG_GAP_LIMIT_NAME, slice_str(text), durable, msg);
 }
 
 int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg)
 {
-    char path[LAYOUT_PATH_BYTES], *text = NULL;
+    char *text, expected[LIMIT_TEXT_BYTES];
     size_t len;
-    int rc = limit_path(log, path, msg);
-    if (rc == 0)
-        rc = small_file_read(log_dir_fs(log->dir), path, &text, &len, msg);
+    int rc = plog__read_file(log, LOG_GAP_LIMIT_NAME, &text, &len, msg);
     if (rc)
         return rc;
-    log_offset limit = strtoll(text, NULL, 10); // 0 if a crash kept only the name
-    log->loaded->gap_limit = limit > 0 ? limit : 0;
+    // A crash may leave a part of the file or zeros, which must give no higher limit. If both lines are whole
+    // and disagree, the limit is not known; the end of the load then lowers and rewrites it.
+    log_offset limit = strtoll(text, NULL, 10);
+    format_limit(limit, expected);
+    const char *second = strchr(text, '\n');
+    bool flipped = second && strchr(second + 1, '\n') && strcmp(text, expected) != 0;
+    log->loaded->gap_limit = flipped ? INT64_MAX : limit > 0 ? limit : 0;
     mem_free(text);
     return 0;
+}
+
+bool plog__may_be_compacted(const struct partition_log *log)
+{
+    return log->loaded->gap_limit >= 0 || plog__load(&log->clean_offset) > 0 || log->config->cleanup_compact;
 }
 
 static bool has_gaps(log_offset next, const struct slice *batches, unsigned count)

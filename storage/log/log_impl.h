@@ -7,7 +7,9 @@
 #include "core/base/list.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/log/log.h"
+#include "storage/log/log_checksums.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_purge.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
 
@@ -42,13 +44,15 @@ struct log_loaded {
     time_ms unflushed_since;          // wall clock of the oldest append that was not flushed; -1 none
     uint64_t generation;              // raised by each truncation
     uint32_t cuts;                    // failed writes whose beginnings were cut off; it only rises
-    uint32_t epochs_written;          // times that the epoch file was written; it only rises
+    uint32_t epochs_written;          // writes of the epoch file and those synced with it; it only rises
     uint32_t epochs_synced;           // what that was when it was last synced
     uint32_t names_changed; // files made, renamed or removed; it only rises, as an append while a flush
                             // runs may flush itself
     uint32_t names_synced;  // what that was at the last directory sync
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
+    struct log_checksums checksums;                // of the side files
+    struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
     struct compaction_failure *compaction_failure; // of the last pass, or NULL
     bool compaction_canceled;                      // segments were cut or removed since the pass began
@@ -104,6 +108,13 @@ void plog__free(struct partition_log *log);
 void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at);
 // The .log of a segment, counted; its path is made only where it must be opened.
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg);
+// A file of the partition's directory by its name; see small_file.h. No lock.
+int plog__read_file(const struct partition_log *log, const char *name, char **out, size_t *len,
+                    struct errmsg *msg);
+int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,
+                       struct errmsg *msg);
+// Replaces one of the files that the next flush syncs by name.
+int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg);
 int plog__need(struct partition_log *log, struct errmsg *msg); // loaded and online, or why not
 int plog__need_online(struct partition_log *log, struct errmsg *msg);
 // A call that writes has failed: ERR_NOSPACE is noted as a full disk, all else takes the directory offline.
@@ -144,11 +155,18 @@ int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, s
 void plog__note_epoch(struct partition_log *log, const uint8_t *batch);
 void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t size,
                          struct txn_index *aborted);
+void plog__feed_producers(struct partition_log *log, struct producer_states *p, const uint8_t *batch,
+                          size_t size, struct txn_index *aborted);
 bool plog__marker(const uint8_t *batch, size_t size, bool *commit, int32_t *coordinator_epoch);
 
 // ---- producer snapshots (log_producers.c) -----------------------------------------------------------------
 // Of the state as it is, which is that of all batches below `end`, if there is none yet.
 int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg);
+int plog__snapshot_write(struct partition_log *log, const struct producer_states *states, log_offset end,
+                         struct errmsg *msg);
+int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
+                               struct errmsg *msg);
+bool plog__has_snapshot(const struct partition_log *log, log_offset offset);
 void plog__snapshots_distrust_above(struct partition_log *log,
                                     log_offset offset); // forgets them; the files go with the next flush
 void plog__snapshots_drop_stale(struct partition_log *log);
@@ -157,15 +175,32 @@ int plog__snapshots_remove_above(struct partition_log *log, log_offset offset, s
 int plog__snapshot_remove(struct partition_log *log, log_offset offset);
 void plog__snapshot_forget(struct partition_log *log, log_offset offset); // the caller takes the file away
 void plog__snapshots_note(struct partition_log *log, log_offset offset);
+
+// ---- replay (log_replay.c) --------------------------------------------------------------------------------
 // State as of `upto`: newest good snapshot at or below `base`, then the batches from there on. Snapshots that
 // cannot be read are removed.
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg);
+// Makes the transaction index of segment `i` anew, and leaves the producer state alone.
+int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg);
+// After batches of segment `first` have changed: rebuilds the producer state, and the snapshots and
+// transaction indexes from there on. Reads all those segments. After an error the producer state is as it
+// was.
+int plog__rebuild_transactions(struct partition_log *log, unsigned first, struct errmsg *msg);
 
 // ---- transaction indexes (log_txn.c) ----------------------------------------------------------------------
+// Reads a .txnindex and compares it with *checksum, or sets that if it is CHECKSUM_UNKNOWN. No lock.
+int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t *checksum,
+                       struct txn_index *out, struct errmsg *msg);
+// The index of segment `i`, rebuilt if its file is missing or wrong. For the active segment, `out` is the
+// log's own.
 int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg);
 // Replaces the segment's .txnindex, or removes it if `t` is empty. Not synced.
 int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
                         struct errmsg *msg);
+
+// ---- purges (log_purge.c) ---------------------------------------------------------------------------------
+int plog__purge_load(struct partition_log *log, const struct checksums *recorded, struct errmsg *msg);
+void plog__note_purge(struct partition_log *log, log_offset below); // 0: nothing was purged
 
 // ---- leader epochs (log_epochs.c) -------------------------------------------------------------------------
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
@@ -179,6 +214,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
 
 // ---- gaps between segments (log_gaps.c) -------------------------------------------------------------------
 int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg);
+bool plog__may_be_compacted(const struct partition_log *log);
 // Writes the file only. No lock.
 int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable,
                           struct errmsg *msg);

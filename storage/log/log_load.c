@@ -113,6 +113,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
     rc = add_segments(log, &files, clean, report, msg);
+    if (rc == 0)
+        rc = plog__checksums_load(log, &files, clean, msg);
     if (rc == 0 && files.has_gap_limit)
         rc = plog__gap_limit_load(log, msg);
     struct log_loaded *l = log->loaded;
@@ -171,6 +173,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
+    if (rc == 0 && outdated >= 0 && l->count)
+        rc = plog__rebuild_transactions(log, plog__segment_index(log, outdated), msg);
     if (rc)
         return rc;
     drop_stray_snapshots(log);
@@ -181,5 +185,5 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         log->changed = true;
     if (plog__load(&log->recovery) < end)
         l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
-    return 0;
+    return plog__checksums_settle(log, msg);
 }

@@ -36,6 +36,7 @@ static struct log_loaded *loaded_new(void)
     l->producers_saved = -1;
     l->unflushed_since = -1;
     l->gap_limit = -1;
+    l->checksums.epochs = l->checksums.written = CHECKSUM_UNKNOWN;
     for (int i = 0; i < LOG_HINTS; i++)
         l->hints[i].offset = -1;
     return l;
@@ -55,6 +56,7 @@ void plog__unload(struct partition_log *log)
     txn_index_fini(&l->aborted);
     mem_free(l->snapshots);
     mem_free(l->stale);
+    mem_free(l->checksums.recorded.segments);
     mem_free(l->iov);
     mem_free(l->compaction_failure);
     mem_free(l);
@@ -390,6 +392,8 @@ int plog_close(struct partition_log *log, struct errmsg *msg)
             rc = plog__write_epochs(log, false, msg);
         if (rc == 0)
             rc = plog__write_aborted(log, msg);
+        if (rc == 0)
+            rc = plog__checksums_write(log, msg);
         if (rc)
             (void)plog__failed(log, rc, msg, "cannot close the log");
     }

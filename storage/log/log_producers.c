@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Producer state of a log: fed by its batches, saved in .snapshot files, rebuilt from both.
+// Producer state of a log: fed by its batches and saved in .snapshot files.
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 
@@ -76,9 +75,15 @@ bool plog__marker(const uint8_t *batch, size_t size, bool *commit, int32_t *coor
 void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t size,
                          struct txn_index *aborted)
 {
-    if (log->no_producers || !batch_has_producer(batch))
+    if (!log->no_producers && batch_has_producer(batch))
+        plog__feed_producers(log, plog__producers(log), batch, size, aborted);
+}
+
+void plog__feed_producers(struct partition_log *log, struct producer_states *p, const uint8_t *batch,
+                          size_t size, struct txn_index *aborted)
+{
+    if (!batch_has_producer(batch))
         return;
-    struct producer_states *p = plog__producers(log);
     struct producer_batch b = {
         .producer_id = batch_producer_id(batch),
         .producer_epoch = batch_producer_epoch(batch),
@@ -94,9 +99,12 @@ void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t
         producer_states_append(p, &b);
         return;
     }
-    bool commit;
-    int32_t coordinator_epoch;
-    if (!plog__marker(batch, size, &commit, &coordinator_epoch))
+    // Compaction empties a marker when its transaction was aborted or all its records are superseded. Where
+    // another replica did that, the records may still be here, and hiding them is right in both cases.
+    const struct producer_entry *known = producer_states_find(p, b.producer_id);
+    bool commit = false;
+    int32_t coordinator_epoch = known ? known->coordinator_epoch : -1;
+    if (batch_count(batch) != 0 && !plog__marker(batch, size, &commit, &coordinator_epoch))
         return;
     producer_states_prune(p, plog__load(&log->watermark));
     log_offset first, stable = producer_states_stable_after(p, b.producer_id, b.last_offset);
@@ -105,17 +113,33 @@ void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t
 }
 
 // ---- snapshots --------------------------------------------------------------------------------------------
+static unsigned snapshots_below(const struct log_loaded *l, log_offset offset)
+{
+    unsigned count = l->snapshots_count;
+    while (count && l->snapshots[count - 1] >= offset)
+        count--;
+    return count;
+}
+
+bool plog__has_snapshot(const struct partition_log *log, log_offset offset)
+{
+    unsigned at = snapshots_below(log->loaded, offset);
+    return at < log->loaded->snapshots_count && log->loaded->snapshots[at] == offset;
+}
+
 void plog__snapshots_note(struct partition_log *log, log_offset offset)
 {
     struct log_loaded *l = log->loaded;
-    if (l->snapshots_count && l->snapshots[l->snapshots_count - 1] >= offset)
+    if (plog__has_snapshot(log, offset))
         return;
     if (l->snapshots_count == l->snapshots_cap) {
         l->snapshots_cap = l->snapshots_cap ? l->snapshots_cap * 2 : 2;
         l->snapshots = mem_realloc(l->snapshots, l->snapshots_cap * sizeof(*l->snapshots));
     }
-    l->snapshots[l->snapshots_count++] = offset;
-    l->producers_saved = offset;
+    unsigned at = snapshots_below(l, offset);
+    memmove(l->snapshots + at + 1, l->snapshots + at, (l->snapshots_count - at) * sizeof *l->snapshots);
+    l->snapshots[at] = offset;
+    l->producers_saved = l->snapshots[l->snapshots_count++];
 }
 
 // A new one was written in its place.
@@ -136,30 +160,53 @@ static void add_stale(struct log_loaded *l, const log_offset *offsets, unsigned 
     l->stale_count += count;
 }
 
-int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg)
+int plog__snapshot_write(struct partition_log *log, const struct producer_states *states, log_offset end,
+                         struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    if (log->no_producers || end == 0 || l->producers_saved == end)
-        return 0;
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     plog__dir(log, dir);
     if (!layout_path(path, dir, end, LAYOUT_SNAPSHOT, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
     uint8_t *bytes;
     size_t len;
-    producer_states_encode(plog__producers(log), &bytes, &len);
+    producer_states_encode(states, &bytes, &len);
     plog__snapshots_drop_stale(log);
     int rc = small_file_write(log_dir_fs(log->dir), path, slice_of(bytes, len),
                               msg); // its checksum tells a torn one
     mem_free(bytes);
     forget_stale(l, end);
     if (rc) {
+        plog__snapshot_forget(log, end);
         add_stale(l, &end, 1); // a part of it may be there
         return rc;
     }
     plog__snapshots_note(log, end);
     l->names_changed++;
     return 0;
+}
+
+int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
+                               struct errmsg *msg)
+{
+    if (producer_states_count(states) == 0)
+        return 0;
+    uint8_t *bytes;
+    size_t len;
+    producer_batches_encode(states, &bytes, &len);
+    int rc = plog__save_file(log, PRODUCER_BATCHES_NAME, slice_of(bytes, len), msg);
+    mem_free(bytes);
+    return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg)
+{
+    if (log->no_producers || end == 0)
+        return 0;
+    int rc = plog__write_recent_batches(log, plog__producers(log), msg);
+    return rc || log->loaded->producers_saved == end
+               ? rc
+               : plog__snapshot_write(log, plog__producers(log), end, msg);
 }
 
 void plog__snapshot_forget(struct partition_log *log, log_offset offset)
@@ -243,95 +290,4 @@ void plog__snapshots_drop_stale(struct partition_log *log)
         return;
     mem_free(l->stale);
     l->stale = NULL;
-}
-
-static int read_snapshot(struct partition_log *log, log_offset offset, struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (!layout_path(path, dir, offset, LAYOUT_SNAPSHOT, LAYOUT_PLAIN))
-        return ERR_TOO_LARGE;
-    char *data;
-    size_t len;
-    int rc = small_file_read(log_dir_fs(log->dir), path, &data, &len, msg);
-    if (rc)
-        return rc;
-    rc = producer_states_decode(plog__producers(log), slice_of(data, len), msg);
-    mem_free(data);
-    return rc;
-}
-
-// Feeds the batches of one segment with base offset in [from, upto).
-static int replay_segment(struct partition_log *log, unsigned i, log_offset from, log_offset upto,
-                          struct errmsg *msg)
-{
-    struct segment *s = log->loaded->segments[i];
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    struct vfs_file *file;
-    int rc = segment_open(s, &at, 0, &file, msg);
-    if (rc)
-        return rc;
-    uint64_t pos = 0;
-    log_offset base;
-    if (from > s->base && plog__index(log, i, false, msg) == 0 &&
-        segment_find(s, file, from, false, &pos, &base))
-        pos = 0;
-    struct batch_scan scan;
-    batch_scan_init(&scan, file, pos, s->size, NULL, BATCH_SCAN_LONG_BYTES);
-    const uint8_t *b;
-    size_t size;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) < upto) {
-        if (batch_is_control(b))
-            rc = batch_scan_whole(&scan, &b, &size);
-        if (rc)
-            break;
-        if (batch_base_offset(b) >= from)
-            plog__note_producer(log, b, size, NULL);
-        batch_scan_skip(&scan, size);
-    }
-    if (rc == ERR_NOTFOUND)
-        rc = 0;
-    else if (rc)
-        rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no whole batch at byte %llu",
-                     dir, (long long)s->base, (unsigned long long)scan.pos);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return rc;
-}
-
-int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg)
-{
-    struct log_loaded *l = log->loaded;
-    if (log->no_producers)
-        return 0;
-    if (l->producers)
-        producer_states_clear(l->producers);
-    log_offset from = l->count ? l->segments[0]->base : plog__load(&log->start); // all that is still there
-    for (unsigned i = l->snapshots_count; i > 0; i--) {
-        log_offset at = l->snapshots[i - 1];
-        if (at > base)
-            continue;
-        if (at < from) // batches between it and the first segment are gone: what it says may have been
-                       // decided there
-            break;
-        struct errmsg why;
-        int rc = read_snapshot(log, at, &why);
-        if (rc == 0) {
-            from = at > from ? at : from;
-            break;
-        }
-        if (rc != ERR_CORRUPT && rc != ERR_NOTFOUND)
-            return err_set(msg, rc, "%s", why.text);
-        (void)plog__snapshot_remove(log, at);
-    }
-    if (from >= upto)
-        return 0;
-    for (unsigned i = plog__segment_index(log, from); i < l->count && l->segments[i]->base < upto; i++) {
-        int rc = replay_segment(log, i, from, upto, msg);
-        if (rc)
-            return rc;
-    }
-    return 0;
 }

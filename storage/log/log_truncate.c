@@ -27,10 +27,6 @@ static int drop_last(struct partition_log *log, const struct segment_place *at, 
               : 0;
 }
 
-// Transactions of the active segment: in memory while it is active, so read when an older one becomes it.
-static int load_aborted(struct partition_log *log, struct segment *s, const struct segment_place *at,
-                        struct errmsg *msg);
-
 // Makes the last segment's index ready to be appended to.
 static int make_active(struct partition_log *log, const struct segment_place *at, bool was_closed,
                        struct errmsg *msg)
@@ -40,7 +36,7 @@ static int make_active(struct partition_log *log, const struct segment_place *at
     if (rc == 0 && was_closed) {
         segment_read_first(plog__active(log), at);
         txn_index_fini(&l->aborted);
-        rc = load_aborted(log, plog__active(log), at, msg);
+        rc = plog__load_aborted(log, l->count - 1, &l->aborted, msg);
     }
     return rc;
 }
@@ -97,14 +93,6 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
         s->index->offsets_count--;
     rc = segment_scan_tail(s, at, end, msg); // a log cannot end in a gap: a restart would find another end
     return rc == 0 && *end < plog__load(&log->start) ? ERR_RANGE : rc;
-}
-
-static int load_aborted(struct partition_log *log, struct segment *s, const struct segment_place *at,
-                        struct errmsg *msg)
-{
-    if (!s->has_aborted)
-        return 0;
-    return txn_index_load(&log->loaded->aborted, at->fs, at->dir, s->base, msg);
 }
 
 static int cut_back(struct partition_log *log, log_offset offset, struct plog_keep *keep, struct errmsg *msg)
@@ -222,6 +210,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         return plog__failed(log, rc, msg, "cannot empty the log");
     plog__holes_changed(log);
     epoch_cache_clear(&l->epochs);
+    l->purge.below = 0;
     txn_index_fini(&l->aborted);
     if (l->producers)
         producer_states_clear(l->producers);

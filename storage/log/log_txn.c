@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What read_committed needs to know of transactions.
+#include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "storage/log/log_impl.h"
+#include "core/record/crc32c.h"
+#include "storage/log/log_holes.h"
 #include "storage/small_file.h"
 
 log_offset plog_first_unstable(struct partition_log *log, log_offset high_watermark)
@@ -20,11 +22,54 @@ log_offset plog_last_stable(struct partition_log *log, log_offset high_watermark
     return first >= 0 && first < high_watermark ? first : high_watermark;
 }
 
-int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg)
+int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t *checksum,
+                       struct txn_index *out, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES], *data;
+    size_t len;
+    if (!layout_path(path, at->dir, base, LAYOUT_TXNINDEX, LAYOUT_PLAIN))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
+    int rc = small_file_read(at->fs, path, &data, &len, msg);
+    if (rc)
+        return rc;
+    uint32_t crc = crc32c(data, len);
+    if (*checksum != CHECKSUM_UNKNOWN && *checksum != crc)
+        rc = err_set(msg, ERR_CORRUPT, "%s does not match its checksum", path);
+    else
+        rc = txn_index_decode(out, slice_of(data, len), msg);
+    if (rc == 0)
+        *checksum = crc;
+    mem_free(data);
+    return rc;
+}
+
+static int read_aborted(struct partition_log *log, struct segment *s, struct txn_index *out,
+                        struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    return txn_index_load(out, log_dir_fs(log->dir), dir, log->loaded->segments[i]->base, msg);
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    int64_t checksum = segment_checksum(s, LAYOUT_TXNINDEX);
+    int rc = s->has_aborted ? plog__read_aborted(&at, s->base, &checksum, out, msg) : 0;
+    if (rc == 0 && s->has_aborted)
+        segment_set_checksum(s, LAYOUT_TXNINDEX, (uint32_t)checksum);
+    return rc;
+}
+
+int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    struct segment *s = l->segments[i];
+    MUST(i + 1 < l->count || out == &l->aborted);
+    int rc = read_aborted(log, s, out, msg);
+    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
+        return rc;
+    if (s->aborted_lost)
+        return err_set(msg, ERR_CORRUPT, "%s-%d: %020lld.txnindex cannot be rebuilt from the damaged log",
+                       log->topic, (int)log->partition, (long long)s->base);
+    rc = plog__rebuild_aborted(log, i, msg);
+    s->aborted_lost = rc == ERR_CORRUPT;
+    return rc || i + 1 == l->count ? rc : read_aborted(log, s, out, msg);
 }
 
 int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
@@ -43,6 +88,7 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
                  : small_file_remove(fs, path, msg);
     if (rc == 0) {
         s->has_aborted = len > 0;
+        segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));
         s->index_unsynced = true;
     }
     mem_free(data);
@@ -105,8 +151,6 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
     struct aborted_search a = {.from = from, .to = to};
     bool more = true;
     for (unsigned i = l->count ? plog__segment_index(log, from) : 0; i + 1 < l->count && more && rc == 0;
@@ -118,13 +162,15 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
             continue;
         }
         struct txn_index t = {NULL, 0, 0, false};
-        rc = txn_index_load(&t, log_dir_fs(log->dir), dir, l->segments[i]->base, msg);
+        rc = plog__load_aborted(log, i, &t, msg);
         if (rc == 0)
             more = search_index(&a, &t);
         txn_index_fini(&t);
     }
     if (rc == 0 && more && l->count)
         (void)search_index(&a, &l->aborted);
+    if (rc == 0)
+        rc = plog__check_decided(log, from, to, msg);
     if (rc) {
         mem_free(a.out);
         return rc;

@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
 #include "storage/small_file.h"
 
@@ -82,7 +83,16 @@ static int load_file(struct segment *s, const struct segment_place *at, enum lay
         s->index = mem_alloc(sizeof(*s->index));
         sparse_index_init(s->index);
     }
-    return small_file_read(at->fs, path, data, len, msg);
+    int rc = small_file_read(at->fs, path, data, len, msg);
+    if (rc)
+        return rc;
+    uint32_t crc = crc32c(*data, *len);
+    if (segment_checksum(s, kind) == CHECKSUM_UNKNOWN)
+        segment_set_checksum(s, kind, crc);
+    if (segment_checksum(s, kind) == crc)
+        return 0;
+    mem_free(*data);
+    return err_set(msg, ERR_CORRUPT, "%s does not match its checksum", path);
 }
 
 int segment_load_offsets(struct segment *s, const struct segment_place *at, struct errmsg *msg)
@@ -117,12 +127,13 @@ int segment_load_times(struct segment *s, const struct segment_place *at, struct
     return rc;
 }
 
-static int write_file(const struct segment_place *at, log_offset base, enum layout_kind kind,
+static int write_file(const struct segment_place *at, struct segment *s, enum layout_kind kind,
                       const uint8_t *data, size_t len, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
-    if (!layout_path(path, at->dir, base, kind, LAYOUT_PLAIN))
+    if (!layout_path(path, at->dir, s->base, kind, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
+    segment_set_checksum(s, kind, crc32c(data, len));
     struct vfs_file *f;
     int rc = at->fs->ops->open(at->fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f, msg);
     if (rc)
@@ -141,12 +152,12 @@ int segment_write_indexes(struct segment *s, const struct segment_place *at, str
     size_t len;
     s->index_unsynced = true;
     sparse_index_encode_offsets(s->index, &data, &len);
-    int rc = write_file(at, s->base, LAYOUT_INDEX, data, len, msg);
+    int rc = write_file(at, s, LAYOUT_INDEX, data, len, msg);
     mem_free(data);
     if (rc)
         return rc;
     sparse_index_encode_times(s->index, &data, &len);
-    rc = write_file(at, s->base, LAYOUT_TIMEINDEX, data, len, msg);
+    rc = write_file(at, s, LAYOUT_TIMEINDEX, data, len, msg);
     mem_free(data);
     return rc;
 }

@@ -11,6 +11,7 @@
 #include "storage/file_cache.h"
 #include "storage/layout.h"
 #include "storage/format/batch_scan.h"
+#include "storage/format/checksums.h"
 #include "storage/format/sparse_index.h"
 #include "storage/vfs.h"
 
@@ -30,13 +31,16 @@ struct segment {
     time_ms first_timestamp; // largest timestamp of its first batch; SEGMENT_TIME_UNKNOWN
     time_ms max_timestamp;   // closed segment: largest timestamp, -1 none, SEGMENT_TIME_UNKNOWN
     struct file_slot file;   // of the .log
-    struct sparse_index *index; // in memory, or NULL
-    bool offsets_loaded;        // `index` has the offset index
-    bool times_loaded;          // `index` has the time index
-    bool index_read;            // the offset index is that of the file, which has no checksum
-    bool cut_unsynced;          // was cut since the last sync
-    bool index_unsynced;        // index files were written and not synced
-    bool has_aborted;           // there is a .txnindex
+    struct sparse_index *index;       // in memory, or NULL
+    bool offsets_loaded;              // `index` has the offset index
+    bool times_loaded;                // `index` has the time index
+    bool index_read;                  // the offset index is that of the file
+    bool cut_unsynced;                // was cut since the last sync
+    bool index_unsynced;              // index files were written and not synced
+    bool has_aborted;                 // there is a .txnindex, or there should be
+    bool aborted_lost;                // it cannot be rebuilt, because the segment is damaged
+    uint8_t checksums_known;          // a bit for each enum layout_kind
+    uint32_t checksums[LAYOUT_KINDS]; // what its index files must have (log_checksums.h)
 
     const struct segment_pin *pin; // NULL except during a swap
 
@@ -56,6 +60,16 @@ struct segment *segment_new(log_offset base);
 void segment_free(struct segment *s, struct file_cache *files); // closes its file
 struct sparse_index *segment_index_make(struct segment *s);     // an empty one in memory, marked as loaded
 void segment_index_drop(struct segment *s);                     // frees the memory
+
+static inline int64_t segment_checksum(const struct segment *s, enum layout_kind kind)
+{
+    return s->checksums_known >> kind & 1 ? (int64_t)s->checksums[kind] : CHECKSUM_UNKNOWN;
+}
+static inline void segment_set_checksum(struct segment *s, enum layout_kind kind, uint32_t crc)
+{
+    s->checksums_known |= (uint8_t)(1U << kind);
+    s->checksums[kind] = crc;
+}
 
 // The .log, counted.
 int segment_open(struct segment *s, const struct segment_place *at, int flags, struct vfs_file **out,

@@ -19,8 +19,10 @@ bool owner_begin(struct log_owner *o, time_ms now, log_offset high_watermark)
                                          .buffer_bytes = 512,
                                          .retry_ms = 1000};
     mutex_lock(&o->lock);
-    if (compaction_is_due(o->log, now, high_watermark, &o->plan))
+    if (compaction_is_due(o->log, now, high_watermark, &o->plan)) {
+        o->plan.keep_expired = o->keep_expired;
         o->pass = compaction_begin(&o->plan, &options);
+    }
     mutex_unlock(&o->lock);
     return o->pass != NULL;
 }

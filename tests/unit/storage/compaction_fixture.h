@@ -9,6 +9,7 @@ struct log_owner {
     struct mutex io_lock, lock;
     struct partition_log *log;
     uint64_t map_bytes;            // for the next pass
+    bool keep_expired;             // for the next pass
     struct compaction_plan plan;   // of the last pass
     struct compaction *pass;       // NULL between passes
     struct compaction_stats stats; // of the last pass that ended

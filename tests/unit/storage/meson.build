@@ -17,6 +17,7 @@ foreach t : [
     'read',
     'recovery',
     'retention',
+    'side_files',
     'stops',
     'stress',
     'txn_sequences',

@@ -89,7 +89,8 @@ static void an_offset_checkpoint_is_kafkas_text(void **state)
     checkpoint_add(&w, "t", 0, 5);
     checkpoint_add(&w, "idle.with_odd-chars", 7, INT64_MAX);
     checkpoint_end(&w, &text);
-    assert_string_equal(strbuf_text(&text), "0\n2\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
+    assert_string_equal(strbuf_text(&text),
+                        "0\n3\n#crc32c 0 3468552676\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
     int n = 0;
     assert_int_equal(checkpoint_parse(strbuf_slice(&text), count_entry, &n, NULL), 0);
     assert_int_equal(n, 2);
@@ -118,6 +119,7 @@ static void a_damaged_checkpoint_is_noticed(void **state)
                                       "0\n2\nt 0 5\n",
                                       "0\n1\nt 0 5\nu 0 5\n",
                                       "0\n1\nt -1 5\n",
+                                      "0\n2\n#crc32c 0 473508100\nt 0 11\n",
                                       "0\n1\nt 0 -5\n",
                                       "0\n1\nt 0 99999999999999999999\n"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
+#include "core/record/crc32c.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 
@@ -29,6 +30,13 @@ static void expect_text(struct store *s, const char *path, const char *want)
     assert_non_null(text);
     assert_string_equal(text, want);
     mem_free(text);
+}
+
+static void expect_entry(struct store *s, const char *path, const char *line)
+{
+    char want[100];
+    (void)snprintf(want, sizeof want, "0\n2\n#crc32c 0 %u\n%s", crc32c(line, strlen(line)), line);
+    expect_text(s, path, want);
 }
 
 struct seen {
@@ -146,15 +154,15 @@ static void checkpoints_are_kafkas_and_hold_what_the_logs_say(void **state)
     store_fill(&s, log, 2, 1);
     assert_int_equal(plog_advance_start(log, 3, NULL), 0);
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
-    expect_text(&s, "/data/recovery-point-offset-checkpoint", "0\n1\nt 0 10\n");
-    expect_text(&s, "/data/replication-offset-checkpoint", "0\n1\nt 0 7\n");
-    expect_text(&s, "/data/log-start-offset-checkpoint", "0\n1\nt 0 3\n");
+    expect_entry(&s, "/data/recovery-point-offset-checkpoint", "t 0 10\n");
+    expect_entry(&s, "/data/replication-offset-checkpoint", "t 0 7\n");
+    expect_entry(&s, "/data/log-start-offset-checkpoint", "t 0 3\n");
     uint64_t writes = vfs_faulty_calls(s.disk, VFS_CALL_WRITE);
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0); // nothing has changed
     assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_WRITE), writes);
     plog_set_high_watermark(log, 8);
     assert_int_equal(log_dir_checkpoint_hw(s.dir, NULL), 0);
-    expect_text(&s, "/data/replication-offset-checkpoint", "0\n1\nt 0 8\n");
+    expect_entry(&s, "/data/replication-offset-checkpoint", "t 0 8\n");
     plog_drop(log);
     plog_drop(idle);
     store_drop_dir(&s);
@@ -414,7 +422,7 @@ static void a_checkpoint_that_finds_no_descriptor_is_written_later(void **state)
     assert_false(log_dir_is_offline(s.dir));
     vfs_faulty_set_open_max(s.disk, 0);
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
-    expect_text(&s, "/data/replication-offset-checkpoint", "0\n1\nt 0 1\n");
+    expect_entry(&s, "/data/replication-offset-checkpoint", "t 0 1\n");
     plog_drop(log);
     store_fini(&s);
 }

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Formats and parses the `checksums` file.
+#include "storage/format/checksums.h"
+#include <stdlib.h>
+#include "core/base/mem.h"
+#include "core/record/crc32c.h"
+#include "storage/format/text_scan.h"
+
+#define FIRST_LINE "kraft-checksums 1"
+#define LINE_BYTES_MIN 12 // six digits and their separators
+
+void checksums_format(const struct checksums *c, struct strbuf *out)
+{
+    strbuf_init(out);
+    strbuf_printf(out, FIRST_LINE "\n%lld %lld\n", (long long)c->epochs, (long long)c->purged_below);
+    for (unsigned i = 0; i < c->count; i++) {
+        const struct checksums_segment *s = &c->segments[i];
+        strbuf_printf(out, "%lld %lld %llu %lld %lld %lld\n", (long long)s->base, (long long)s->end,
+                      (unsigned long long)s->size, (long long)s->indexes[0], (long long)s->indexes[1],
+                      (long long)s->indexes[2]);
+    }
+    strbuf_printf(out, "end %u\n", crc32c(out->data, out->len));
+}
+
+static bool parse_segment(struct slice line, struct checksums_segment *s)
+{
+    int64_t size = -1;
+    bool good = text_word_number(&line, &s->base) && text_word_number(&line, &s->end) &&
+                text_word_number(&line, &size);
+    for (int i = 0; i < CHECKSUMS_PER_SEGMENT && good; i++)
+        good = text_word_number(&line, &s->indexes[i]);
+    s->size = (uint64_t)size;
+    return good && s->base >= 0 && s->end >= s->base && size >= 0;
+}
+
+static bool parse(struct checksums *c, struct slice text)
+{
+    struct slice rest = text, line;
+    if (!text_line(&rest, &line) || !slice_equal(line, SLICE_LIT(FIRST_LINE)) || !text_line(&rest, &line) ||
+        !text_word_number(&line, &c->epochs) || !text_word_number(&line, &c->purged_below) ||
+        c->purged_below < 0)
+        return false;
+    c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
+    while (text_line(&rest, &line)) {
+        struct slice words = line, word;
+        int64_t crc;
+        if (text_word(&words, &word) && slice_equal(word, SLICE_LIT("end")))
+            return text_word_number(&words, &crc) &&
+                   crc == crc32c(text.data, (size_t)(line.data - text.data));
+        struct checksums_segment s;
+        if (!parse_segment(line, &s) || (c->count && s.base <= c->segments[c->count - 1].base))
+            return false;
+        c->segments[c->count++] = s;
+    }
+    return false;
+}
+
+bool checksums_parse(struct checksums *out, struct slice text)
+{
+    *out = (struct checksums){0};
+    if (parse(out, text))
+        return true;
+    mem_free(out->segments);
+    *out = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
+    return false;
+}
+
+static int by_base(const void *a, const void *b)
+{
+    const struct checksums_segment *x = a, *y = b;
+    return (x->base > y->base) - (x->base < y->base);
+}
+
+const struct checksums_segment *checksums_find(const struct checksums *c, log_offset base)
+{
+    struct checksums_segment key = {.base = base};
+    return c->count ? bsearch(&key, c->segments, c->count, sizeof key, by_base) : NULL;
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
+//
+//   kraft-checksums 1
+//   EPOCHS-CRC PURGED-BELOW
+//   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
+//   end CRC                                                of all bytes before this line
+//
+// Numbers are decimal. A checksum of -1 is not known; an absent .txnindex has the checksum 0.
+#ifndef KRAFT_STORAGE_CHECKSUMS_H
+#define KRAFT_STORAGE_CHECKSUMS_H
+
+#include "core/base/slice.h"
+#include "core/base/strbuf.h"
+#include "core/base/types.h"
+
+#define CHECKSUMS_NAME "checksums"
+#define CHECKSUM_UNKNOWN (-1)
+#define CHECKSUMS_PER_SEGMENT 3
+
+struct checksums_segment {
+    log_offset base;                        // of the segment
+    log_offset end;                         // base offset of the next one, or the log end
+    uint64_t size;                          // of the .log
+    int64_t indexes[CHECKSUMS_PER_SEGMENT]; // of the .index, .timeindex and .txnindex
+};
+
+struct checksums {
+    int64_t epochs;                     // of leader-epoch-checkpoint
+    log_offset purged_below;            // see log_purge.h
+    struct checksums_segment *segments; // by mem_alloc
+    unsigned count;                     // of them
+};
+
+void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`
+// False if the text is damaged; `out` then has no segments and knows nothing.
+bool checksums_parse(struct checksums *out, struct slice text);
+// The line of the segment with this base offset, or NULL.
+const struct checksums_segment *checksums_find(const struct checksums *c, log_offset base);
+
+#endif

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies the `checksums` file to a log that is being loaded, and writes it.
+#include "storage/log/log_checksums.h"
+#include "core/base/mem.h"
+#include "core/record/crc32c.h"
+#include "storage/log/log_files.h"
+#include "storage/log/log_impl.h"
+#include "storage/small_file.h"
+
+_Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
+
+static void apply_line(struct segment *s, const struct checksums_segment *line)
+{
+    for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX; k++)
+        if (line->indexes[k - LAYOUT_INDEX] != CHECKSUM_UNKNOWN)
+            segment_set_checksum(s, (enum layout_kind)k, (uint32_t)line->indexes[k - LAYOUT_INDEX]);
+}
+
+int plog__checksums_load(struct partition_log *log, const struct log_files *files, bool clean,
+                         struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    struct log_checksums *c = &l->checksums;
+    *c = (struct log_checksums){.recorded.epochs = CHECKSUM_UNKNOWN, .written = CHECKSUM_UNKNOWN};
+    if (log->no_producers)
+        return 0;
+    char *text;
+    size_t len;
+    int rc = plog__read_file(log, CHECKSUMS_NAME, &text, &len, msg);
+    if (rc == 0) {
+        c->found = checksums_parse(&c->recorded, slice_of(text, len));
+        c->written = crc32c(text, len);
+        mem_free(text);
+    } else if (rc != ERR_NOTFOUND) {
+        return rc;
+    }
+    for (unsigned i = 0; i < files->sets_count; i++) {
+        struct segment *s = l->segments[plog__segment_index(log, files->sets[i].base)];
+        const struct checksums_segment *line = checksums_find(&c->recorded, s->base);
+        if (line && line->size == s->size)
+            apply_line(s, line);
+        // A .txnindex that is expected and absent is rebuilt when it is loaded. Without a checksum, a
+        // missing .index is the only sign that it may have been removed.
+        bool indexed = s->size > 0 && (clean || i + 1 < files->sets_count);
+        int64_t expected = segment_checksum(s, LAYOUT_TXNINDEX);
+        s->has_aborted |=
+            expected == CHECKSUM_UNKNOWN ? indexed && !files->sets[i].has[LAYOUT_INDEX] : expected != 0;
+    }
+    return 0;
+}
+
+const struct checksums_segment *plog__recorded_segments(const struct partition_log *log, unsigned *count)
+{
+    *count = log->loaded->checksums.recorded.count;
+    return log->loaded->checksums.recorded.segments;
+}
+
+// Recovery has compared the indexes of the closed segments that it read with their batches.
+static void adopt_recovered_indexes(struct partition_log *log, struct segment *s)
+{
+    if (!s->index_unsynced || s->index || segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN)
+        return;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    if (segment_load_offsets(s, &at, NULL) == 0)
+        (void)segment_load_times(s, &at, NULL);
+    segment_index_drop(s);
+}
+
+int plog__checksums_settle(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    if (log->no_producers)
+        return 0;
+    int rc = plog__purge_load(log, &l->checksums.recorded, msg);
+    for (unsigned i = 0; i + 1 < l->count && rc == 0; i++) {
+        struct txn_index aborted = {0};
+        adopt_recovered_indexes(log, l->segments[i]);
+        if (l->segments[i]->has_aborted)
+            rc = plog__load_aborted(log, i, &aborted, msg);
+        txn_index_fini(&aborted);
+        if (rc == ERR_CORRUPT || rc == ERR_NOSPACE) // only the reads that need this index fail
+            rc = 0;
+    }
+    mem_free(l->checksums.recorded.segments);
+    l->checksums.recorded = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
+    return rc ? rc : plog__checksums_write(log, msg);
+}
+
+static void format(const struct partition_log *log, struct strbuf *text)
+{
+    const struct log_loaded *l = log->loaded;
+    struct checksums c = {l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments),
+                          l->count};
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct segment *s = l->segments[i];
+        c.segments[i] = (struct checksums_segment){
+            s->base,
+            plog__segment_end(log, i),
+            s->size,
+            {segment_checksum(s, LAYOUT_INDEX), segment_checksum(s, LAYOUT_TIMEINDEX),
+             s->has_aborted ? segment_checksum(s, LAYOUT_TXNINDEX) : 0}};
+    }
+    checksums_format(&c, text);
+    mem_free(c.segments);
+}
+
+int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    if (log->no_producers || l->count == 0)
+        return 0;
+    struct strbuf text;
+    format(log, &text);
+    uint32_t crc = crc32c(text.data, text.len);
+    int rc = crc == l->checksums.written ? 0 : plog__save_file(log, CHECKSUMS_NAME, strbuf_slice(&text), msg);
+    strbuf_fini(&text);
+    if (rc == 0) {
+        l->checksums.written = crc;
+        l->checksums.names = l->names_changed;
+    }
+    return rc == ERR_NOSPACE ? 0 : rc;
+}

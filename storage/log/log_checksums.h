@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps a log's `checksums` file (format/checksums.h), by which damaged and stale side files are noticed.
+//
+// A line applies to a segment only while the .log has the recorded size. The file may be out of date after a
+// crash or after other software has used the directory; that costs a rebuild at worst.
+#ifndef KRAFT_STORAGE_LOG_CHECKSUMS_H
+#define KRAFT_STORAGE_LOG_CHECKSUMS_H
+
+#include "storage/format/checksums.h"
+#include "storage/log/log.h"
+
+struct log_files;
+
+struct log_checksums {
+    struct checksums recorded; // as loaded; the segments are freed when the load ends
+    bool found;                // the log was loaded with a valid file
+    int64_t epochs;            // checksum of leader-epoch-checkpoint as it was last read or written
+    int64_t written;           // checksum of this file's text
+    uint32_t names;            // names_changed of the log when the file was last brought up to date
+};
+
+// First step of a load, once the segments are listed: gives them their checksums.
+int plog__checksums_load(struct partition_log *log, const struct log_files *files, bool clean,
+                         struct errmsg *msg);
+// The segments that the file lists. Valid between the two steps.
+const struct checksums_segment *plog__recorded_segments(const struct partition_log *log, unsigned *count);
+// Last step of a load: verifies and rebuilds the transaction indexes, and brings the file up to date.
+int plog__checksums_settle(struct partition_log *log, struct errmsg *msg);
+// Writes the file if it is out of date. The next flush syncs it; a full disk is no error.
+int plog__checksums_write(struct partition_log *log, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+// Rebuilds producer state, snapshots and transaction indexes by replaying batches onto a snapshot.
+//
+// A snapshot that shows an open transaction is of no use once compaction may have removed the marker: the
+// transaction would never end. Compaction removes a marker only after all batches of its transaction, so the
+// snapshot is safe as long as the first of them exists. Otherwise the replay begins at an older one.
+#include <stdio.h>
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/format/batch_scan.h"
+#include "storage/log/log_holes.h"
+
+struct replay {
+    struct partition_log *log;
+    struct producer_states *states; // the log's own, or a scratch copy
+    log_offset from, upto;          // batches with base offsets in [from, upto) are still to be fed
+    log_offset renew_from;          // segments from this base offset on get new transaction indexes
+    bool renew_snapshots;           // and new snapshots at their ends
+    bool holes_changed;             // since they were stored
+};
+
+// ---- the snapshot to begin with ---------------------------------------------------------------------------
+static bool batch_is_gone(struct partition_log *log, log_offset base_offset)
+{
+    unsigned i = plog__segment_index(log, base_offset);
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    if (base_offset < s->base)
+        return true;
+    const struct batch_hole *hole = plog__hole_from(s, base_offset);
+    if ((hole && hole->from <= base_offset) || plog__index(log, i, false, NULL) ||
+        plog__open(log, s, &file, NULL))
+        return false;
+    uint64_t pos;
+    log_offset found;
+    int rc = segment_find(s, file, base_offset, false, &pos, &found);
+    vfs_file_unref(file);
+    return rc == 0 && found != base_offset;
+}
+
+// Whether `states`, read from the snapshot at `at`, can be replayed onto. The oldest snapshot has no
+// alternative, so it forgets the doubtful transactions; those that still have batches open again.
+static bool survives_compaction(struct replay *r, log_offset at)
+{
+    struct partition_log *log = r->log;
+    const struct log_loaded *l = log->loaded;
+    if (l->count == 0 || !plog__may_be_compacted(log) ||
+        (at >= plog__active(log)->base && at >= plog__load(&log->clean_offset)))
+        return true;
+    for (unsigned i = 0; i < producer_states_count(r->states); i++) {
+        const struct producer_entry *e = producer_states_at(r->states, i);
+        if (e->txn_first_offset < 0 || !batch_is_gone(log, e->txn_first_offset))
+            continue;
+        if (at > l->segments[0]->base)
+            return false;
+        producer_states_forget_transaction(r->states, e->producer_id);
+    }
+    return true;
+}
+
+// Without the file of recent batches, a replay of the active segment finds most of them. That is not worth
+// it for a directory that never had the file.
+static bool recall_batches(struct replay *r, log_offset at)
+{
+    char *data;
+    size_t len;
+    if (producer_states_count(r->states) == 0)
+        return true;
+    bool good = plog__read_file(r->log, PRODUCER_BATCHES_NAME, &data, &len, NULL) == 0;
+    if (good) {
+        good = producer_batches_merge(r->states, slice_of(data, len));
+        mem_free(data);
+    }
+    const struct segment *active = plog__active(r->log);
+    if (good || !r->log->loaded->checksums.found || !active || at <= active->base)
+        return true;
+    return active->base > 0 && !plog__has_snapshot(r->log, active->base);
+}
+
+// ERR_NOTFOUND: this snapshot cannot be used. One that is damaged is removed.
+static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
+{
+    char name[LAYOUT_PATH_BYTES], *data;
+    size_t len;
+    (void)snprintf(name, sizeof name, "%020lld%s", (long long)at, layout_suffix[LAYOUT_SNAPSHOT]);
+    struct errmsg why;
+    int rc = plog__read_file(r->log, name, &data, &len, &why);
+    if (rc == 0) {
+        rc = producer_states_decode(r->states, slice_of(data, len), &why);
+        mem_free(data);
+    }
+    if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) {
+        (void)plog__snapshot_remove(r->log, at);
+        return ERR_NOTFOUND;
+    }
+    if (rc)
+        return err_set(msg, rc, "%s", why.text);
+    return survives_compaction(r, at) && recall_batches(r, at) ? 0 : ERR_NOTFOUND;
+}
+
+// Starts from the newest usable snapshot at or below `base`, or from nothing at the first segment.
+static int begin(struct replay *r, log_offset base, struct errmsg *msg)
+{
+    struct log_loaded *l = r->log->loaded;
+    r->from = l->count ? l->segments[0]->base : plog__load(&r->log->start);
+    // What a snapshot below the first segment shows may have been decided in batches that are gone.
+    for (unsigned i = l->snapshots_count; i > 0 && l->snapshots[i - 1] >= r->from; i--) {
+        log_offset at = l->snapshots[i - 1];
+        int rc = at <= base ? load_snapshot(r, at, msg) : ERR_NOTFOUND;
+        if (rc == 0)
+            r->from = at;
+        if (rc != ERR_NOTFOUND)
+            return rc;
+    }
+    producer_states_clear(r->states);
+    return 0;
+}
+
+// ---- the batches ------------------------------------------------------------------------------------------
+// The transactions that are open when the replay passes a hole may have ended in it. *next counts the holes
+// of the segment that are behind.
+static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_offset below)
+{
+    for (; *next < s->holes_count && s->holes[*next].from < below; ++*next) {
+        struct batch_hole *hole = &s->holes[*next];
+        log_offset open = producer_states_first_open(r->states);
+        log_offset undecided = open >= 0 && open < hole->from ? open : hole->from;
+        if (hole->to > r->from && (hole->undecided < 0 || undecided < hole->undecided)) {
+            hole->undecided = undecided;
+            r->holes_changed = true;
+        }
+    }
+}
+
+// With `aborted` the batches are verified, because the result outlives them as a transaction index.
+static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted, struct errmsg *msg)
+{
+    struct partition_log *log = r->log;
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    int rc = plog__open(log, s, &file, msg);
+    if (rc)
+        return rc;
+    uint64_t pos = 0;
+    log_offset base;
+    if (r->from > s->base && plog__index(log, i, false, msg) == 0 &&
+        segment_find(s, file, r->from, false, &pos, &base))
+        pos = 0;
+    struct batch_scan scan;
+    segment_scan_init(&scan, s, file, pos, NULL, BATCH_SCAN_LONG_BYTES);
+    const uint8_t *b;
+    size_t size;
+    unsigned holes = 0;
+    while ((rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) < r->upto) {
+        if (aborted || batch_is_control(b))
+            rc = batch_scan_whole(&scan, &b, &size);
+        if (rc == 0 && aborted && batch_check_crc(b, NULL))
+            rc = ERR_CORRUPT;
+        if (rc)
+            break;
+        pass_holes(r, s, &holes, batch_base_offset(b));
+        if (batch_base_offset(b) >= r->from)
+            plog__feed_producers(log, r->states, b, size, aborted);
+        batch_scan_skip(&scan, size);
+    }
+    pass_holes(r, s, &holes, r->upto);
+    if (rc == ERR_NOTFOUND)
+        rc = 0;
+    else if (rc)
+        rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc,
+                     "%s-%d: %020lld.log has no whole batch at byte %llu", log->topic, (int)log->partition,
+                     (long long)s->base, (unsigned long long)scan.pos);
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    return rc;
+}
+
+// The active segment's index lives in memory, and is written with the next flush.
+static int keep_aborted(struct partition_log *log, unsigned i, struct txn_index *aborted, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    log->changed = true;
+    if (i + 1 < l->count)
+        return plog__store_aborted(log, l->segments[i], aborted, msg);
+    txn_index_fini(&l->aborted);
+    l->aborted = *aborted;
+    l->aborted.dirty = true;
+    *aborted = (struct txn_index){0};
+    return 0;
+}
+
+static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
+{
+    struct partition_log *log = r->log;
+    struct segment *s = log->loaded->segments[i];
+    bool renew = s->base >= r->renew_from;
+    struct txn_index aborted = {0};
+    int rc = feed_segment(r, i, renew ? &aborted : NULL, msg);
+    if (rc == 0 && r->holes_changed) // before any file that lacks their batches
+        rc = plog__holes_store(log, msg);
+    r->holes_changed = false;
+    if (rc == 0 && renew)
+        rc = keep_aborted(log, i, &aborted, msg);
+    txn_index_fini(&aborted);
+    log_offset end = plog__segment_end(log, i);
+    if (rc || i + 1 == log->loaded->count || end > r->upto)
+        return rc;
+    if ((renew && r->renew_snapshots) || !plog__has_snapshot(log, end)) {
+        (void)plog__snapshot_write(log, r->states, end, NULL); // a later replay can do without it
+        s->index_unsynced = true;
+        if (log->loaded->producers_saved == end && end == plog__active(log)->base)
+            (void)plog__write_recent_batches(log, r->states, NULL);
+    }
+    return 0;
+}
+
+static int replay(struct replay *r, log_offset base, struct errmsg *msg)
+{
+    const struct log_loaded *l = r->log->loaded;
+    int rc = begin(r, base, msg);
+    for (unsigned i = plog__segment_index(r->log, r->from);
+         rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++)
+        rc = replay_segment(r, i, msg);
+    return rc;
+}
+
+int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg)
+{
+    if (log->no_producers)
+        return 0;
+    struct replay r = {.log = log, .states = plog__producers(log), .upto = upto, .renew_from = INT64_MAX};
+    return replay(&r, base, msg);
+}
+
+int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg)
+{
+    const struct log_loaded *l = log->loaded;
+    struct replay r = {.log = log,
+                       .states = producer_states_new(),
+                       .upto = i + 1 < l->count ? l->segments[i + 1]->base : INT64_MAX,
+                       .renew_from = l->segments[i]->base};
+    int rc = replay(&r, r.renew_from, msg);
+    producer_states_free(r.states);
+    return rc;
+}
+
+int plog__rebuild_transactions(struct partition_log *log, unsigned first, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    if (log->no_producers)
+        return 0;
+    struct replay r = {.log = log,
+                       .states = producer_states_new(),
+                       .upto = INT64_MAX,
+                       .renew_from = l->segments[first]->base,
+                       .renew_snapshots = true};
+    for (unsigned i = 0; i < l->count; i++)
+        l->segments[i]->aborted_lost = false;
+    int rc = plog__snapshots_remove_above(log, plog__active(log)->base, msg);
+    if (rc == 0)
+        rc = replay(&r, r.renew_from, msg);
+    if (rc == 0)
+        producer_states_replace(plog__producers(log), r.states);
+    else
+        producer_states_free(r.states);
+    return rc;
+}

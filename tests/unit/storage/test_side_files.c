@@ -1,0 +1,560 @@
+// SPDX-License-Identifier: Apache-2.0
+// A log gives the same answers whatever happens to one of the files that are derived from its batches.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <cmocka.h>
+#include "core/base/mem.h"
+#include "core/base/strbuf.h"
+#include "core/record/batch.h"
+#include "storage/log/log_purge.h"
+#include "storage/small_file.h"
+#include "tests/unit/storage/compaction_fixture.h"
+#include "tests/unit/storage/fixture.h"
+
+#define DIR "/data/t-0"
+#define PATH_BYTES 100
+#define PATHS_MAX 100
+#define RETENTION_MS 1000
+enum { IDEMPOTENT = 1, TRANSACTIONAL, OTHER }; // batch_spec.producer
+
+struct world {
+    struct store store;
+    struct partition_log *log;
+    leader_epoch epoch;
+    int32_t sequence[OTHER + 1]; // the next of each producer
+};
+
+static void world_init(struct world *w, bool compact)
+{
+    *w = (struct world){0};
+    store_init(&w->store, 1);
+    w->store.config.segment_bytes = 1200;
+    w->store.config.index_interval_bytes = 150;
+    w->store.config.cleanup_compact = compact;
+    w->store.config.delete_retention_ms = RETENTION_MS;
+    w->store.config.min_cleanable_ratio = 0;
+    w->log = store_create(&w->store, "t");
+}
+
+static void world_fini(struct world *w)
+{
+    if (w->log)
+        plog_drop(w->log);
+    store_fini(&w->store);
+}
+
+static void append(struct world *w, struct batch_spec spec)
+{
+    spec.base = plog_end_offset(w->log);
+    spec.epoch = w->epoch;
+    spec.transactional = spec.producer > IDEMPOTENT;
+    spec.sequence = spec.marker ? 0 : w->sequence[spec.producer]++;
+    store_append_ok(&w->store, w->log, &spec);
+    plog_set_high_watermark(w->log, plog_end_offset(w->log));
+}
+
+static void write_as(struct world *w, int producer)
+{
+    append(w, (struct batch_spec){.producer = producer});
+}
+
+static void end_transaction(struct world *w, int producer, bool commit)
+{
+    append(w, (struct batch_spec){.producer = producer, .marker = true, .commit = commit});
+}
+
+static void roll(struct world *w)
+{
+    assert_int_equal(plog_roll(w->log, w->store.now, NULL), 0);
+}
+
+static void stop(struct world *w, bool clean)
+{
+    assert_int_equal(plog_flush_all(w->log, NULL), 0);
+    assert_int_equal(log_dir_checkpoint(w->store.dir, NULL), 0);
+    if (clean) {
+        assert_int_equal(plog_close(w->log, NULL), 0);
+        store_close_dir(&w->store);
+    } else {
+        plog_drop(w->log);
+        store_drop_dir(&w->store);
+    }
+    w->log = NULL;
+}
+
+static void start(struct world *w)
+{
+    store_open_dir(&w->store);
+    w->log = store_reopen(&w->store, "t", log_dir_was_clean(w->store.dir), NULL);
+    assert_int_equal(plog_load(w->log, NULL), 0);
+}
+
+static void remove_file(struct world *w, const char *path)
+{
+    assert_int_equal(small_file_remove(vfs_faulty_fs(w->store.disk), path, NULL), 0);
+}
+
+static void put_file(struct world *w, const char *path, struct slice bytes)
+{
+    assert_int_equal(small_file_replace(vfs_faulty_fs(w->store.disk), path, bytes, false, NULL), 0);
+}
+
+static struct slice copy_file(struct world *w, const char *path)
+{
+    char *data = NULL;
+    size_t len = 0;
+    (void)small_file_read(vfs_faulty_fs(w->store.disk), path, &data, &len, NULL);
+    return slice_of(data, len);
+}
+
+// Transactions that overlap each other and the rolls, in changing epochs. Timestamps do not rise.
+static void fill(struct world *w, int rounds)
+{
+    for (int i = 0; i < rounds; i++) {
+        w->epoch += 2 * (i % 3 == 2);
+        write_as(w, TRANSACTIONAL);
+        append(w, (struct batch_spec){.producer = IDEMPOTENT,
+                                      .time = 1500000 + plog_end_offset(w->log) * (i % 2)});
+        write_as(w, OTHER);
+        end_transaction(w, TRANSACTIONAL, i % 3 == 1);
+        if (i % 2)
+            end_transaction(w, OTHER, i % 4 == 1);
+    }
+}
+
+// Everything that a client or a follower can learn from the log.
+static void describe(struct partition_log *log, struct strbuf *out)
+{
+    log_offset end = plog_end_offset(log);
+    strbuf_init(out);
+    strbuf_printf(out, "%lld to %lld, stable %lld\n", (long long)plog_start_offset(log), (long long)end,
+                  (long long)plog_last_stable(log, end));
+    for (log_offset at = plog_start_offset(log); at < end; at++) {
+        struct plog_range range;
+        struct plog_aborted *aborted;
+        struct plog_timestamp early, late;
+        unsigned count;
+        assert_int_equal(
+            plog_read(log,
+                      &(struct plog_read_args){.offset = at, .bound = end, .max_bytes = 1, .min_one = true},
+                      &range, NULL),
+            0);
+        assert_int_equal(plog_aborted_in(log, at, at + 1, &aborted, &count, NULL), 0);
+        assert_int_equal(plog_find_timestamp(log, 1000000 + at, end, &early, NULL), 0);
+        assert_int_equal(plog_find_timestamp(log, 1500000 + at, end, &late, NULL), 0);
+        strbuf_printf(out, "%lld: byte %llu epoch %d times %lld %lld", (long long)at,
+                      (unsigned long long)range.pos, plog_epoch_of(log, at), (long long)early.offset,
+                      (long long)late.offset);
+        for (unsigned i = 0; i < count; i++)
+            strbuf_printf(out, " aborted %lld@%lld", (long long)aborted[i].producer_id,
+                          (long long)aborted[i].first_offset);
+        strbuf_printf(out, "\n");
+        mem_free(aborted);
+        plog_range_release(&range);
+    }
+    const struct producer_entry *e = producer_states_find(plog_producers(log), IDEMPOTENT - 1);
+    assert_non_null(e);
+    for (unsigned i = 0; i < e->batches_count; i++)
+        strbuf_printf(out, "sequence %d at %lld\n", e->batches[i].last_sequence,
+                      (long long)e->batches[i].last_offset);
+}
+
+static void expect_described(struct world *w, struct strbuf *expected, const char *what)
+{
+    struct strbuf found;
+    describe(w->log, &found);
+    const char *a = strbuf_text(expected), *b = strbuf_text(&found);
+    for (size_t line; *a || *b; a += line, b += line) {
+        line = strcspn(a, "\n") + 1;
+        if (strncmp(a, b, line) != 0)
+            fail_msg("%s: expected %.*s but found %.100s", what, (int)line, a, b);
+    }
+    strbuf_fini(&found);
+}
+
+struct paths {
+    const char *dir;
+    char list[PATHS_MAX][PATH_BYTES];
+    unsigned count;
+};
+
+static void note_side_file(void *data, const char *name)
+{
+    struct paths *p = data;
+    bool derived = strcmp(p->dir, DIR) == 0 ? !strstr(name, ".log") && !strstr(name, ".metadata")
+                                            : strstr(name, "-checkpoint") != NULL;
+    assert_true(p->count < PATHS_MAX);
+    if (derived)
+        (void)snprintf(p->list[p->count++], PATH_BYTES, "%s/%s", p->dir, name);
+}
+
+static void list_side_files(struct world *w, const char *dir, struct paths *p)
+{
+    p->dir = dir;
+    vfs_faulty_peek_names(w->store.disk, dir, false, note_side_file, p);
+}
+
+// Faults: the file is removed, put back as it was earlier, cut at a byte, or has a bit of a byte flipped.
+enum { REMOVED, STALE, FIRST_BYTE_FAULT };
+
+static void apply_fault(struct world *w, const char *path, struct slice old, size_t fault)
+{
+    if (fault == REMOVED || (fault == STALE && !old.data)) {
+        remove_file(w, path);
+    } else if (fault == STALE) {
+        put_file(w, path, old);
+    } else if (fault % 2) {
+        assert_int_equal(
+            vfs_faulty_corrupt(w->store.disk, path, fault / 2 - 1, (uint8_t)(1 << fault / 2 % 3)), 0);
+    } else {
+        struct slice now = copy_file(w, path);
+        put_file(w, path, slice_of(now.data, fault / 2 - 1));
+        batch_free(now);
+    }
+}
+
+static void try_every_fault(bool clean)
+{
+    struct world w;
+    world_init(&w, false);
+    fill(&w, 8);
+    stop(&w, true);
+    struct vfs_image *earlier = vfs_faulty_save(w.store.disk);
+    start(&w);
+    fill(&w, 5);
+    struct strbuf expected;
+    describe(w.log, &expected);
+    stop(&w, clean);
+    struct vfs_image *latest = vfs_faulty_save(w.store.disk);
+    struct paths paths = {0};
+    list_side_files(&w, DIR, &paths);
+    list_side_files(&w, "/data", &paths);
+    for (unsigned i = 0; i < paths.count; i++) {
+        const char *path = paths.list[i];
+        if (strstr(path, "producer-batches")) // costs the older batches; see the tests below
+            continue;
+        vfs_faulty_restore(w.store.disk, earlier);
+        struct slice old = copy_file(&w, path);
+        vfs_faulty_restore(w.store.disk, latest);
+        size_t faults = FIRST_BYTE_FAULT + 2 * vfs_faulty_peek(w.store.disk, path, false).len;
+        bool has_checksum = strstr(path, ".snapshot") || strstr(path, "checksums");
+        for (size_t fault = 0; fault < faults; fault += has_checksum && fault >= FIRST_BYTE_FAULT ? 13 : 1) {
+            char what[2 * PATH_BYTES];
+            (void)snprintf(what, sizeof what, "%s, fault %zu", path, fault);
+            vfs_faulty_restore(w.store.disk, latest);
+            apply_fault(&w, path, old, fault);
+            start(&w);
+            expect_described(&w, &expected, what);
+            plog_drop(w.log);
+            store_drop_dir(&w.store);
+        }
+        batch_free(old);
+    }
+    w.log = NULL;
+    vfs_image_free(earlier);
+    vfs_image_free(latest);
+    strbuf_fini(&expected);
+    world_fini(&w);
+}
+
+static void no_fault_in_a_side_file_changes_an_answer_after_a_stop(void **state)
+{
+    try_every_fault(true);
+}
+
+static void no_fault_in_a_side_file_changes_an_answer_after_a_kill(void **state)
+{
+    try_every_fault(false);
+}
+
+static void remove_matching(struct world *w, const char *part)
+{
+    struct paths paths = {0};
+    list_side_files(w, DIR, &paths);
+    for (unsigned i = 0; i < paths.count; i++)
+        if (strstr(paths.list[i], part))
+            remove_file(w, paths.list[i]);
+}
+
+// Also without the checksums, as in a directory of Kafka.
+static void all_indexes_or_all_side_files_may_be_removed(void **state)
+{
+    for (int run = 0; run < 4; run++) {
+        struct world w;
+        struct strbuf expected;
+        world_init(&w, false);
+        fill(&w, 13);
+        describe(w.log, &expected);
+        stop(&w, run % 2);
+        remove_matching(&w, "checksums");
+        remove_matching(&w, run / 2 ? "" : "index");
+        for (int again = 0; again < 2; again++) {
+            start(&w);
+            expect_described(&w, &expected, "rebuilt");
+            stop(&w, true);
+        }
+        strbuf_fini(&expected);
+        world_fini(&w);
+    }
+}
+
+static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void **state)
+{
+    struct world w;
+    struct strbuf expected;
+    world_init(&w, false);
+    fill(&w, 13);
+    describe(w.log, &expected);
+    remove_matching(&w, ".txnindex");
+    expect_described(&w, &expected, "running");
+    strbuf_fini(&expected);
+    world_fini(&w);
+}
+
+static int recognized_retries(struct world *w)
+{
+    int count = 0;
+    for (int32_t sequence = 0; sequence < w->sequence[IDEMPOTENT]; sequence++) {
+        struct producer_batch b = {
+            .producer_id = IDEMPOTENT - 1, .base_sequence = sequence, .last_sequence = sequence};
+        struct producer_duplicate stored;
+        enum producer_verdict verdict = plog_check_producer(w->log, &b, &stored);
+        assert_int_not_equal(verdict, PRODUCER_OK);
+        count += verdict == PRODUCER_DUPLICATE && stored.base_offset == sequence;
+    }
+    return count;
+}
+
+static void five_batches_are_recognized_wherever_the_segments_end(void **state)
+{
+    for (int run = 0; run < 2 << 6; run++) {
+        struct world w;
+        world_init(&w, false);
+        for (int i = 1; i <= 6; i++) {
+            write_as(&w, IDEMPOTENT);
+            if (run >> i & 1)
+                roll(&w);
+        }
+        for (int again = 0; again < 2; again++) {
+            stop(&w, (run + again) % 2);
+            start(&w);
+            assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+        }
+        world_fini(&w);
+    }
+}
+
+static void without_their_file_the_batches_of_the_active_segment_are_recognized(void **state)
+{
+    struct world w;
+    world_init(&w, false);
+    for (int i = 0; i < 6; i++) {
+        write_as(&w, IDEMPOTENT);
+        if (i == 2)
+            roll(&w);
+    }
+    stop(&w, true);
+    assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/producer-batches", 30, 1), 0);
+    start(&w);
+    assert_int_equal(recognized_retries(&w), 4); // and the one in the snapshot of the roll
+    world_fini(&w);
+}
+
+// ---- compacted logs ---------------------------------------------------------------------------------------
+// All records have one key. The pass merges no segment into one that has batches left.
+static void compact(struct world *w, bool keep_expired)
+{
+    append(w, (struct batch_spec){0});
+    roll(w);
+    w->store.now += RETENTION_MS;
+    struct log_config *unmerged = log_config_new(&w->store.config);
+    unmerged->segment_bytes = 1;
+    plog_set_config(w->log, unmerged);
+    log_config_unref(unmerged);
+    struct log_owner owner;
+    owner_init(&owner, w->log);
+    owner.keep_expired = keep_expired;
+    assert_true(owner_begin(&owner, w->store.now, plog_end_offset(w->log)));
+    assert_int_equal(owner_finish(&owner), 0);
+}
+
+static int count_markers(struct world *w)
+{
+    size_t len;
+    int count = 0;
+    uint8_t *all = store_read_all(w->log, plog_start_offset(w->log), &len);
+    for (struct batch_iter it = batch_iter_of(slice_of(all, len)); batch_iter_next(&it);)
+        count += batch_is_control(it.batch) ? batch_count(it.batch) : 0;
+    mem_free(all);
+    return count;
+}
+
+// The transaction is open in the snapshot of the second segment, which holds the marker at offset 3.
+static void write_transaction_across_a_roll(struct world *w, bool commit)
+{
+    append(w, (struct batch_spec){.producer = IDEMPOTENT, .time = INT64_MAX / 2});
+    write_as(w, TRANSACTIONAL);
+    roll(w);
+    write_as(w, TRANSACTIONAL);
+    end_transaction(w, TRANSACTIONAL, commit);
+    assert_int_equal(plog_expire_producers(w->log, w->store.now), 1);
+}
+
+static void recovery_reopens_no_transaction_whose_marker_is_gone(void **state)
+{
+    for (int run = 0; run < 8; run++) {
+        struct world w;
+        world_init(&w, true);
+        write_transaction_across_a_roll(&w, run & 1);
+        for (int pass = 0; pass < 3; pass++)
+            compact(&w, false);
+        assert_int_equal(count_markers(&w), 0);
+        if (run & 2) { // the snapshot becomes the oldest
+            struct plog_doomed doomed;
+            assert_int_equal(plog_advance_start(w.log, 2, NULL), 0);
+            assert_int_equal(plog_drop_below_start(w.log, &doomed, NULL), 0);
+            plog_doomed_remove(&doomed);
+        }
+        write_as(&w, OTHER);
+        log_offset open = plog_end_offset(w.log) - 1;
+        stop(&w, false);
+        assert_true(vfs_faulty_exists(w.store.disk, DIR "/00000000000000000002.snapshot"));
+        put_file(&w, "/data/recovery-point-offset-checkpoint",
+                 run & 4 ? SLICE_LIT("junk") : SLICE_LIT("0\n1\nt 0 3\n"));
+        start(&w);
+        assert_int_equal(plog_last_stable(w.log, open + 1), open);
+        world_fini(&w);
+    }
+}
+
+static void an_emptied_marker_ends_its_transaction_and_hides_the_records(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    write_as(&w, TRANSACTIONAL);
+    struct slice marker =
+        batch_make(&(struct batch_spec){.base = 1, .producer = TRANSACTIONAL, .marker = true});
+    uint8_t emptied[BATCH_HEADER_BYTES];
+    memcpy(emptied, marker.data, sizeof emptied);
+    batch_free(marker);
+    batch_set_length(emptied, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+    batch_set_count(emptied, 0);
+    batch_seal(emptied);
+    assert_int_equal(plog_append_copied(w.log, slice_of(emptied, sizeof emptied), w.store.now, NULL), 0);
+    struct plog_aborted *aborted;
+    unsigned count;
+    assert_int_equal(plog_last_stable(w.log, 2), 2);
+    assert_int_equal(plog_aborted_in(w.log, 0, 2, &aborted, &count, NULL), 0);
+    assert_int_equal(count, 1);
+    mem_free(aborted);
+    world_fini(&w);
+}
+
+static void only_the_purge_waits_and_the_log_remembers_it(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    write_transaction_across_a_roll(&w, false);
+    for (int pass = 0; pass < 4; pass++)
+        compact(&w, true);
+    assert_int_equal(count_markers(&w), 1);
+    assert_int_equal(store_verify(w.log), 3); // with the newest record and the last batch of a live producer
+    assert_int_equal(plog_purged_below(w.log), 0);
+    compact(&w, false);
+    assert_int_equal(count_markers(&w), 0);
+    assert_int_equal(plog_purge_state(w.log).count, 1);
+    for (int clean = 0; clean < 2; clean++) {
+        stop(&w, clean);
+        start(&w);
+        assert_int_equal(plog_purged_below(w.log), 4);
+    }
+    world_fini(&w);
+}
+
+// As if an older release had compacted the log, and left the file alone or never had one.
+static void every_gap_counts_as_purged_where_the_checksums_are_out_of_date(void **state)
+{
+    for (int stale = 0; stale < 2; stale++) {
+        struct world w;
+        world_init(&w, true);
+        write_transaction_across_a_roll(&w, false);
+        assert_int_equal(plog_flush_all(w.log, NULL), 0);
+        struct slice old = copy_file(&w, DIR "/checksums");
+        for (int pass = 0; pass < 3; pass++)
+            compact(&w, false);
+        log_offset newest = plog_end_offset(w.log) - 1;
+        append(&w, (struct batch_spec){0});
+        stop(&w, true);
+        apply_fault(&w, DIR "/checksums", old, stale ? STALE : REMOVED);
+        batch_free(old);
+        start(&w);
+        assert_int_equal(plog_purged_below(w.log), newest);
+        world_fini(&w);
+    }
+}
+
+static void copy_batch(struct world *w, log_offset base, log_offset source_purged_below)
+{
+    struct slice b = batch_make(&(struct batch_spec){.base = base});
+    plog_purge_inherit(w->log, source_purged_below, b);
+    assert_int_equal(plog_append_copied(w->log, b, w->store.now, NULL), 0);
+    batch_free(b);
+}
+
+static void a_copy_lacks_what_its_source_has_purged(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    copy_batch(&w, 5, 20);
+    assert_int_equal(plog_purged_below(w.log), 6);
+    copy_batch(&w, 30, 20);
+    assert_int_equal(plog_purged_below(w.log), 20);
+    copy_batch(&w, 31, 31); // purged there after it was copied
+    copy_batch(&w, 32, -1);
+    assert_int_equal(plog_purged_below(w.log), 20);
+    copy_batch(&w, 40, -1);
+    assert_int_equal(plog_purged_below(w.log), 40);
+    copy_batch(&w, 50, 90);
+    store_fill(&w.store, w.log, 2, 1); // it leads now
+    assert_int_equal(plog_purged_below(w.log), 51);
+    assert_int_equal(plog_truncate_fully(w.log, 45, NULL), 0);
+    assert_int_equal(plog_purged_below(w.log), 0);
+    world_fini(&w);
+}
+
+static void a_damaged_gap_limit_costs_no_segment(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    fill(&w, 6);
+    for (int pass = 0; pass < 3; pass++)
+        compact(&w, false);
+    int batches = store_verify(w.log);
+    stop(&w, false);
+    remove_file(&w, "/data/recovery-point-offset-checkpoint");
+    assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/gap-limit", 0, 2), 0);
+    start(&w);
+    assert_int_equal(store_verify(w.log), batches);
+    world_fini(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
+        cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
+        cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
+        cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
+        cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
+        cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
+        cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
+        cmocka_unit_test(an_emptied_marker_ends_its_transaction_and_hides_the_records),
+        cmocka_unit_test(only_the_purge_waits_and_the_log_remembers_it),
+        cmocka_unit_test(every_gap_counts_as_purged_where_the_checksums_are_out_of_date),
+        cmocka_unit_test(a_copy_lacks_what_its_source_has_purged),
+        cmocka_unit_test(a_damaged_gap_limit_costs_no_segment),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
