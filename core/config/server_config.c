@@ -359,6 +359,7 @@ static void make_rest(struct server_config *c)
     c->registration_timeout_ms = (uint32_t)config__long(c, "initial.broker.registration.timeout.ms");
     c->controlled_shutdown = config__bool(c, "controlled.shutdown.enable");
     c->auto_rebalance = config__bool(c, "auto.leader.rebalance.enable");
+    c->recovery_wait_ms = (uint32_t)config__long(c, "kraft.election.recovery.wait.ms");
     c->failover_hold_ms = (uint32_t)config__long(c, "kraft.failover.metadata.hold.ms");
     c->failover_linger_ms = (uint32_t)config__long(c, "kraft.failover.broker.linger.ms");
     int64_t seconds = config__long(c, "leader.imbalance.check.interval.seconds");

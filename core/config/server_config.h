@@ -57,6 +57,7 @@ struct server_config {
     uint32_t broker_session_ms;       // broker.session.timeout.ms
     uint32_t registration_timeout_ms; // initial.broker.registration.timeout.ms
     bool controlled_shutdown;         // controlled.shutdown.enable
+    uint32_t recovery_wait_ms;        // kraft.election.recovery.wait.ms
     uint32_t failover_hold_ms;        // kraft.failover.metadata.hold.ms
     uint32_t failover_linger_ms;      // kraft.failover.broker.linger.ms
     bool auto_rebalance;              // auto.leader.rebalance.enable

@@ -68,6 +68,7 @@ struct controller_opts {
     bool delete_topics;          // delete.topic.enable
     uint32_t session_timeout_ms; // broker.session.timeout.ms
     uint32_t balance_grace_ms;   // a broker gets no leaders back for this long after it was unfenced
+    uint32_t recovery_wait_ms;   // kraft.election.recovery.wait.ms; 0: logs are not compared
     struct uuid local_broker;    // incarnation of the broker in this process; zero if there is none
     double imbalance_limit;      // leader.imbalance.per.broker.percentage / 100
     const struct config_validator *configs; // NULL: every config is taken as it is

@@ -4,6 +4,7 @@
 // One node id, one live process. A registration under an id whose process still has a session is refused,
 // unless the new process shows the same log directories at the same endpoints: directories are locked by
 // their process, so the old one is gone although its session has not run out.
+#include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
 #include "core/protocol/gen/broker_registration_request.h"
@@ -203,7 +204,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
 }
 
 // Takes away what an earlier process with this id held. One that knows its previous epoch has stopped
-// cleanly and kept all its records; without ELR that makes no difference.
+// cleanly and kept all its records.
 static void retire_predecessor(struct controller *c, const struct kp_broker_registration_request *in,
                                const struct image_broker *old, struct record_list *records)
 {
@@ -214,6 +215,10 @@ static void retire_predecessor(struct controller *c, const struct kp_broker_regi
     if (old && old->log_dirs_count > 0 && !same_dirs(old, in)) {
         controller__staged(c, &stage, records);
         controller__lose_unassigned(c, in->broker_id, records);
+    }
+    if (old && !clean) {
+        controller__staged(c, &stage, records);
+        controller__mark_returned_logs(c, in, old->epoch, records);
     }
     controller__stage_end(c, &stage);
 }

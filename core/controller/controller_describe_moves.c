@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
+#include "core/controller/best_log.h"
 #include "core/controller/drain.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/plan_runner.h"
@@ -47,6 +48,11 @@ static void describe_partition(struct controller *c, const struct image_topic *t
         broker_list_copy(c->arena, p->elr_count > 0 ? PARTITION_LIST(p, elr) : PARTITION_LIST(p, last_elr)));
     BROKER_LIST_STORE(out, offline, offline);
     BROKER_LIST_STORE(out, lost, lost);
+    if (p->leader == LEADER_NONE) {
+        struct partition_change b;
+        partition_change__init(&b, c, t, out->partition_index, p);
+        out->waits_for = slice_str(best_log_waits_for(&b));
+    }
 }
 
 static void describe_topic(struct controller *c, const struct image_topic *t, broker_id holder,

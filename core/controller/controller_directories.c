@@ -23,7 +23,7 @@ static void lose_log(struct partition_change *change, broker_id id, struct recor
     partition_change__retire(change, id, true);
     if (change->p->leader != LEADER_NONE)
         return;
-    lost_log_mark(records, change->topic, change->index, id);
+    log_mark_set(records, change->topic, change->index, id, LOG_MARK_LOST, change->p->epoch);
     change->c->sessions->repair = true; // it may lead after all: uncleanly, or because every log is lost
 }
 

@@ -3,6 +3,8 @@
 //
 // What does not fit into one batch is left over: the caller's next call, or the next tick (sessions->repair),
 // goes on with it.
+#include "core/controller/best_log.h"
+#include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
@@ -87,6 +89,10 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
     struct partition_change b;
     partition_change__init(&b, c, t, index, p);
     b.election = type == ELECT_PREFERRED ? ELECTION_PREFERRED : ELECTION_UNCLEAN;
+    b.requested = type == ELECT_UNCLEAN;
+    if (b.requested && best_log_ask(&b))
+        return controller__refuse(c, KE_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                                  "The replicas are still reading their logs; ask again.");
     bool preferred = partition_in_isr(p, partition_preferred(p)) &&
                      partition_change__acceptable(&b, partition_preferred(p));
     if (type == ELECT_PREFERRED && !preferred)
@@ -190,6 +196,34 @@ static void elect_all(struct controller *c, int8_t type, struct kp_elect_leaders
     while (type == ELECT_PREFERRED && (b = image_broker_next(c->image, b)) != NULL)
         elect_set(&all, IMAGE_SET_NOT_PREFERRED, b->id, type, records);
     hmap_fini(&all.by_topic);
+}
+
+static bool ask_replicas(struct controller *c, const struct image_topic *t, partition_id index)
+{
+    const struct image_partition *p = t ? topic_partition(t, index) : NULL;
+    if (!p || p->leader != LEADER_NONE)
+        return false;
+    struct partition_change b;
+    partition_change__init(&b, c, t, index, p);
+    b.election = ELECTION_UNCLEAN;
+    b.requested = true;
+    return best_log_ask(&b);
+}
+
+bool controller_prepare_elections(struct controller *c, const struct kp_elect_leaders_request *in)
+{
+    if (in->election_type != ELECT_UNCLEAN)
+        return false;
+    bool waits = false;
+    for (int32_t i = 0; i < in->topic_partitions_count; i++) {
+        const struct image_topic *t = image_topic_named(c->image, in->topic_partitions[i].topic);
+        for (int32_t k = 0; k < in->topic_partitions[i].partitions_count; k++)
+            waits |= ask_replicas(c, t, in->topic_partitions[i].partitions[k]);
+    }
+    struct image_walk w = {0};
+    while (in->topic_partitions_count < 0 && image_walk_next(c->image, IMAGE_SET_LEADER, LEADER_NONE, &w))
+        waits |= ask_replicas(c, w.topic, w.index);
+    return waits;
 }
 
 void controller_elect_leaders(struct controller *c, const struct kp_elect_leaders_request *in,

@@ -208,7 +208,7 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
 {
     struct stage stage;
     controller__stage_begin(c, &stage, records);
-    if (c->sessions->repair) {
+    if (log_surveys_tick(&c->sessions->surveys, c->image, c->now) || c->sessions->repair) {
         c->sessions->repair = false;
         controller__elect_leaderless(c, LEADER_NONE, records);
         controller__staged(c, &stage, records);

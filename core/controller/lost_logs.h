@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Replicas that came back without their log while their partition had no leader.
+// Replicas that came back without some or all of their log while their partition had no leader.
 //
-// Such a replica may still be the last ISR member or the last known leader. Electing it would truncate every
-// other replica to nothing, so the controller keeps a mark (private_state.h) until the partition has a leader
+// Such a replica may still be the last ISR member or the last known leader. Electing it could truncate the
+// other replicas, so the controller keeps a mark (private_state.h) until the partition has a leader
 // again. A mark holds the leader epoch at which it was set and is void in any other.
 #ifndef KRAFT_CONTROLLER_LOST_LOGS_H
 #define KRAFT_CONTROLLER_LOST_LOGS_H
@@ -10,11 +10,24 @@
 #include "core/metadata/image.h"
 #include "core/metadata/record_list.h"
 
-// The partition must exist in all three.
+enum log_mark {
+    LOG_MARK_NONE,
+    LOG_MARK_UNCLEAN, // the last ISR member did not stop cleanly; with ELR it leaves the ISR instead
+    LOG_MARK_LOST,    // the log is known to lack committed records
+};
+
+// The partition must exist in all of these.
+enum log_mark log_mark_of(const struct image *img, const struct image_topic *t, partition_id index,
+                          broker_id id);
 bool lost_log(const struct image *img, const struct image_topic *t, partition_id index, broker_id id);
 int32_t lost_logs_count(const struct image *img, const struct image_topic *t, partition_id index);
-void lost_log_mark(struct record_list *records, const struct image_topic *t, partition_id index,
-                   broker_id id);
+bool log_marks_exist(const struct image *img, const struct image_topic *t, partition_id index);
+// `epoch` is the partition's leader epoch after `records`.
+void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
+                  enum log_mark mark, leader_epoch epoch);
+// Whether this record, which `img` has replayed, marks a log as lost, and of which partition.
+bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
+                           partition_id *index);
 
 // Appends records that delete void marks, until the list has `records_max`.
 void lost_logs_sweep(const struct image *img, struct record_list *records, uint32_t records_max);

@@ -6,7 +6,10 @@
 // in the ISR (in the ELR where the ISR is empty) and acceptable; else the last known leader where ELR is on;
 // else, unclean only, the first acceptable one, which then is the whole ISR and has to recover. Without ELR
 // the last member never leaves the ISR: the partition goes without a leader and waits for exactly that
-// broker. A replica that lost its log (lost_logs.h) comes last, and only in an unclean election.
+// broker. A replica that lost its log (lost_logs.h) comes last, and only in an unclean election. Where no
+// replica is known to hold every record, a comparison of the logs (best_log.h) may overrule or delay all
+// this.
+#include "core/controller/best_log.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lost_logs.h"
 
@@ -165,7 +168,8 @@ static bool valid_leader(const struct partition_change *b, broker_id id)
 {
     bool eligible =
         contains(b->isr, b->isr_count, id) || (b->isr_count == 0 && contains(b->elr, b->elr_count, id));
-    return eligible && may_lead(b, id);
+    return eligible && partition_change__acceptable(b, id) &&
+           log_mark_of(b->c->image, b->topic, b->index, id) == LOG_MARK_NONE;
 }
 
 static broker_id first_valid(const struct partition_change *b)
@@ -176,13 +180,30 @@ static broker_id first_valid(const struct partition_change *b)
     return LEADER_NONE;
 }
 
-// The last leader of a partition whose ISR and ELR are both empty.
+// The last leader of a partition whose ISR and ELR are both empty, or the last ISR member despite its mark.
 static broker_id last_known_leader(const struct partition_change *b)
 {
+    if (b->isr_count == 1)
+        return may_lead(b, b->isr[0]) ? b->isr[0] : LEADER_NONE;
     if (!controller__elr_enabled(b->c->image) || b->isr_count > 0 || b->elr_count > 0 ||
         b->last_elr_count != 1)
         return LEADER_NONE;
     return may_lead(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
+}
+
+// Who leads, without a look at the logs, if no replica is known to hold every record.
+static broker_id last_resort(const struct partition_change *b)
+{
+    broker_id leader = last_known_leader(b);
+    if (leader != LEADER_NONE || b->election != ELECTION_UNCLEAN)
+        return leader;
+    for (int32_t i = 0; i < b->replicas_count; i++)
+        if (may_lead(b, b->replicas[i]))
+            return b->replicas[i];
+    for (int32_t i = 0; i < b->replicas_count; i++)
+        if (partition_change__acceptable(b, b->replicas[i]))
+            return b->replicas[i];
+    return LEADER_NONE;
 }
 
 static broker_id elect(const struct partition_change *b, bool *unclean)
@@ -195,17 +216,9 @@ static broker_id elect(const struct partition_change *b, bool *unclean)
     broker_id leader = first_valid(b);
     if (leader != LEADER_NONE)
         return leader;
-    *unclean = true;
-    leader = last_known_leader(b);
-    if (leader != LEADER_NONE || b->election != ELECTION_UNCLEAN)
-        return leader;
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (may_lead(b, b->replicas[i]))
-            return b->replicas[i];
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (partition_change__acceptable(b, b->replicas[i]))
-            return b->replicas[i];
-    return LEADER_NONE;
+    leader = best_log_elect(b, last_resort(b));
+    *unclean = !contains(b->isr, b->isr_count, leader);
+    return leader;
 }
 
 static void try_election(struct partition_change *b, struct kp_partition_change_record *r)
@@ -353,7 +366,7 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     try_election(b, r);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.
-    if (r->leader == LEADER_NO_CHANGE && bump && lost_logs_count(b->c->image, b->topic, b->index) == 0)
+    if (r->leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))
         r->leader = b->p->leader;
     write_lists(b, r);
     bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||

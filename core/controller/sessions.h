@@ -8,6 +8,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/types.h"
+#include "core/controller/log_survey.h"
 
 struct controller_session {
     broker_id id;               // whose
@@ -16,6 +17,7 @@ struct controller_session {
     log_offset metadata_offset; // what the broker has replayed, from its heartbeats; -1 not heard yet
     mono_us unfenced;           // when it was last unfenced (or the table's start)
     mono_us disconnected;       // when its last heartbeat connection closed; 0 never
+    mono_us answered;           // when it last described a log for an election; 0 never
     bool contacted;             // it sends heartbeats to this controller
     bool rebalancing;           // a balance run for it was cut short by the batch limit
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
@@ -23,9 +25,10 @@ struct controller_session {
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
 };
 struct controller_sessions {
-    struct hmap by_id; // broker id -> struct controller_session
-    mono_us started;   // when this controller became active
-    bool repair;       // elections may be left over: the next tick looks for them
+    struct hmap by_id;          // broker id -> struct controller_session
+    mono_us started;            // when this controller became active
+    bool repair;                // elections may be left over: the next tick looks for them
+    struct log_surveys surveys; // of leaderless partitions
 };
 
 void controller_sessions_init(struct controller_sessions *s, mono_us now);

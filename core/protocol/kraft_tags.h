@@ -13,6 +13,10 @@
 #define KP_TAG_SEARCH_FROM_OFFSET 10000
 // AlterPartition request, per partition: an earlier copy of this proposal may still arrive (one byte, 1).
 #define KP_TAG_REPEATED_PROPOSAL 10000
+// BrokerRegistration request: for each log directory its id (16 bytes) and the broker epoch in its clean mark
+// (int64; -1: it had none).
+#define KP_TAG_CLEAN_MARKS 10000
+#define KP_CLEAN_MARK_BYTES 24
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

@@ -292,6 +292,7 @@ static void fill_controller(struct server *s)
                                                   .delete_topics = c->delete_topics,
                                                   .session_timeout_ms = c->broker_session_ms,
                                                   .balance_grace_ms = grace_seconds * 1000,
+                                                  .recovery_wait_ms = c->recovery_wait_ms,
                                                   .local_broker = s->incarnation,
                                                   .imbalance_limit = c->imbalance_percent / 100.0,
                                                   .configs = s->validator};
@@ -453,8 +454,11 @@ void server_free(struct server *s)
 {
     txn_service_free(&s->broker);
     coordinator_free(s->broker.groups);
-    if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
-        atomic_store(&s->broker.epoch, server_previous_epoch(s)); // never registered: as it was
+    // After a registration that may have succeeded, the old epoch would pass for an old copy of the disk.
+    if (s->broker_ready && s->registration_in_doubt)
+        atomic_store(&s->broker.epoch, -1);
+    else if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
+        atomic_store(&s->broker.epoch, LOG_DIR_SAME_EPOCH); // never registered
     if (s->broker_ready)
         broker_fini(&s->broker);
     if (s->controller)
@@ -469,6 +473,7 @@ void server_free(struct server *s)
     controller_channel_free(s->forwards);
     controller_channel_free(s->isr_changes);
     isr_proposals_free(s->proposals);
+    log_reports_free(s->log_reports);
     replica_fetchers_free(s->fetchers);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
@@ -485,6 +490,7 @@ void server_free(struct server *s)
     server_quotas_fini(&s->broker_quotas);
     server_quotas_fini(&s->controller_quotas);
     mem_free(s->lifecycle_dirs);
+    mem_free(s->lifecycle_epochs);
     image_applier_free(s->applier);
     image_unref(s->published);
     image_unref(s->tls_image);

@@ -72,6 +72,12 @@ static void op_assign_dir(struct broker *b, const struct uuid *topic_id, partiti
     dir_assignments_add(s->dirs, *topic_id, partition, *dir);
 }
 
+static void op_report_loss(struct broker *b, const struct uuid *topic_id, partition_id partition)
+{
+    struct server *s = b->ops_data;
+    log_reports_add_loss(s->log_reports, *topic_id, partition);
+}
+
 static void op_propose_isr(struct broker *b, struct partition *p)
 {
     struct server *s = b->ops_data;
@@ -96,6 +102,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .next_producer_id = op_producer_id,
                                       .log_dir_offline = op_dir_offline,
                                       .assign_replica_dir = op_assign_dir,
+                                      .report_loss = op_report_loss,
                                       .propose_isr = op_propose_isr,
                                       .restart = op_restart,
                                       .controller_id = op_controller};
@@ -232,6 +239,8 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     image_unref(s->published);
     s->published = image_ref(image);
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
+    if (delta->partitions_count > 0 || delta->brokers_count > 0)
+        log_reports_wake(s->log_reports);
     react_to_image(s, image);
 }
 
@@ -334,7 +343,7 @@ static void on_registered(void *data, broker_epoch epoch)
 static bool may_unfence(void *data)
 {
     struct server *s = data;
-    return !dir_assignments_reporting_loss(s->dirs);
+    return !log_reports_has_losses(s->log_reports);
 }
 
 static void close_lines(struct server *s)
@@ -351,12 +360,14 @@ static void close_lines(struct server *s)
     }
     broker_presence_free(s->presence);
     s->presence = NULL;
+    s->registration_in_doubt = broker_lifecycle_in_doubt(s->lifecycle);
     broker_lifecycle_free(s->lifecycle);
     s->lifecycle = NULL;
     if (s->metadata)
         controller_channel_close(s->metadata);
     replica_fetchers_stop(s->fetchers);
     isr_proposals_stop(s->proposals);
+    log_reports_stop(s->log_reports);
     controller_channel_close(s->isr_changes);
     controller_channel_close(s->forwards);
     controller_channel_close(s->heartbeats);
@@ -377,14 +388,19 @@ static void on_left(void *data)
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }
 
-static struct uuid *online_dirs(struct server *s, uint32_t *count)
+// Fills `lifecycle_dirs` and `lifecycle_epochs`, and returns their length.
+static uint32_t list_online_dirs(struct server *s)
 {
-    struct uuid *ids = mem_calloc(s->config->log_dirs_count + 1, sizeof *ids);
-    *count = 0;
-    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
-        if (replica_manager_dir_is_online(s->broker.replicas, i))
-            ids[(*count)++] = s->log_dir_ids[i];
-    return ids;
+    s->lifecycle_dirs = mem_calloc(s->config->log_dirs_count + 1, sizeof *s->lifecycle_dirs);
+    s->lifecycle_epochs = mem_calloc(s->config->log_dirs_count + 1, sizeof *s->lifecycle_epochs);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
+        if (!replica_manager_dir_is_online(s->broker.replicas, i))
+            continue;
+        s->lifecycle_dirs[count] = s->log_dir_ids[i];
+        s->lifecycle_epochs[count++] = log_dir_previous_epoch(replica_manager_dir(s->broker.replicas, i));
+    }
+    return count;
 }
 
 // Epoch of the last clean stop: known only where every directory was stopped cleanly in the same
@@ -430,12 +446,12 @@ void server_broker_start(struct server *s)
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
+    s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->fetchers = replica_fetchers_start(&s->broker);
     if (!c->is_controller)
         start_follower(s);
     watch_other_brokers(s);
-    uint32_t dirs_count;
-    struct uuid *dirs = online_dirs(s, &dirs_count);
+    uint32_t dirs_count = list_online_dirs(s);
     struct broker_lifecycle_opts o = {.node = s->node,
                                       .loop = s->broker_loop,
                                       .log = s->log,
@@ -445,9 +461,10 @@ void server_broker_start(struct server *s)
                                       .rack = c->rack,
                                       .listeners = s->advertised,
                                       .listeners_count = c->advertised_count,
-                                      .log_dirs = dirs,
+                                      .log_dirs = s->lifecycle_dirs,
                                       .log_dirs_count = dirs_count,
                                       .previous_epoch = server_previous_epoch(s),
+                                      .dir_epochs = s->lifecycle_epochs,
                                       .heartbeat_ms = c->broker_heartbeat_ms,
                                       .registration_timeout_ms = c->registration_timeout_ms,
                                       .registered = on_registered,
@@ -457,7 +474,6 @@ void server_broker_start(struct server *s)
                                       .may_unfence = may_unfence,
                                       .stopped = on_left,
                                       .data = s};
-    s->lifecycle_dirs = dirs;
     s->lifecycle = broker_lifecycle_start(&o);
 }
 

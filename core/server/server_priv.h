@@ -24,6 +24,7 @@
 #include "core/server/active/controller_node.h"
 #include "core/server/controller_client/controller_registration.h"
 #include "core/server/controller_client/dir_assignments.h"
+#include "core/server/controller_client/log_reports.h"
 #include "core/server/controller_client/forward.h"
 #include "core/server/replication/isr_proposals.h"
 #include "core/server/controller_client/metadata_follower.h"
@@ -82,6 +83,7 @@ struct server {
     struct producer_ids *producer_ids;                           // blocks
     struct dir_assignments *dirs;                                // which replica is where
     struct controller_channel *isr_changes;                      // never waits behind admin requests
+    struct log_reports *log_reports;                             // losses, and logs for elections
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
@@ -92,6 +94,8 @@ struct server {
     struct config_endpoint *advertised; // with the ports that were got
     struct image_applier *applier;      // applies images to the partitions
     struct image *published;            // by broker_publish; NULL before the first one
+    broker_epoch *lifecycle_epochs;     // in the clean marks of `lifecycle_dirs`
+    bool registration_in_doubt;         // the broker stopped without the answer to it
     struct uuid *lifecycle_dirs;        // ids of the directories that were online at the start
     struct uuid incarnation;            // of this process's broker; zero without the role
     struct broker_presence *presence;   // connections to the other brokers; NULL when turned off

@@ -327,6 +327,7 @@ static void dir_free(struct log_dir *d)
     while ((slot = hmap_next(&d->gone, &at)) != NULL)
         mem_free(slot->value);
     hmap_fini(&d->gone);
+    log_dir__free_losses(d);
     mutex_fini(&d->writer);
     mutex_fini(&d->mutex);
     mem_free(d->path);
@@ -354,6 +355,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     hmap_init(&d->closed, HMAP_SLICE);
     hmap_init(&d->held, HMAP_SLICE);
     hmap_init(&d->gone, HMAP_SLICE);
+    hmap_init(&d->losses, HMAP_SLICE);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_DIR_LOCK_NAME, path);
     struct vfs_stat st = {.fs = 0};
@@ -376,6 +378,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         rc = take_mark(d, msg);
     if (rc == 0)
         rc = take_manifest(d, &sums, msg);
+    if (rc == 0)
+        rc = log_dir__read_losses(d, msg);
     if (rc) {
         dir_free(d);
         return rc;
@@ -510,7 +514,8 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
         }
         if (clean && rc == 0) {
             log_dir__path(d, CLEAN_MARK_NAME, path);
-            size_t n = clean_mark_format(epoch, text, sizeof(text));
+            size_t n =
+                clean_mark_format(epoch == LOG_DIR_SAME_EPOCH ? d->previous : epoch, text, sizeof(text));
             rc = small_file_replace(d->fs, path, slice_of(text, n), true, msg);
         }
     }

@@ -76,11 +76,6 @@ int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir
 // "TOPIC-N" with N a number without sign or leading zeros; the last dash counts. False: no such name.
 bool log_dir_parse_name(const char *name, char topic[250], partition_id *partition, enum log_dir_kind *kind);
 
-// For a partition that was assigned to this directory before this start and has no folder: whether it may
-// have had records. (An empty one has no folder either.) True if the checkpoints say so, or were wiped with
-// it.
-bool log_dir_misses(struct log_dir *d, const char *topic, partition_id partition);
-
 // All logs were opened: from now on a clean stop may be marked (KAFKA-15375).
 void log_dir_loaded(struct log_dir *d);
 
@@ -89,7 +84,6 @@ int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg);
 // The same, but on return the offsets are on disk even if another thread was just writing them. Slow.
 int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg);
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg); // only the high watermarks (every 5 s)
-void log_dir_outdate_hw(struct log_dir *d);                       // makes the next one write, changed or not
 // syncfs: for many dirty logs at once. Slow. One caller at a time, because the kernel reports an error once.
 // ERR_UNSUPPORTED: it proves nothing on this file system, so sync each log.
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);
@@ -125,6 +119,7 @@ int log_dir_reserve_restore(struct log_dir *d,
 // everything closed without error and the directory is online, .kafka_cleanshutdown with the broker epoch,
 // last of all. Unlocks and frees. Slow.
 int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg);
+#define LOG_DIR_SAME_EPOCH (-2)       // as `epoch`: the one that the directory was opened with
 void log_dir_drop(struct log_dir *d); // unlocks and frees without writing (logs must be dropped before)
 
 #endif

@@ -229,7 +229,8 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     collect(d, &t);
     walk_gone(d, false);
     mutex_unlock(&d->mutex);
-    int rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, 0, msg);
+    int rc = log_dir__write_losses(d, msg); // first, because the checkpoints may be their only evidence
+    rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, rc, msg);
     rc = write_one(d, CHECKPOINT_HIGH_WATERMARK, &t.watermark, hw, &sums->watermark, rc, msg);
     rc = write_one(d, CHECKPOINT_LOG_START, &t.start, rest, &sums->start, rc, msg);
     uint32_t cleaner_sum;
@@ -285,11 +286,6 @@ int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
 {
     struct manifest_sums sums;
     return atomic_load(&d->touched_hw) ? write_checkpoints(d, true, false, &sums, msg) : 0;
-}
-
-void log_dir_outdate_hw(struct log_dir *d)
-{
-    log_dir__touch(d, true);
 }
 
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg)

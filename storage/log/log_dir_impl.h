@@ -52,6 +52,8 @@ struct log_dir {
     struct hmap closed;              // the same, as logs were closed
     struct hmap held;                // the same, of partitions that stay untouched; constant after the start
     struct hmap gone;                // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap losses;              // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;             // since their file was written
     bool rewritten;                  // the checkpoint files are no longer those of the start
     bool was_clean;                  // the clean-stop mark was there
     bool was_blank;                  // no server had used it before this start
@@ -102,6 +104,9 @@ int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); //
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 int log_dir__read_checkpoints(struct log_dir *d,
                               struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad
+int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
+int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
+void log_dir__free_losses(struct log_dir *d);
 int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg);
 
 #endif

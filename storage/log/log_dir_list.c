@@ -231,10 +231,3 @@ int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id pa
         return err_set(msg, ERR_INVALID, "%s is no unique part of a name", uuid_text);
     return log_dir__remove(d, name, msg);
 }
-
-bool log_dir_misses(struct log_dir *d, const char *topic, partition_id partition)
-{
-    struct log_dir_saved saved;
-    log_dir__saved(d, topic, partition, &saved);
-    return d->was_blank || (saved.watermark > 0 && saved.watermark > saved.start);
-}

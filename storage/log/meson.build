@@ -9,6 +9,7 @@ storage_sources += files(
   'log_dir.c',
   'log_dir_checkpoint.c',
   'log_dir_list.c',
+  'log_dir_losses.c',
   'log_dir_sync.c',
   'log_epochs.c',
   'log_files.c',

@@ -72,12 +72,11 @@ def test_the_last_leader_does_not_erase_its_followers_after_losing_its_log(clust
     brokers[11].start()
     controller = brokers.controllers[0]
     kraft.wait_for('warning', lambda: 'a replica lost its log' in controller.log_tail())
+    assert leader(brokers[11]) == -1
     brokers[12].start()
-    assert leader(brokers[12]) == -1
-    elect(brokers[12], '--unclean')
     assert brokers.wait_leader('t').id == 12
     assert brokers.wait_equal('t', [11, 12]) == stored
-    assert 'unclean election of an out-of-sync replica' in controller.log_tail()
+    assert 'unclean election of the replica with the best log' in controller.log_tail()
 
 
 def test_the_last_known_leader_takes_over_after_all_replicas_were_killed(cluster):

@@ -89,6 +89,7 @@ schema_files = files(
   'kraft/describe_move_plan.schema',
   'kraft/describe_replicas.schema',
   'kraft/manage_set_aside.schema',
+  'kraft/report_logs.schema',
   'kraft/retry_log_dirs.schema',
   'kraft/transfer_quorum_leader.schema',
   'leave_group.schema',

@@ -17,7 +17,8 @@
 #define FEATURES_MIN0_FROM 4 // version that may carry a lowest level of 0
 #define CLUSTER_FROM 5       // version with cluster id and node id
 
-// Kraft's own APIs are listed only to its own tools: some clients fail on keys that they do not know.
+// Kraft's own APIs are listed only to its own tools and nodes: some clients fail on keys that they do not
+// know.
 static void list_apis(struct request *rq, struct kp_api_versions_response *out, bool only_self,
                       bool extensions)
 {
@@ -128,7 +129,9 @@ static void handle(struct request *rq)
     if (out.error_code == KE_NONE) {
         login_note_versions(rq);
         request_stats_connect(rq->conn, in->client_software_name, in->client_software_version);
-        list_apis(rq, &out, false, slice_equal_str(in->client_software_name, "kraft-tools"));
+        list_apis(rq, &out, false,
+                  slice_equal_str(in->client_software_name, "kraft-tools") ||
+                      slice_equal_str(in->client_software_name, "kraft"));
         if (rq->version >= FEATURES_FROM) {
             list_features(rq, &out);
         }

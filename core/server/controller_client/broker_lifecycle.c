@@ -3,6 +3,7 @@
 #include "core/server/controller_client/broker_lifecycle.h"
 
 #include "core/base/assert.h"
+#include "core/base/bytes.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
@@ -11,6 +12,7 @@
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/node_features.h"
 #include "core/server/request/limits.h"
@@ -34,6 +36,7 @@ struct broker_lifecycle {
     bool registering;                      // it is a registration
     bool again;                            // something changed while it was under way: another one at once
     bool ever_registered;                  // the first registration has succeeded
+    bool in_doubt;                         // a registration was sent and has not succeeded
     struct node_timer timer;               // next heartbeat or retry
     struct log_limit refused_limit;        // of the line that tells of a refused registration
     mono_us started;                       // for the registration timeout
@@ -57,6 +60,18 @@ static void later(struct broker_lifecycle *lc, uint32_t ms)
 }
 
 // ---- registration ---------------------------------------------------------------------------------------
+static struct slice clean_marks(const struct broker_lifecycle_opts *opts, struct arena *arena)
+{
+    size_t size = (size_t)opts->log_dirs_count * KP_CLEAN_MARK_BYTES;
+    uint8_t *marks = arena_alloc(arena, size + 1);
+    for (size_t i = 0; i < opts->log_dirs_count; i++) {
+        uint8_t *mark = marks + i * KP_CLEAN_MARK_BYTES;
+        memcpy(mark, &opts->log_dirs[i], sizeof(struct uuid));
+        bytes_store_be64(mark + sizeof(struct uuid), (uint64_t)opts->dir_epochs[i]);
+    }
+    return slice_of(marks, size);
+}
+
 static int encode_registration(struct channel_request *r, int16_t version, struct rope *out)
 {
     struct broker_lifecycle *lc = FROM(r, request);
@@ -90,6 +105,9 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     }
     q.log_dirs = arena_dup(&arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
+    if (!lc->ever_registered)
+        kp_tag_add(&q.unknown_tags, KP_TAG_CLEAN_MARKS, clean_marks(&lc->opts, &arena), &arena);
+    lc->in_doubt = true;
     int err = kp_broker_registration_request_encode(&q, out, version);
     arena_fini(&arena);
     return err;
@@ -142,6 +160,7 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     }
     lc->epoch = a.broker_epoch;
     lc->ever_registered = true;
+    lc->in_doubt = false;
     if (lc->state == LC_STARTING)
         lc->state = LC_CATCHING_UP;
     log_info(lc->opts.log, "lifecycle", "registered", "broker=%d epoch=%lld", lc->opts.id,
@@ -358,6 +377,11 @@ struct uuid broker_lifecycle_incarnation(const struct broker_lifecycle *lc)
 broker_epoch broker_lifecycle_epoch(const struct broker_lifecycle *lc)
 {
     return lc->epoch;
+}
+
+bool broker_lifecycle_in_doubt(const struct broker_lifecycle *lc)
+{
+    return lc->in_doubt;
 }
 
 void broker_lifecycle_shut_down(struct broker_lifecycle *lc)

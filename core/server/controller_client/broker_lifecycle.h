@@ -37,6 +37,7 @@ struct broker_lifecycle_opts {
     const struct uuid *log_dirs;                        // ids of the online directories; constant
     uint32_t log_dirs_count;                            // of them
     broker_epoch previous_epoch;                        // of the last clean stop; -1 none
+    const broker_epoch *dir_epochs;                     // in the clean mark of each directory; -1 none
     uint32_t heartbeat_ms;                              // broker.heartbeat.interval.ms
     uint32_t registration_timeout_ms;                   // initial.broker.registration.timeout.ms
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
@@ -54,6 +55,8 @@ void broker_lifecycle_dir_offline(struct broker_lifecycle *lc,
                                   struct uuid dir); // told with every heartbeat from now on
 struct uuid broker_lifecycle_incarnation(const struct broker_lifecycle *lc);
 broker_epoch broker_lifecycle_epoch(const struct broker_lifecycle *lc); // -1 before the first registration
+// Whether the controller may have accepted a registration whose answer has not come.
+bool broker_lifecycle_in_doubt(const struct broker_lifecycle *lc);
 // Hands over leaderships and leaves; `stopped` comes once, also when nobody answers for a while.
 void broker_lifecycle_shut_down(struct broker_lifecycle *lc);
 void broker_lifecycle_free(struct broker_lifecycle *lc); // after `stopped`, or with a failed node

@@ -74,13 +74,24 @@ void peer_line_expect(struct peer_line *l, uint32_t ms)
     node_timer_start(l->opts.loop, &l->timer, ms);
 }
 
+// The place of an API in `versions`; -1 none. Releases before ReportLogs serve Kraft's own APIs without
+// listing them to other nodes, so the list says nothing about the older ones.
+static int slot_of(int16_t api)
+{
+    if (api >= 0 && api < KP_API_COUNT)
+        return api;
+    return api >= KP_API_REPORT_LOGS && kp_api_find(api) ? KP_API_SLOT(api) : -1;
+}
+_Static_assert(KP_API_SLOTS <= PEER_LINE_APIS_MAX, "every API has a slot");
+
 int16_t peer_line_version(const struct peer_line *l, int16_t api, int16_t min, int16_t max)
 {
-    if (api < PEER_LINE_APIS_MAX) {
-        if (l->versions[api].min > min)
-            min = l->versions[api].min;
-        if (l->versions[api].max < max)
-            max = l->versions[api].max;
+    int slot = slot_of(api);
+    if (slot >= 0) {
+        if (l->versions[slot].min > min)
+            min = l->versions[slot].min;
+        if (l->versions[slot].max < max)
+            max = l->versions[slot].max;
     }
     return (int16_t)(max < min ? -1 : max);
 }
@@ -108,11 +119,11 @@ static void store_versions(struct peer_line *l, const struct kp_api_versions_res
         l->versions[i].max = -1;
     }
     for (int32_t i = 0; i < response->api_keys_count; i++) {
-        int16_t key = response->api_keys[i].api_key;
-        if (key < 0 || key >= PEER_LINE_APIS_MAX)
+        int slot = slot_of(response->api_keys[i].api_key);
+        if (slot < 0)
             continue;
-        l->versions[key].min = response->api_keys[i].min_version;
-        l->versions[key].max = response->api_keys[i].max_version;
+        l->versions[slot].min = response->api_keys[i].min_version;
+        l->versions[slot].max = response->api_keys[i].max_version;
     }
 }
 

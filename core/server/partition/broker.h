@@ -76,6 +76,8 @@ struct broker_ops {
     // thread.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                                const struct uuid *dir);
+    // A replica has lost committed records (partition_loss.h). Any thread, with the partition's lock held.
+    void (*report_loss)(struct broker *b, const struct uuid *topic_id, partition_id partition);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Stops the node in order and starts it again in the same process. False: it cannot. Any thread.

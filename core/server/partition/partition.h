@@ -22,6 +22,14 @@
 
 struct replica_manager;
 
+// Committed records that a replica has lost (partition_loss.h).
+struct partition_loss {
+    log_offset former_end; // where the log ended before the last loss; 0 none
+    uint32_t count;        // of reports so far
+    bool pending;          // the controller may not know yet
+    bool was_short;        // the log was cut already when the loss was reported
+};
+
 struct partition {
     uint32_t magic;       // PARTITION_MAGIC
     atomic_uint refs;     // owners: the manager's table and those who use it now
@@ -39,6 +47,7 @@ struct partition {
     bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
     bool others_in_elr;          // as of the assignment in `state`; the published image may be older
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
+    struct partition_loss loss;  // the report of that
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;     // one reference

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes a replica that lacks committed records out of the ISR.
+// The states of a replica's loss: pending, known to the controller, and made good.
 #include "core/server/partition/partition_loss.h"
 
 #include "core/server/partition/replica_internal.h"
+#include "storage/log/log_dir_losses.h"
 
 bool partition_has_successor_locked(const struct partition *p)
 {
@@ -10,27 +11,21 @@ bool partition_has_successor_locked(const struct partition *p)
            p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
 }
 
-// The controller removes a replica that is assigned to the LOST directory, and elects another leader.
-static void leave_isr(struct partition *p)
-{
-    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b == NULL || b->ops == NULL || b->ops->assign_replica_dir == NULL ||
-        !partition_has_successor_locked(p)) {
-        if (p->state.role == REPLICA_LEADER) {
-            p->lost_end = 0; // nobody is known to have more
-        }
-        return;
-    }
-    struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
-    p->resigned = p->state.role == REPLICA_LEADER;
-}
-
 void partition_report_loss_locked(struct partition *p, log_offset end)
 {
+    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
+    if (b == NULL || b->ops == NULL || b->ops->report_loss == NULL || p->log == NULL || end <= 0 ||
+        p->state.replicas_count == 1) {
+        return;
+    }
     p->lost_end = end > p->lost_end ? end : p->lost_end;
-    leave_isr(p);
+    p->loss.former_end = p->lost_end;
+    p->loss.was_short = plog_end_offset(p->log) < p->lost_end;
+    p->loss.pending = true;
+    p->loss.count++;
+    p->resigned = p->resigned || p->state.role == REPLICA_LEADER;
+    log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
+    b->ops->report_loss(b, &p->topic_id, p->index);
 }
 
 void partition_clear_loss_locked(struct partition *p)
@@ -40,7 +35,53 @@ void partition_clear_loss_locked(struct partition *p)
 
 void partition_loss_elected_locked(struct partition *p)
 {
-    if (p->lost_end > 0 && p->log != NULL && !p->resigned) {
-        leave_isr(p);
+    if (partition_loss_is_due_locked(p)) {
+        p->resigned = true;
+    } else if (p->lost_end > 0 && !p->resigned && partition_has_successor_locked(p)) {
+        partition_report_loss_locked(p, p->lost_end); // a directory assignment is not tied to an epoch
+    } else if (!p->resigned) {
+        p->lost_end = 0; // nobody is known to have more
+    }
+}
+
+bool partition_loss_is_due_locked(struct partition *p)
+{
+    if (p->log == NULL || (p->loss.was_short && p->lost_end == 0 && !p->resigned)) {
+        p->loss.pending = false;
+    }
+    return p->loss.pending;
+}
+
+// The controller knew of the loss in every election since.
+void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch)
+{
+    p->loss.pending = false;
+    p->lost_end = 0;
+    if (p->state.partition_epoch > partition_epoch || p->state.replicas_count == 1) {
+        p->resigned = false;
+    }
+}
+
+// Any controller removes a replica that is assigned to the LOST directory, and elects another leader.
+void partition_loss_assign_locked(struct partition *p)
+{
+    struct broker *b = p->manager->broker;
+    struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
+    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
+    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
+    p->loss.pending = false;
+    if (p->lost_end == LOG_LOST_WHOLE && !p->resigned) {
+        p->lost_end =
+            0; // no log end would ever clear it, and the broker is fenced until the controller knows
+    }
+}
+
+void partition_loss_unstore_locked(struct partition *p)
+{
+    const struct replica_manager *m = p->manager;
+    for (unsigned i = 0; i < m->dirs_count && p->log != NULL && !p->loss.pending; i++) {
+        if (m->dirs[i].dir != NULL) {
+            log_dir_clear_loss(m->dirs[i].dir, plog_topic(p->log), p->index);
+        }
     }
 }

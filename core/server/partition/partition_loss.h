@@ -2,7 +2,8 @@
 // A replica that lacks committed records: it must not count as in sync or eligible until it has them again.
 //
 // As leader it would make the other replicas truncate theirs. So it stops serving, and the controller removes
-// it from the ISR and ELR and elects another leader. All functions are called with the partition's lock held.
+// it from the ISR and ELR and elects again. The loss is pending, and stored in the log directory, until the
+// controller has it. All functions are called with the partition's lock held and do no I/O.
 #ifndef KRAFT_SERVER_PARTITION_LOSS_H
 #define KRAFT_SERVER_PARTITION_LOSS_H
 
@@ -10,12 +11,22 @@
 
 // Whether another replica is known to hold every committed record.
 bool partition_has_successor_locked(const struct partition *p);
-// Reports that the log lacks committed records below `end`, because it is too short or has a damaged range.
-// Sets `resigned` if the replica leads and is going to be replaced. Does no I/O, and may be repeated.
+// Reports that the log, which ended at `end`, was cut or is about to be. A leader resigns, unless it is the
+// only replica. May be repeated.
 void partition_report_loss_locked(struct partition *p, log_offset end);
 // The replica holds every committed record again.
 void partition_clear_loss_locked(struct partition *p);
 // The controller has made this replica the leader, possibly before it learned of a loss.
 void partition_loss_elected_locked(struct partition *p);
+
+// ---- for whoever carries the reports (broker_ops.report_loss) -------------------------------------------
+// Whether the controller still has to be told. Ends the pending loss of a replica that has caught up.
+bool partition_loss_is_due_locked(struct partition *p);
+// The controller has taken a report that was made at this partition epoch.
+void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch);
+// Reports the loss to a controller that does not serve ReportLogs, through a directory assignment.
+void partition_loss_assign_locked(struct partition *p);
+// Removes the stored loss from every log directory, unless another one is pending.
+void partition_loss_unstore_locked(struct partition *p);
 
 #endif

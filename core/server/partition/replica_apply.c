@@ -5,8 +5,10 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_foreign.h"
 
 // One walk over a delta.
@@ -16,7 +18,7 @@ struct applying {
     const struct image_delta *delta; // what changed
     struct stall_guard *guard;       // NULL: not watched
     bool abandoned;                  // another thread has taken over: change nothing more
-    bool cleared;                    // the high watermark of a deleted or lost log was cleared
+    bool cleared;                    // the high watermark of a deleted log was cleared
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -182,43 +184,63 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
-static bool records_are_gone(struct replica_manager *m, const struct delta_partition *d, const char *name,
-                             struct log_dir *dir)
+// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. The
+// controller notices a replaced directory by itself.
+static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
+                                struct uuid wanted)
 {
+    if (m->seen_image || d->after->replicas_count == 1) {
+        return 0;
+    }
     char key[300];
     (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
-    bool unidentified = false; // such a log is about to be set aside
+    unsigned dir = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
+    const struct stored_log *own = NULL;
+    bool unidentified = false, recreated = false;
     for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
-        bool has_records = plog_end_offset(s->log) > 0;
-        if (uuid_is_zero(plog_topic_id(s->log))) {
-            unidentified = unidentified || has_records;
-        } else if (has_records || !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
-            return false; // intact, or the checkpoints describe an older topic of this name
+        if (uuid_is_zero(plog_topic_id(s->log))) { // about to be set aside
+            unidentified = unidentified || plog_end_offset(s->log) > 0;
+        } else if (!uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
+            recreated = true; // the checkpoints describe an older topic of this name
+        } else if (own == NULL || s->dir == dir) {
+            own = s;
         }
     }
-    return unidentified || log_dir_misses(dir, name, d->index);
+    if (own != NULL && plog_end_offset(own->log) > 0) {
+        return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
+    }
+    if (recreated || dir == m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
+        return 0;
+    }
+    return unidentified || log_dir_is_blank(m->dirs[dir].dir)
+               ? LOG_LOST_WHOLE
+               : log_dir_loss(m->dirs[dir].dir, name, d->index);
 }
 
-// At startup: tells the controller of a replica whose records are gone, so that it cannot lead and erase
-// the other replicas. The controller notices a replaced directory by itself.
-static bool report_if_deleted(struct replica_manager *m, const struct delta_partition *d, const char *name,
-                              struct uuid wanted)
+static void report_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
 {
-    if (m->seen_image || d->after->replicas_count == 1 || uuid_is_reserved(wanted)) {
-        return false;
+    mutex_lock(&p->lock);
+    if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
+        log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
+                 plog_topic(p->log), p->index);
+    } else if (p->log != NULL) {
+        log_warn(m->broker->log, "log", "log is shorter than it was and will be copied from the leader",
+                 "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
+                 (long long)p->state.log_end, (long long)former_end);
     }
-    unsigned dir = find_dir(m, wanted);
-    const struct broker_ops *ops = m->broker->ops;
-    if (dir == m->dirs_count || !replica_manager_dir_is_online(m, dir) || !ops || !ops->assign_replica_dir ||
-        !records_are_gone(m, d, name, m->dirs[dir].dir)) {
-        return false;
+    partition_report_loss_locked(p, former_end);
+    mutex_unlock(&p->lock);
+}
+
+// Every replica has claimed its loss. What is left concerns logs that are no longer this broker's.
+static void settle_losses(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            log_dir_settle_losses(m->dirs[i].dir);
+            (void)log_dir_save_losses(m->dirs[i].dir, NULL); // else the next checkpoint does
+        }
     }
-    log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s-%d", name,
-             d->index);
-    struct uuid id = topic_id(d->topic), lost = UUID_DIR_LOST;
-    ops->assign_replica_dir(m->broker, &id, d->index, &lost);
-    m->reported_loss = true;
-    return true;
 }
 
 // A held replica has no log, like one in a failed directory, and must not start empty in another.
@@ -243,7 +265,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
     char *name = slice_dup_str(topic_name(d->topic));
     bool held = is_held(m, name, d->index);
-    bool deleted = !held && report_if_deleted(m, d, name, wanted);
+    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
     if (log == NULL && !held) {
@@ -266,7 +288,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     if (a->abandoned) {
         return NULL;
     }
-    if (log != NULL && (deleted || !uuid_equal(m->dirs[dir].id, wanted)) && m->broker->ops != NULL &&
+    if (log != NULL && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
         m->broker->ops->assign_replica_dir != NULL) {
         m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
     }
@@ -275,6 +297,9 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
     mutex_unlock(&m->lock);
+    if (former_end > 0) {
+        report_loss(m, p, former_end);
+    }
     return p;
 }
 
@@ -332,6 +357,8 @@ static void mark_deleted(struct applying *a, const struct delta_partition *d)
     mutex_lock(&p->lock);
     p->deleted = true;
     p->moved = d->after != NULL;
+    p->loss.pending = false;
+    partition_loss_unstore_locked(p);
     if (p->log != NULL && plog_high_watermark(p->log) > 0) {
         plog_set_high_watermark(p->log, 0);
         a->cleared = true;
@@ -339,23 +366,6 @@ static void mark_deleted(struct applying *a, const struct delta_partition *d)
     mutex_unlock(&p->lock);
     (void)step_end(a);
     partition_unref(p);
-}
-
-// The broker is unfenced only after the controller has taken its losses. From then on such a replica may be
-// in sync again, so the next start must not find the old high watermark and report it once more.
-static void forget_losses(struct applying *a)
-{
-    const struct broker *b = a->m->broker;
-    const struct image_broker *self = image_broker(a->image, b->settings.id);
-    if (a->m->reported_loss && image_broker_active(self) && self->epoch == atomic_load(&b->epoch)) {
-        a->m->reported_loss = false;
-        a->cleared = true;
-        for (unsigned i = 0; i < a->m->dirs_count; i++) {
-            if (replica_manager_dir_is_online(a->m, i)) {
-                log_dir_outdate_hw(a->m->dirs[i].dir);
-            }
-        }
-    }
 }
 
 // A failure does not stop the deletion, which may be what frees a full disk.
@@ -570,7 +580,6 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_read_settings(m, image);
     }
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
-    forget_losses(&a);
     checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
     if (delta->configs_count > 0) {
@@ -590,6 +599,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (!m->seen_image) {
         m->seen_image = true;
         replica_retire_strays(m);
+        settle_losses(m);
         log_mover_resume(m->mover);
     }
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {

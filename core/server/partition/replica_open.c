@@ -7,6 +7,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/log/log_foreign.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_future.h"
 #include "core/server/partition/disk_stats.h"
 
@@ -157,6 +158,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
     (void)log_dir_remove_doomed(m->dirs[i].dir, NULL, NULL);
     struct opening o = {.m = m, .dir = i, .msg = msg};
     err = log_dir_list(m->dirs[i].dir, open_entry, &o, msg);
+    log_dir_find_losses(m->dirs[i].dir);
     if (err == 0) {
         log_dir_loaded(m->dirs[i].dir);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // elections-are-safe: a replica that may lack committed records leads only where no better one is known, or
-// where the operator asked for an unclean election. The ledger learns from here what an election may lose.
+// where the operator asked for an unclean election. Where the controller has to compare logs, the longest
+// must win. The ledger learns from here what an election may lose.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/metadata/replay.h"
@@ -9,8 +10,10 @@
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/replica.h"
 
 #define NAME "elections-are-safe"
+#define RECOVERY_WAIT_US 30000000 // kraft.election.recovery.wait.ms
 
 struct elections {
     struct sim *sim;
@@ -27,6 +30,35 @@ static void *make(struct sim *s)
     return e;
 }
 
+// The broker's replica, if it runs, has read its log, and has not yet acted on the election.
+static const struct partition *replica_at_rest(struct elections *e, const struct ledger_partition *p,
+                                               const struct image_partition *elected, broker_id id)
+{
+    const struct partition *r = sim_node_replica(sim_broker(e->sim, id), p->topic_id, p->partition);
+    return r && r->state.epoch == elected->epoch - 1 && plog_is_loaded(r->log) ? r : NULL;
+}
+
+// Looks at the logs themselves. Until the wait is over, every replica must have been heard.
+static void check_comparison(struct elections *e, const struct ledger_partition *p,
+                             const struct image_partition *elected)
+{
+    const struct partition *leader = replica_at_rest(e, p, elected, elected->leader);
+    if (!leader || e->unclean_asked ||
+        world_now(e->sim->world) >= p->replicas.leaderless_at + RECOVERY_WAIT_US)
+        return;
+    for (unsigned i = 0; i < elected->replicas_count; i++) {
+        const struct partition *other = replica_at_rest(e, p, elected, partition_replicas(elected)[i]);
+        if (other && plog_last_epoch(other->log) == plog_last_epoch(leader->log) &&
+            plog_end_offset(other->log) > plog_end_offset(leader->log))
+            sim_fail(e->sim, NAME,
+                     "%s-%d: broker %d leads in epoch %d with a log that ends at %lld, but that of "
+                     "broker %d ends at %lld",
+                     p->topic, p->partition, elected->leader, elected->epoch,
+                     (long long)plog_end_offset(leader->log), other->state.self,
+                     (long long)plog_end_offset(other->log));
+    }
+}
+
 static void follow(struct elections *e, const struct image *img, struct uuid topic, partition_id index)
 {
     struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
@@ -39,6 +71,9 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
             replica_set_damage(&p->replicas, img, b->id, DAMAGE_OLD_DISK);
     }
     bool unclean_allowed = e->unclean_asked && replica_set_lost_a_disk(&p->replicas);
+    bool was_led = p->replicas.leader >= 0;
+    if (was_led)
+        p->replicas.leaderless_at = world_now(e->sim->world);
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
@@ -46,6 +81,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     if (v.unsafe && !unclean_allowed)
         sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
                  now->epoch, v.unsafe);
+    if (!was_led && now->leader >= 0 && (v.by_logs || v.loss == DAMAGE_UNFLUSHED))
+        check_comparison(e, p, now);
     e->sim->transactions_damaged |= v.loss != DAMAGE_NONE && sim_topic_is_reserved(p->topic);
     sim_ledger_elected(ledger, p, now->epoch, v.loss);
 }

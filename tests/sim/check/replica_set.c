@@ -56,22 +56,49 @@ bool replica_set_lost_a_disk(const struct replica_set *r)
     return false;
 }
 
+// Without ELR the last member stays in the ISR even after an unclean stop.
+static bool has_heir(const struct replica_set *r, const struct image_partition *p)
+{
+    for (unsigned i = 0; i < p->replicas_count; i++)
+        if (replica_set_must_hold(r, partition_replicas(p)[i]) && (r->leader >= 0 || r->elr != 0))
+            return true;
+    return false;
+}
+
+// The best log holds every committed record if a replica that holds them took part in the comparison.
+static struct election_verdict judge_comparison(const struct replica_set *r, const struct image *img,
+                                                const struct image_partition *p)
+{
+    struct election_verdict v = {DAMAGE_OLD_DISK, NULL, true};
+    if (r->complete & bit(p->leader))
+        v.loss = r->of[p->leader].damage;
+    for (unsigned i = 0; i < p->replicas_count; i++) {
+        broker_id id = partition_replicas(p)[i];
+        const struct image_broker *b = image_broker(img, id);
+        bool present = image_broker_active(b) && image_broker_dir_online(b, partition_directory_of(p, id));
+        if (present && (r->complete & bit(id)) && r->of[id].damage == DAMAGE_NONE)
+            v.loss = DAMAGE_NONE;
+    }
+    return v;
+}
+
 static struct election_verdict judge(const struct replica_set *r, const struct image *img,
                                      const struct image_partition *p)
 {
-    if (!((r->isr | r->elr) & bit(p->leader)) && p->leader != r->last_leader)
-        return (struct election_verdict){DAMAGE_OLD_DISK,
-                                         "was neither in sync, eligible nor the last leader"};
+    if (!((r->isr | r->elr) & bit(p->leader))) {
+        if (!has_heir(r, p))
+            return judge_comparison(r, img, p);
+        return (struct election_verdict){DAMAGE_OLD_DISK, "was neither in sync nor eligible, as another is",
+                                         false};
+    }
     struct election_verdict v = {is_back_damaged(r, img, p->leader) ? r->of[p->leader].damage : DAMAGE_NONE,
-                                 NULL};
-    // The record that elects the last known leader also drops the last eligible replica, after its unclean
-    // stop.
-    unsigned dropped = (r->isr | r->elr) & bit(p->leader) ? 0 : 1, whole = 0;
+                                 NULL, false};
+    unsigned whole = 0;
     for (unsigned i = 0; i < p->replicas_count; i++) {
         broker_id other = partition_replicas(p)[i];
         whole += replica_set_must_hold(r, other);
         // A restored disk may be that of the last clean shutdown, which rightly keeps the replica eligible.
-        if ((v.loss == DAMAGE_UNFLUSHED || v.loss == DAMAGE_WIPED) && whole > dropped)
+        if ((v.loss == DAMAGE_UNFLUSHED || v.loss == DAMAGE_WIPED) && whole > 0)
             v.unsafe = "may have lost records that another in-sync or eligible replica holds";
         else if (v.loss == DAMAGE_WIPED && r->of[other].damage < DAMAGE_OLD_DISK && (r->filled & bit(other)))
             v.unsafe = "has lost its log, while another replica has one";
@@ -82,7 +109,7 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
 struct election_verdict replica_set_update(struct replica_set *r, const struct image *img,
                                            const struct image_partition *p)
 {
-    struct election_verdict v = {DAMAGE_NONE, NULL};
+    struct election_verdict v = {DAMAGE_NONE, NULL, false};
     uint32_t isr = bits(partition_isr(p), p->isr_count),
              replicas = bits(partition_replicas(p), p->replicas_count);
     // The record that completes a reassignment may add a replica to the ISR and elect it.
@@ -96,6 +123,7 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
     r->isr = isr;
     r->filled &= replicas;
     r->elr = bits(partition_elr(p), p->elr_count);
+    r->complete = ((p->leader >= 0 ? 0 : r->complete) | r->isr | r->elr) & replicas;
     r->leader = p->leader;
     if (p->leader >= 0)
         r->last_leader = p->leader;

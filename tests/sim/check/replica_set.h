@@ -22,7 +22,9 @@ enum replica_damage {
 struct replica_set {
     broker_id leader;      // as committed; -1: none
     broker_id last_leader; // the most recent one; 0 before the first record
+    mono_us leaderless_at; // when the last leader went; kept by elections-are-safe
     uint32_t isr, elr;     // bits by broker id
+    uint32_t complete;     // in the ISR or ELR under the last leader, or since
     uint32_t filled;       // replicas that were in the ISR when a record was acknowledged
     struct {
         enum replica_damage damage; // the worst since it was last in sync
@@ -34,6 +36,7 @@ struct replica_set {
 struct election_verdict {
     enum replica_damage loss; // what may be lost now
     const char *unsafe;       // why only an unclean election may do this; NULL: any election may
+    bool by_logs;             // no replica was sure to be whole, so the controller had to compare the logs
 };
 
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id,

@@ -36,6 +36,15 @@ static void lose_power_and_register(broker_id id)
     check_commit(&f, 1, &r, 1);
 }
 
+static void unfence(broker_id id)
+{
+    struct metadata_record r;
+    metadata_record_init(&r, METADATA_REGISTER_BROKER, 0);
+    r.body.register_broker.broker_id = id;
+    r.body.register_broker.fenced = false;
+    check_commit(&f, 1, &r, 1);
+}
+
 // A reader finds another record at offset 0 than setup() read there.
 static void read_replaced_record(void)
 {
@@ -95,6 +104,15 @@ static void the_last_replica_may_lose_its_unflushed_tail(void **state)
     read_replaced_record();
 }
 
+static void a_comparison_beside_a_whole_replica_may_lose_nothing(void **state)
+{
+    change(LEADER_NONE, 1, 1);
+    lose_power_and_register(1);
+    unfence(2);
+    change(3, 3, 3);
+    assert_caught_as(&f, "committed-prefix", read_replaced_record());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +121,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_replica_that_rejoined_the_isr_may_lead_but_lose_nothing, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_last_replica_may_lose_its_unflushed_tail, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_comparison_beside_a_whole_replica_may_lose_nothing, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,68 @@
 // ElectLeaders (43): preferred and unclean elections on demand (KIP-460).
 #include "core/server/api/controller_api.h"
 
+#include "core/controller/controller_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 
-CONTROLLER_API_DECIDE(elect_leaders, controller_elect_leaders)
+#define ANSWERS_WAIT_MS_MAX 10000 // for the replicas to describe their logs; well below a forwarder's timeout
+#define ANSWERS_POLL_MS 100
+
+// The `out` of the operation. An unclean election is decided again until the logs can be compared.
+struct election {
+    struct kp_elect_leaders_response response; // first member
+    mono_us deadline;                          // of that wait; 0 before the first decision
+    bool waits;                                // nothing was decided
+    struct controller_op *op;                  // whose
+    struct controller_waiter waiter;           // resumes it
+};
+
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    struct election *e = op->out;
+    const struct kp_elect_leaders_request *in = op->in;
+    int32_t wait_ms = in->timeout_ms / 2;
+    if (wait_ms <= 0 || wait_ms > ANSWERS_WAIT_MS_MAX)
+        wait_ms = ANSWERS_WAIT_MS_MAX;
+    if (e->deadline == 0)
+        e->deadline = c->now + (mono_us)wait_ms * 1000;
+    struct arena scratch; // the request's arena would grow with every attempt
+    arena_init(&scratch);
+    struct controller probe = *c;
+    probe.arena = &scratch;
+    e->waits = c->now < e->deadline && controller_prepare_elections(&probe, in);
+    arena_fini(&scratch);
+    if (!e->waits)
+        controller_elect_leaders(c, in, &e->response, records);
+}
+
 CONTROLLER_API_FAIL(elect_leaders)
-CONTROLLER_API(elect_leaders)
+
+static void resume(struct controller_waiter *w)
+{
+    controller_node_submit(w->node, LIST_ENTRY(w, struct election, waiter)->op);
+}
+
+static void reply(struct controller_op *op)
+{
+    struct election *e = op->out;
+    if (e->waits && op->committed) {
+        e->op = op;
+        e->waiter.wake = resume;
+        controller_node_wait(op->node, &e->waiter, ANSWERS_POLL_MS);
+        return;
+    }
+    REQUEST_REPLY(op->rq, elect_leaders_response, &e->response);
+}
+
+static const struct controller_op_type op_type = {"elect_leaders", decide, fail, reply, false};
+
+static void handle_on_controller(struct request *rq)
+{
+    const struct kp_elect_leaders_request *in = REQUEST_DECODE(rq, elect_leaders_request);
+    if (in)
+        controller_node_handle(rq, &op_type, in, sizeof(struct election));
+}
 
 static void deny(struct request *rq)
 {

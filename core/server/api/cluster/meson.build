@@ -27,6 +27,7 @@ server_sources += files(
   'api_manage_set_aside.c',
   'api_metadata.c',
   'api_remove_raft_voter.c',
+  'api_report_logs.c',
   'api_retry_log_dirs.c',
   'api_transfer_quorum_leader.c',
   'api_unregister_broker.c',

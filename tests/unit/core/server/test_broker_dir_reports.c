@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a broker tells the controller about the directories of its replicas.
+// What a broker tells the controller about the directories of its replicas and the logs that it has lost.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/server/partition/partition_loss.h"
+#include "core/server/partition/replica_manager.h"
+#include "storage/log/log_dir_losses.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define TOPIC "copied"
+#define SEGMENT "/data/" TOPIC "-0/00000000000000000000.log"
 #define CHECKPOINT_MS 11000
 
 static struct fixture f;
@@ -19,8 +23,12 @@ static void on_report(struct broker *b, const struct uuid *topic, partition_id i
 {
     if (!uuid_equal(*topic, id))
         return;
-    losses += uuid_equal(*dir, UUID_DIR_LOST);
     reported = *dir;
+}
+
+static void on_loss(struct broker *b, const struct uuid *topic, partition_id index)
+{
+    losses += uuid_equal(*topic, id);
 }
 
 static void add_topic(struct record_list *l)
@@ -37,6 +45,7 @@ static void add_topic(struct record_list *l)
     p->isr_count = p->leader = 1;
     p->partition_id = p->leader_epoch = p->partition_epoch = 0;
     f.ops.assign_replica_dir = on_report; // each start resets it just before this call
+    f.ops.report_loss = on_loss;
 }
 
 static void remove_topic(struct record_list *l)
@@ -99,17 +108,68 @@ static void a_topic_that_was_recreated_during_a_crash_is_not_lost(void **state)
     assert_int_equal(losses, 0);
 }
 
-static void an_emptied_log_is_reported_until_the_broker_is_unfenced(void **state)
+// What the reporter does once the controller has answered.
+static void acknowledge(void)
+{
+    struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
+    mutex_lock(&p->lock);
+    partition_loss_taken_locked(p, p->state.partition_epoch);
+    partition_loss_unstore_locked(p);
+    mutex_unlock(&p->lock);
+    assert_int_equal(log_dir_save_losses(p->dir, NULL), 0);
+    partition_unref(p);
+}
+
+// Every kind of start and stop in between, each long enough to rewrite the checkpoints.
+static void assert_reported_until_acknowledged(void)
+{
+    for (unsigned start = 1; start <= 4; start++) {
+        fixture_restart(&f, start % 2 == 0);
+        world_run(f.world, CHECKPOINT_MS);
+        assert_int_equal(losses, start);
+    }
+    acknowledge();
+    fixture_restart(&f, false);
+    assert_int_equal(losses, 4);
+}
+
+static void an_emptied_log_is_reported_until_the_controller_knows(void **state)
 {
     struct vfs *fs = world_host_fs(f.host);
-    assert_int_equal(fs->ops->unlink(fs, "/data/" TOPIC "-0/00000000000000000000.log"), 0);
+    assert_int_equal(fs->ops->unlink(fs, SEGMENT), 0);
+    assert_reported_until_acknowledged();
+}
+
+static void so_is_one_that_ends_below_its_high_watermark(void **state)
+{
+    struct vfs *fs = world_host_fs(f.host);
+    struct vfs_file *file;
+    uint64_t size;
+    assert_int_equal(fs->ops->open(fs, SEGMENT, VFS_WRITE, &file, NULL), 0);
+    assert_int_equal(fs->ops->size(file, &size), 0);
+    assert_int_equal(client_produce(fixture_connect(&f, 0), TOPIC, 0, -1, fixture_batch(&f, 3, -1, -1), NULL),
+                     0);
+    world_run(f.world, CHECKPOINT_MS);
+    assert_int_equal(fs->ops->truncate(file, size), 0);
+    vfs_file_unref(file);
+    assert_reported_until_acknowledged();
+}
+
+static void a_leader_with_a_pending_loss_serves_nobody(void **state)
+{
+    a_vanished_log_is_reported_as_lost(state);
+    assert_int_equal(client_produce(fixture_connect(&f, 0), TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1), NULL),
+                     KE_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void the_loss_of_a_deleted_topic_does_not_pass_to_its_successor(void **state)
+{
+    a_vanished_log_is_reported_as_lost(state);
+    fixture_change(&f, remove_topic);
+    world_run(f.world, CHECKPOINT_MS);
+    id.b[3]++;
     fixture_restart(&f, false);
-    fixture_restart(&f, false);
-    assert_int_equal(losses, 2);
-    f.broker.epoch = image_broker(f.image, 1)->epoch;
-    fixture_change(&f, fixture_lead_t_again);
-    fixture_restart(&f, false);
-    assert_int_equal(losses, 2);
+    assert_int_equal(losses, 1);
 }
 
 int main(void)
@@ -120,7 +180,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_vanished_log_is_reported_as_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(a_topic_that_was_recreated_during_a_crash_is_not_lost, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_emptied_log_is_reported_until_the_broker_is_unfenced, setup,
+        cmocka_unit_test_setup_teardown(an_emptied_log_is_reported_until_the_controller_knows, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(so_is_one_that_ends_below_its_high_watermark, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_leader_with_a_pending_loss_serves_nobody, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_loss_of_a_deleted_topic_does_not_pass_to_its_successor, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

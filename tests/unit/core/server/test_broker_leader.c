@@ -15,6 +15,8 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/request/limits.h"
+#include "core/server/partition/partition_loss.h"
+#include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define TOPIC "copied" // replicas 1 and 2
@@ -447,6 +449,14 @@ static void count_loss(struct broker *b, const struct uuid *topic, partition_id 
     losses_reported += uuid_equal(*dir, UUID_DIR_LOST);
 }
 
+// As under a controller that does not serve ReportLogs.
+static void assign_loss(struct broker *b, const struct uuid *topic, partition_id index)
+{
+    struct partition *p = replica_manager_find(b->replicas, topic, index);
+    partition_loss_assign_locked(p);
+    partition_unref(p);
+}
+
 // Leaves partition 0 unloaded, with its second record cut short.
 static void restart_with_damage(void)
 {
@@ -462,6 +472,7 @@ static void restart_with_damage(void)
     assert_int_equal(fs->ops->truncate(file, size - 1), 0);
     vfs_file_unref(file);
     f.ops.assign_replica_dir = count_loss;
+    f.ops.report_loss = assign_loss;
     losses_reported = 0;
     client = fixture_connect(&f, 0);
 }

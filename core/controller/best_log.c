@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares the logs of a partition's replicas and decides how long to wait for the missing ones.
+//
+// Once every replica has answered, the best log leads. Until then the election waits, for at most
+// opts->recovery_wait_ms. After that the usual candidate leads, or a better log in its place.
+#include "core/controller/best_log.h"
+
+#include "core/base/broker_list.h"
+#include "core/controller/lost_logs.h"
+
+// What is known about the replicas at this moment.
+struct tally {
+    const struct partition_change *b; // the partition
+    const struct log_survey *survey;  // its answers
+    broker_id last_leader;            // LEADER_NONE if unknown
+    const struct log_answer *best;    // of the replicas that can lead now; NULL none
+    const struct log_answer *ahead;   // of a replica that cannot lead now and is ahead of `best`; NULL none
+    struct broker_list silent;        // replicas without a usable answer
+    mono_us running_until;            // end of the wait for those of them that run; 0 none
+    mono_us absent_until;             // end of the wait for the others; 0 none
+};
+
+static broker_id last_leader_of(const struct image_partition *p)
+{
+    if (p->isr_count == 1)
+        return partition_isr(p)[0];
+    return p->last_elr_count == 1 ? partition_last_elr(p)[0] : LEADER_NONE;
+}
+
+static bool is_lost(const struct partition_change *b, broker_id id)
+{
+    return lost_log(b->c->image, b->topic, b->index, id);
+}
+
+static bool can_answer(const struct partition_change *b, broker_id id)
+{
+    const struct image_broker *broker = image_broker(b->c->image, id);
+    return broker && release_broker_can(broker, CAPABILITY_REPAIR);
+}
+
+// Whether some replica, running or not, is known to hold every committed record.
+static bool has_heir(const struct partition_change *b)
+{
+    for (int32_t i = 0; i < b->elr_count; i++)
+        if (!is_lost(b, b->elr[i]))
+            return true;
+    // Without ELR the last member stays in the ISR, whatever this change has removed.
+    bool stays = b->isr_count == 0 && !controller__elr_enabled(b->c->image);
+    struct broker_list isr = stays ? PARTITION_LIST(b->p, isr) : broker_list_of(b->isr, b->isr_count);
+    for (int32_t i = 0; i < isr.count; i++)
+        if (log_mark_of(b->c->image, b->topic, b->index, isr.ids[i]) == LOG_MARK_NONE)
+            return true;
+    return false;
+}
+
+// ---- comparing two logs ---------------------------------------------------------------------------------
+// The offset from which `newer`, whose last epoch is higher, differs from `older`. At or above the end of
+// `older` if it continues that log, or if its answer does not reach back far enough to tell.
+static log_offset divergence(const struct log_answer *newer, const struct log_answer *older)
+{
+    for (int32_t n = 1; n < newer->epochs_count; n++)
+        for (int32_t o = 0; o < older->epochs_count; o++)
+            if (newer->epochs[n].epoch == older->epochs[o].epoch) {
+                log_offset left = newer->epochs[n - 1].start;
+                log_offset right = o > 0 ? older->epochs[o - 1].start : older->end;
+                return left < right ? left : right;
+            }
+    return older->end;
+}
+
+static bool led_last(const struct tally *t, const struct log_answer *a)
+{
+    return a->broker == t->last_leader && !is_lost(t->b, a->broker);
+}
+
+// A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the
+// highest epoch can belong to a deposed leader's uncommitted records, and must not win then.
+static bool is_superseded(const struct tally *t, const struct log_answer *a)
+{
+    for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
+        const struct log_answer *other = &t->survey->answers[i];
+        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a))
+            continue;
+        log_offset fork = divergence(a, other);
+        if (fork < other->end && a->high_watermark <= fork &&
+            (led_last(t, other) || other->high_watermark > fork))
+            return true;
+    }
+    return false;
+}
+
+static int sign(int64_t a, int64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+// Above 0 if `a` reaches further than `b`. A log that retention has emptied has only its end to show.
+static int compare_position(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
+{
+    int order = sign(is_superseded(t, b), is_superseded(t, a));
+    if (order == 0 && a->epochs_count > 0 && b->epochs_count > 0)
+        order = sign(log_answer_last_epoch(a), log_answer_last_epoch(b));
+    return order != 0 ? order : sign(a->end, b->end);
+}
+
+// Damage counts only between equal ends, because a damaged range can be copied from a shorter log.
+static bool is_better(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
+{
+    int order = compare_position(t, a, b);
+    if (order == 0)
+        order = sign(b->damaged, a->damaged);
+    if (order == 0)
+        order = sign(is_lost(t->b, b->broker), is_lost(t->b, a->broker));
+    return order != 0 ? order > 0 : a->broker == t->last_leader;
+}
+
+// ---- who has answered -----------------------------------------------------------------------------------
+// The answer of the broker's current process; NULL none.
+static const struct log_answer *current_answer(const struct tally *t, broker_id id)
+{
+    const struct image_broker *broker = image_broker(t->b->c->image, id);
+    const struct log_answer *a = log_survey_answer(t->survey, id);
+    return a && broker && a->registration == broker->epoch ? a : NULL;
+}
+
+static mono_us later(mono_us a, mono_us b)
+{
+    return a > b ? a : b;
+}
+
+// A running broker may have thousands of logs to read, so each answer that it gives renews its time.
+static void count_silent(struct tally *t, broker_id id)
+{
+    struct controller *c = t->b->c;
+    mono_us wait = (mono_us)c->opts->recovery_wait_ms * 1000;
+    t->silent.ids[t->silent.count++] = id;
+    if (!can_answer(t->b, id))
+        return;
+    if (current_answer(t, id) || !partition_change__acceptable(t->b, id)) {
+        t->absent_until = t->survey->started + wait;
+        return;
+    }
+    const struct controller_session *s =
+        controller_session_of(c->sessions, id, image_broker(c->image, id)->epoch);
+    mono_us since = id == t->b->added ? c->now : later(t->survey->started, later(s->unfenced, s->answered));
+    t->running_until = later(t->running_until, since + wait);
+}
+
+static struct tally tally_of(const struct partition_change *b, const struct log_survey *survey)
+{
+    struct tally t = {.b = b,
+                      .survey = survey,
+                      .last_leader = last_leader_of(b->p),
+                      .silent = broker_list_create(b->c->arena, b->replicas_count)};
+    for (int32_t i = 0; i < b->replicas_count; i++) {
+        const struct log_answer *a = current_answer(&t, b->replicas[i]);
+        if (!a || a->unreadable)
+            count_silent(&t, b->replicas[i]);
+        else if (partition_change__acceptable(b, a->broker) && (!t.best || is_better(&t, a, t.best)))
+            t.best = a;
+    }
+    // What an earlier process has said still shows that the others are behind.
+    for (int32_t i = 0; i < b->replicas_count && t.best; i++) {
+        const struct log_answer *a = log_survey_answer(survey, b->replicas[i]);
+        if (!a || a->unreadable || a == t.best)
+            continue;
+        if (compare_position(&t, a, t.ahead ? t.ahead : t.best) > 0)
+            t.ahead = a;
+        if (is_better(&t, a, t.best)) // brokers answer just before they are unfenced
+            t.absent_until = survey->started + (mono_us)b->c->opts->recovery_wait_ms * 1000;
+    }
+    return t;
+}
+
+// ---- the decision ---------------------------------------------------------------------------------------
+// An unclean election does not wait for an absent heir, and a requested one for nobody who is absent.
+static mono_us waits_until(const struct tally *t)
+{
+    bool for_absent = !t->b->requested && !has_heir(t->b);
+    return later(t->running_until, for_absent ? t->absent_until : 0);
+}
+
+// The last leader has lost records, and the best log reaches the end that it is known to have had.
+static bool makes_up_for_loss(const struct tally *t)
+{
+    const struct log_answer *last = current_answer(t, t->last_leader);
+    return t->best && last && last->former_end > 0 && t->best->end >= last->former_end &&
+           is_lost(t->b, t->last_leader);
+}
+
+static broker_id choose(const struct tally *t, broker_id usual)
+{
+    bool unclean = t->b->election == ELECTION_UNCLEAN;
+    if (t->ahead && !unclean)
+        return LEADER_NONE;
+    const struct log_answer *of_usual = current_answer(t, usual);
+    if (usual != LEADER_NONE && !of_usual)
+        return usual; // not known to be behind
+    if (t->best &&
+        (unclean || t->silent.count == 0 || (of_usual && !of_usual->unreadable) || makes_up_for_loss(t)))
+        return t->best->broker;
+    return unclean ? usual : LEADER_NONE;
+}
+
+static bool compares_logs(const struct partition_change *b)
+{
+    if (b->c->opts->recovery_wait_ms == 0 || b->replicas_count == 1)
+        return false;
+    int32_t able = 0, running = 0;
+    for (int32_t i = 0; i < b->replicas_count; i++) {
+        able += can_answer(b, b->replicas[i]);
+        running += can_answer(b, b->replicas[i]) && partition_change__acceptable(b, b->replicas[i]);
+    }
+    if (!b->requested && !has_heir(b))
+        return able > 1;
+    return b->election == ELECTION_UNCLEAN && running > 1;
+}
+
+static const struct log_survey *start_survey(const struct partition_change *b)
+{
+    // A leader that goes now raises the epoch.
+    leader_epoch epoch = b->p->epoch + (b->p->leader != LEADER_NONE);
+    return log_survey_start(&b->c->sessions->surveys, topic_id(b->topic), b->index, epoch, b->c->now);
+}
+
+broker_id best_log_elect(const struct partition_change *b, broker_id usual)
+{
+    if (!compares_logs(b))
+        return usual;
+    struct tally t = tally_of(b, start_survey(b));
+    mono_us until = waits_until(&t);
+    if (b->c->now >= until)
+        return choose(&t, usual);
+    log_surveys_wake_at(&b->c->sessions->surveys, until);
+    return LEADER_NONE;
+}
+
+bool best_log_ask(const struct partition_change *b)
+{
+    return compares_logs(b) && b->c->now < tally_of(b, start_survey(b)).running_until;
+}
+
+static const char *name_brokers(struct arena *arena, struct broker_list list)
+{
+    const char *text = list.count > 1 ? "brokers" : "broker";
+    for (int32_t i = 0; i < list.count; i++)
+        text = arena_printf(arena, "%s%s %d", text, i > 0 ? "," : "", list.ids[i]);
+    return text;
+}
+
+const char *best_log_waits_for(const struct partition_change *b)
+{
+    struct controller *c = b->c;
+    const struct log_survey *survey =
+        log_survey_find(&c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
+    if (!survey || !compares_logs(b))
+        return NULL;
+    struct tally t = tally_of(b, survey);
+    const char *silent = name_brokers(c->arena, t.silent);
+    mono_us until = waits_until(&t);
+    if (c->now < until && t.silent.count > 0)
+        return arena_printf(c->arena,
+                            "the controller compares the replicas' logs and waits up to %llu s more for %s",
+                            (unsigned long long)(until - c->now + 999999) / 1000000, silent);
+    if (t.ahead)
+        return arena_printf(c->arena, "it waits for broker %d, which has the best log (end offset %lld)",
+                            t.ahead->broker, (long long)t.ahead->end);
+    if (t.silent.count == 0)
+        return "it waits for the replica with the best log to become available";
+    if (broker_list_has(t.silent, t.last_leader) && !is_lost(b, t.last_leader))
+        return arena_printf(c->arena, "it waits for its last leader, broker %d", t.last_leader);
+    return arena_printf(c->arena, "no log is known to have every record, so it waits for %s", silent);
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// ReportLogs, and what a registration says about a broker's logs.
+#include "core/controller/controller_logs.h"
+
+#include "core/base/broker_list.h"
+#include "core/base/bytes.h"
+#include "core/controller/best_log.h"
+#include "core/controller/lost_logs.h"
+#include "core/protocol/gen/broker_registration_request.h"
+#include "core/protocol/gen/report_logs_request.h"
+#include "core/protocol/gen/report_logs_response.h"
+#include "core/protocol/kraft_tags.h"
+
+// ---- losses ---------------------------------------------------------------------------------------------
+// The report holds for one partition epoch and ends it. So no copy of the report, and no ISR proposal from
+// before the loss, can apply afterwards.
+static enum kafka_error take_loss(struct controller *c, broker_id id,
+                                  const struct kp_report_logs_request_loss *loss, struct record_list *records)
+{
+    const struct image_partition *p = image_partition(c->image, loss->topic_id, loss->partition_index);
+    if (!p || !partition_has_replica(p, id))
+        return KE_UNKNOWN_TOPIC_OR_PARTITION;
+    if (loss->partition_epoch != p->partition_epoch)
+        return KE_INVALID_UPDATE_VERSION;
+    if (p->replicas_count == 1)
+        return KE_NONE;
+    const struct image_topic *t = image_topic(c->image, loss->topic_id);
+    struct log_survey *survey =
+        log_survey_find(&c->sessions->surveys, loss->topic_id, loss->partition_index, p->epoch);
+    if (survey)
+        log_survey_forget(survey, id);
+    struct partition_change b;
+    partition_change__init(&b, c, t, loss->partition_index, p);
+    partition_change__retire(&b, id, true);
+    b.election = ELECTION_ONLINE; // an unclean election must compare this log too: the next tick does
+    if (!partition_change__finish(&b, records)) {
+        struct metadata_record *m =
+            record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
+        m->body.partition_change.topic_id = loss->topic_id;
+        m->body.partition_change.partition_id = loss->partition_index;
+    }
+    broker_id leader = records->items[records->count - 1].body.partition_change.leader;
+    if ((leader == LEADER_NO_CHANGE ? p->leader : leader) == LEADER_NONE) {
+        log_mark_set(records, t, loss->partition_index, id, LOG_MARK_LOST,
+                     p->epoch + (leader != LEADER_NO_CHANGE));
+        c->sessions->repair = true; // the mark may start a survey
+    }
+    return KE_NONE;
+}
+
+// ---- answers --------------------------------------------------------------------------------------------
+// No checksum covers a batch's leader epoch. Epochs that the partition has not reached count as damage.
+static void read_epochs(const struct kp_report_logs_request_log *in, struct log_answer *out)
+{
+    leader_epoch above = in->leader_epoch;
+    for (int32_t i = 0; i < in->epochs_count && out->epochs_count < LOG_SURVEY_EPOCHS_MAX; i++) {
+        if (in->epochs[i].epoch < 0 || in->epochs[i].epoch >= above) {
+            out->damaged += out->damaged < INT64_MAX;
+            continue;
+        }
+        out->epochs[out->epochs_count].epoch = above = in->epochs[i].epoch;
+        out->epochs[out->epochs_count++].start = in->epochs[i].start_offset;
+    }
+}
+
+static void take_answer(struct controller *c, const struct image_broker *broker,
+                        const struct kp_report_logs_request_log *in, struct record_list *records)
+{
+    const struct image_partition *p = image_partition(c->image, in->topic_id, in->partition_index);
+    struct log_survey *survey =
+        log_survey_find(&c->sessions->surveys, in->topic_id, in->partition_index, in->leader_epoch);
+    if (!survey || !p || p->epoch != in->leader_epoch || p->leader != LEADER_NONE ||
+        !partition_has_replica(p, broker->id))
+        return;
+    const struct log_answer *old = log_survey_answer(survey, broker->id);
+    if (!old || old->registration != broker->epoch)
+        controller_session_of(c->sessions, broker->id, broker->epoch)->answered = c->now;
+    struct log_answer answer = {.broker = broker->id,
+                                .registration = broker->epoch,
+                                .received = c->now,
+                                .unreadable = in->error_code != KE_NONE,
+                                .end = in->end_offset,
+                                .high_watermark = in->high_watermark,
+                                .former_end = in->former_end,
+                                .damaged = in->damaged_offsets};
+    read_epochs(in, &answer);
+    log_survey_put(survey, &answer);
+    struct partition_change b;
+    partition_change__init(&b, c, image_topic(c->image, in->topic_id), in->partition_index, p);
+    (void)partition_change__finish(&b, records);
+}
+
+static bool is_wanted(const struct controller *c, const struct log_survey *s,
+                      const struct image_broker *broker)
+{
+    const struct log_answer *a = log_survey_answer(s, broker->id);
+    if (a && a->registration == broker->epoch &&
+        (!a->unreadable || c->now < a->received + (mono_us)LOG_SURVEY_RETRY_MS * 1000))
+        return false;
+    const struct image_partition *p = image_partition(c->image, s->topic_id, s->index);
+    return p && p->epoch == s->epoch && p->leader == LEADER_NONE && partition_has_replica(p, broker->id) &&
+           image_broker_dir_online(broker, partition_directory_of(p, broker->id));
+}
+
+static void list_wanted(struct controller *c, const struct image_broker *broker,
+                        struct kp_report_logs_response *out)
+{
+    const struct hmap *surveys = &c->sessions->surveys.by_partition;
+    size_t room = hmap_count(surveys) < LOG_SURVEY_BATCH_MAX ? hmap_count(surveys) : LOG_SURVEY_BATCH_MAX;
+    out->wanted = arena_alloc(c->arena, room * sizeof *out->wanted + 1);
+    size_t at = 0;
+    for (const struct hmap_slot *slot;
+         (size_t)out->wanted_count < room && (slot = hmap_next(surveys, &at)) != NULL;) {
+        const struct log_survey *s = slot->value;
+        if (is_wanted(c, s, broker))
+            out->wanted[out->wanted_count++] = (struct kp_report_logs_response_wanted){
+                .topic_id = s->topic_id, .partition_index = s->index, .leader_epoch = s->epoch};
+    }
+}
+
+// Each decision starts from the same image, so a request may change a partition only once.
+static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid topic, partition_id index)
+{
+    uint8_t *key = arena_alloc(c->arena, sizeof topic + sizeof index);
+    memcpy(key, &topic, sizeof topic);
+    memcpy(key + sizeof topic, &index, sizeof index);
+    return controller__seen(seen, slice_of(key, sizeof topic + sizeof index));
+}
+
+void controller_report_logs(struct controller *c, const struct kp_report_logs_request *in,
+                            struct kp_report_logs_response *out, struct record_list *records)
+{
+    kp_report_logs_response_init(out);
+    out->error_code = (int16_t)controller__check_epoch(c, in->broker_id, in->broker_epoch);
+    if (in->losses_count > LOG_SURVEY_BATCH_MAX || in->logs_count > LOG_SURVEY_BATCH_MAX)
+        out->error_code = KE_INVALID_REQUEST;
+    if (out->error_code != KE_NONE)
+        return;
+    const struct image_broker *broker = image_broker(c->image, in->broker_id);
+    struct hmap seen;
+    hmap_init_for_peers(&seen, HMAP_SLICE);
+    out->loss_errors = arena_alloc(c->arena, LOG_SURVEY_BATCH_MAX * sizeof *out->loss_errors);
+    for (int32_t i = 0; i < in->losses_count; i++) {
+        const struct kp_report_logs_request_loss *loss = &in->losses[i];
+        enum kafka_error error = is_repeated(c, &seen, loss->topic_id, loss->partition_index)
+                                     ? KE_INVALID_UPDATE_VERSION
+                                     : take_loss(c, broker->id, loss, records);
+        out->loss_errors[out->loss_errors_count++] = (int16_t)error;
+    }
+    for (int32_t i = 0; i < in->logs_count; i++)
+        if (!is_repeated(c, &seen, in->logs[i].topic_id, in->logs[i].partition_index))
+            take_answer(c, broker, &in->logs[i], records);
+    hmap_fini(&seen);
+    list_wanted(c, broker, out);
+}
+
+// ---- registration ---------------------------------------------------------------------------------------
+// Whether the directory's clean mark is from before the broker's previous registration. A replica whose
+// directory is not known may be in any of them.
+static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previous)
+{
+    for (size_t at = 0; at + KP_CLEAN_MARK_BYTES <= marks.len; at += KP_CLEAN_MARK_BYTES) {
+        broker_epoch epoch = (broker_epoch)bytes_load_be64(marks.data + at + sizeof dir);
+        if (epoch >= 0 && epoch < previous &&
+            (uuid_is_reserved(dir) || memcmp(marks.data + at, &dir, sizeof dir) == 0))
+            return true;
+    }
+    return false;
+}
+
+void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,
+                                    broker_epoch previous, struct record_list *records)
+{
+    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
+    if (slice_is_null(marks))
+        return;
+    broker_id id = in->broker_id;
+    struct image_walk w = {0};
+    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
+           image_walk_next(c->image, IMAGE_SET_LEADER, LEADER_NONE, &w)) {
+        const struct image_partition *p = w.partition;
+        bool in_isr = partition_in_isr(p, id);
+        if (p->replicas_count == 1 || !(in_isr || broker_list_has(PARTITION_LIST(p, last_elr), id)))
+            continue;
+        enum log_mark mark = in_isr ? LOG_MARK_UNCLEAN : LOG_MARK_NONE;
+        if (is_old_copy(marks, partition_directory_of(p, id), previous))
+            mark = LOG_MARK_LOST;
+        if (mark > log_mark_of(c->image, w.topic, w.index, id))
+            log_mark_set(records, w.topic, w.index, id, mark, p->epoch);
+    }
+}

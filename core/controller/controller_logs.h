@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decisions about the state of replicas' logs: losses, and the answers that elections compare.
+#ifndef KRAFT_CONTROLLER_CONTROLLER_LOGS_H
+#define KRAFT_CONTROLLER_CONTROLLER_LOGS_H
+
+#include "core/controller/controller.h"
+
+struct kp_report_logs_request;
+struct kp_report_logs_response;
+
+// ReportLogs: takes losses and answers, elects where that settles it, and lists the logs still wanted.
+void controller_report_logs(struct controller *c, const struct kp_report_logs_request *in,
+                            struct kp_report_logs_response *out, struct record_list *records);
+// Asks the replicas that an unclean ElectLeaders would compare. True: some have yet to answer.
+bool controller_prepare_elections(struct controller *c, const struct kp_elect_leaders_request *in);
+// Marks the logs that a new process of a broker may not have whole, where it was the last to lead. The
+// partitions must have lost it as their leader in c->image.
+void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,
+                                    broker_epoch previous, struct record_list *records);
+
+#endif

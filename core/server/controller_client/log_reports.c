@@ -1,0 +1,386 @@
+// SPDX-License-Identifier: Apache-2.0
+// ReportLogs on the broker: one round at a time, each a job on the pool and then a request.
+//
+// The broker calls, because it can always reach the controller. It does so while it has a loss to report or a
+// replica without a leader. The job acts on the previous response: it ends the losses that were taken, and
+// loads and describes the logs that are wanted. Failures:
+//  - the partition has changed since the loss was read: the next round reports it again, if it still holds;
+//  - another controller becomes active: it wants the logs again;
+//  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
+#include "core/server/controller_client/log_reports.h"
+
+#include "core/base/mem.h"
+#include "core/controller/log_survey.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/report_logs_request.h"
+#include "core/protocol/gen/report_logs_response.h"
+#include "core/server/controller_client/controller_channel.h"
+#include "core/server/controller_client/dir_assignments.h"
+#include "core/server/link/partition_key.h"
+#include "core/server/partition/partition_loss.h"
+#include "core/server/partition/replica_manager.h"
+#include "storage/log/log_damage.h"
+#include "storage/log/log_dir_losses.h"
+
+#define PAUSE_MS_MIN 10    // after a round without progress; it doubles
+#define PAUSE_MS_MAX 500   // a requested election waits about this long for its answers
+#define LOADING_MS_MAX 200 // of one job, so that slow logs hold up neither the pool nor a loss
+#define REQUEST_TIMEOUT_MS 10000
+
+typedef struct kp_report_logs_request_log log_description;
+typedef struct kp_report_logs_response_wanted wanted_log;
+
+enum loss_state {
+    LOSS_DUE,      // to be reported
+    LOSS_TAKEN,    // the controller has it
+    LOSS_REFUSED,  // the controller does not serve ReportLogs
+    LOSS_ASSIGNED, // on its way as a directory assignment
+    LOSS_ENDED,
+};
+
+struct loss {
+    struct list_node link;     // in `losses`
+    struct node_task hop;      // to the broker loop
+    struct log_reports *owner; // whose
+    struct partition_key key;  // which replica
+    enum loss_state state;     // what the next job does
+    uint32_t count;            // the partition's loss.count when it was read
+    int32_t partition_epoch;   // at that time
+};
+
+struct log_reports {
+    struct broker *broker;              // whose
+    struct node_loop *loop;             // broker loop
+    struct controller_channel *ch;      // to the active controller
+    const struct dir_assignments *dirs; // for older controllers
+    struct list losses;                 // waiting for a place in `round`
+    atomic_uint losses_count;           // all that have not ended
+    struct node_timer timer;            // starts the next round
+    uint32_t pause_ms;                  // before it, if this one makes no progress
+    bool busy;                          // the job or the request is under way
+    bool woken;                         // something changed meanwhile
+    bool stopped;                       // no more rounds
+    struct node_job job;                // owns the fields below while it runs
+    struct channel_request request;     // carries `out`
+    struct list round;                  // at most LOG_SURVEY_BATCH_MAX losses
+    struct arena arena;                 // of `out`
+    struct kp_report_logs_request out;  // its losses are the due ones of `round`, in order
+    wanted_log *wanted;                 // of the last response
+    int32_t wanted_count;               // of them
+};
+
+// ---- the job --------------------------------------------------------------------------------------------
+// Takes no lock of a partition on a failed disk, where a stuck thread may hold it.
+static struct partition *find_online(const struct log_reports *r, struct uuid topic_id, partition_id index)
+{
+    struct partition *p = replica_manager_find(r->broker->replicas, &topic_id, index);
+    const struct log_dir *dir = p ? atomic_load(&p->dir) : NULL;
+    if (dir && !log_dir_is_offline(dir))
+        return p;
+    partition_unref(p);
+    return NULL;
+}
+
+static enum loss_state advance_locked(const struct log_reports *r, struct loss *l, struct partition *p)
+{
+    if (l->state == LOSS_TAKEN && l->count == p->loss.count)
+        partition_loss_taken_locked(p, l->partition_epoch);
+    if (!partition_loss_is_due_locked(p)) {
+        if (dir_assignments_reporting_loss(r->dirs))
+            return LOSS_ASSIGNED;
+        partition_loss_unstore_locked(p);
+        return LOSS_ENDED;
+    }
+    if (l->state == LOSS_REFUSED) {
+        partition_loss_assign_locked(p);
+        return LOSS_ASSIGNED;
+    }
+    l->count = p->loss.count;
+    l->partition_epoch = p->state.partition_epoch;
+    return LOSS_DUE;
+}
+
+static void gather_losses(struct log_reports *r)
+{
+    r->out.losses = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.losses);
+    LIST_FOR_EACH(node, &r->round)
+    {
+        struct loss *l = LIST_ENTRY(node, struct loss, link);
+        struct partition *p = find_online(r, l->key.topic_id, l->key.index);
+        if (!p) { // a failed directory keeps its losses for the next start
+            l->state = LOSS_ENDED;
+            continue;
+        }
+        mutex_lock(&p->lock);
+        l->state = advance_locked(r, l, p);
+        mutex_unlock(&p->lock);
+        partition_unref(p);
+        if (l->state == LOSS_DUE)
+            r->out.losses[r->out.losses_count++] =
+                (struct kp_report_logs_request_loss){.topic_id = l->key.topic_id,
+                                                     .partition_index = l->key.index,
+                                                     .partition_epoch = l->partition_epoch};
+    }
+    struct replica_manager *m = r->broker->replicas;
+    for (unsigned i = 0; i < replica_manager_dirs(m); i++)
+        if (replica_manager_dir_is_online(m, i))
+            (void)log_dir_save_losses(replica_manager_dir(m, i), NULL); // else the next checkpoint does
+}
+
+static void describe_locked(struct partition *p, struct arena *arena, log_description *out)
+{
+    out->end_offset = plog_end_offset(p->log);
+    out->high_watermark = p->state.high_watermark;
+    out->former_end = p->loss.former_end;
+    struct plog_damage damage[PLOG_DAMAGE_MAX];
+    unsigned ranges = plog_is_damaged(p->log) ? plog_damage_list(p->log, damage, PLOG_DAMAGE_MAX) : 0;
+    for (unsigned i = 0; i < ranges && i < PLOG_DAMAGE_MAX; i++)
+        out->damaged_offsets += damage[i].to > damage[i].from ? damage[i].to - damage[i].from : 1;
+    out->epochs = arena_alloc(arena, LOG_SURVEY_EPOCHS_MAX * sizeof *out->epochs);
+    for (log_offset end = out->end_offset;
+         end > plog_start_offset(p->log) && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
+        leader_epoch epoch = plog_epoch_of(p->log, end - 1);
+        if (epoch < 0)
+            break;
+        end = plog_start_after_epoch(p->log, epoch - 1);
+        out->epochs[out->epochs_count++] =
+            (struct kp_report_logs_request_epoch){.epoch = epoch, .start_offset = end};
+    }
+}
+
+// A log stands still only while the partition has no leader, and the controller must know of a loss first.
+static bool may_answer_locked(struct partition *p, const wanted_log *w)
+{
+    return p->log && p->state.epoch == w->leader_epoch && p->state.leader < 0 &&
+           !partition_loss_is_due_locked(p);
+}
+
+static void gather_log(struct log_reports *r, const wanted_log *w)
+{
+    struct partition *p = find_online(r, w->topic_id, w->partition_index);
+    if (!p)
+        return;
+    if (partition_needs_load(p))
+        (void)partition_load(p); // the partition keeps the error
+    mutex_lock(&p->lock);
+    if (may_answer_locked(p, w)) {
+        log_description *out = &r->out.logs[r->out.logs_count++];
+        *out = (log_description){
+            .topic_id = w->topic_id, .partition_index = w->partition_index, .leader_epoch = w->leader_epoch};
+        if (partition_needs_load(p))
+            out->error_code = KE_KAFKA_STORAGE_ERROR;
+        else
+            describe_locked(p, &r->arena, out);
+    }
+    mutex_unlock(&p->lock);
+    partition_unref(p);
+}
+
+static void gather(struct node_job *job)
+{
+    struct log_reports *r = LIST_ENTRY(job, struct log_reports, job);
+    arena_reset(&r->arena);
+    kp_report_logs_request_init(&r->out);
+    if (!list_is_empty(&r->round))
+        gather_losses(r);
+    r->out.logs = arena_alloc(&r->arena, (size_t)r->wanted_count * sizeof *r->out.logs + 1);
+    mono_us until = node_clock(r->broker->node) + (mono_us)LOADING_MS_MAX * 1000;
+    for (int32_t i = 0; i < r->wanted_count && (i == 0 || node_clock(r->broker->node) < until); i++)
+        gather_log(r, &r->wanted[i]);
+    r->wanted_count = 0;
+}
+
+// ---- the request ----------------------------------------------------------------------------------------
+static void end_round(struct log_reports *r, bool progress)
+{
+    r->busy = false;
+    if (progress || r->woken)
+        r->pause_ms = PAUSE_MS_MIN;
+    r->woken = false;
+    node_timer_start(r->loop, &r->timer, progress ? 0 : r->pause_ms);
+    r->pause_ms = r->pause_ms * 2 < PAUSE_MS_MAX ? r->pause_ms * 2 : PAUSE_MS_MAX;
+}
+
+static int encode(struct channel_request *request, int16_t version, struct rope *out)
+{
+    struct log_reports *r = LIST_ENTRY(request, struct log_reports, request);
+    r->out.broker_id = r->broker->settings.id;
+    r->out.broker_epoch = atomic_load(&r->broker->epoch);
+    return kp_report_logs_request_encode(&r->out, out, version);
+}
+
+// `in` NULL: the controller does not serve the API. True: a loss has come closer to its end.
+static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_response *in)
+{
+    bool progress = false;
+    int32_t i = 0;
+    LIST_FOR_EACH(node, &r->round)
+    {
+        struct loss *l = LIST_ENTRY(node, struct loss, link);
+        if (l->state != LOSS_DUE)
+            continue;
+        if (!in)
+            l->state = LOSS_REFUSED;
+        else if (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE)
+            l->state = LOSS_TAKEN;
+        progress = progress || l->state != LOSS_DUE;
+    }
+    return progress;
+}
+
+static bool take_response(struct log_reports *r, const struct kp_report_logs_response *in)
+{
+    r->wanted_count = in->wanted_count < LOG_SURVEY_BATCH_MAX ? in->wanted_count : LOG_SURVEY_BATCH_MAX;
+    r->wanted = mem_realloc(r->wanted, ((size_t)r->wanted_count + 1) * sizeof *r->wanted);
+    for (int32_t i = 0; i < r->wanted_count; i++)
+        r->wanted[i] = (wanted_log){.topic_id = in->wanted[i].topic_id,
+                                    .partition_index = in->wanted[i].partition_index,
+                                    .leader_epoch = in->wanted[i].leader_epoch};
+    return note_outcomes(r, in) || r->out.logs_count > 0;
+}
+
+static enum channel_verdict answer(struct channel_request *request, int err, int16_t version,
+                                   struct slice body)
+{
+    struct log_reports *r = LIST_ENTRY(request, struct log_reports, request);
+    if (err == ERR_CANCELED || r->stopped)
+        return CHANNEL_DONE;
+    struct kp_report_logs_response in;
+    struct arena arena;
+    struct kp_reader reader;
+    kp_report_logs_response_init(&in);
+    arena_init(&arena);
+    kp_reader_init(&reader, body, &arena, NULL);
+    if (err != 0 || kp_report_logs_response_decode(&in, &reader, version) != 0)
+        in.error_code = KE_UNKNOWN_SERVER_ERROR;
+    bool progress =
+        in.error_code == KE_NONE ? take_response(r, &in) : err == ERR_UNSUPPORTED && note_outcomes(r, NULL);
+    arena_fini(&arena);
+    if (in.error_code == KE_NOT_CONTROLLER)
+        return CHANNEL_ELSEWHERE;
+    end_round(r, progress);
+    return CHANNEL_DONE;
+}
+
+static void send_request(struct log_reports *r)
+{
+    r->request = (struct channel_request){
+        .api = KP_API_REPORT_LOGS, .timeout_ms = REQUEST_TIMEOUT_MS, .encode = encode, .answer = answer};
+    controller_channel_send(r->ch, &r->request);
+}
+
+// ---- rounds ---------------------------------------------------------------------------------------------
+static void gather_cb(struct node_job *job)
+{
+    struct log_reports *r = LIST_ENTRY(job, struct log_reports, job);
+    LIST_FOR_EACH_SAFE(node, &r->round)
+    {
+        struct loss *l = LIST_ENTRY(node, struct loss, link);
+        if (l->state == LOSS_ENDED) {
+            list_remove(node);
+            mem_free(l);
+            (void)atomic_fetch_sub(&r->losses_count, 1);
+            r->woken = true;
+        }
+    }
+    if (!r->stopped)
+        send_request(r);
+}
+
+static bool has_leaderless_replica(struct broker *b)
+{
+    const struct image *image = broker_image(b);
+    bool found = false;
+    for (struct image_walk w = {0};
+         image && !found && image_walk_next(image, IMAGE_SET_LEADER, LEADER_NONE, &w);)
+        found = w.partition->replicas_count > 1 && partition_has_replica(w.partition, b->settings.id);
+    image_unref(image);
+    return found;
+}
+
+static void start_round(struct node_timer *timer)
+{
+    struct log_reports *r = LIST_ENTRY(timer, struct log_reports, timer);
+    unsigned count = 0;
+    LIST_FOR_EACH(node, &r->round)
+    {
+        count++;
+    }
+    for (; count < LOG_SURVEY_BATCH_MAX && !list_is_empty(&r->losses); count++)
+        list_add_tail(&r->round, list_pop(&r->losses));
+    if (count > 0 || r->wanted_count > 0) {
+        r->busy = true;
+        r->job = (struct node_job){.work = gather, .done = gather_cb, .loop = r->loop};
+        node_pool_run(r->broker->pool_short, &r->job);
+    } else if (has_leaderless_replica(r->broker)) {
+        r->busy = true;
+        arena_reset(&r->arena);
+        kp_report_logs_request_init(&r->out);
+        send_request(r);
+    }
+}
+
+void log_reports_wake(struct log_reports *r)
+{
+    if (r->stopped)
+        return;
+    r->woken = r->busy;
+    if (!r->busy) {
+        r->pause_ms = PAUSE_MS_MIN;
+        node_timer_start(r->loop, &r->timer, 0);
+    }
+}
+
+static void arrive(struct node_task *task)
+{
+    struct loss *l = LIST_ENTRY(task, struct loss, hop);
+    list_add_tail(&l->owner->losses, &l->link);
+    log_reports_wake(l->owner);
+}
+
+void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition_id index)
+{
+    struct loss *l = mem_alloc(sizeof *l);
+    *l = (struct loss){.hop = {.run = arrive}, .owner = r, .key = {topic_id, index}};
+    (void)atomic_fetch_add(&r->losses_count, 1);
+    node_loop_post(r->loop, &l->hop);
+}
+
+bool log_reports_has_losses(const struct log_reports *r)
+{
+    return atomic_load(&r->losses_count) > 0;
+}
+
+struct log_reports *log_reports_start(struct broker *b, struct node_loop *loop, struct controller_channel *ch,
+                                      const struct dir_assignments *dirs)
+{
+    struct log_reports *r = mem_zalloc(sizeof *r);
+    r->broker = b;
+    r->loop = loop;
+    r->ch = ch;
+    r->dirs = dirs;
+    r->timer.fire = start_round;
+    list_init(&r->losses);
+    list_init(&r->round);
+    arena_init(&r->arena);
+    return r;
+}
+
+void log_reports_stop(struct log_reports *r)
+{
+    r->stopped = true;
+    node_timer_stop(r->loop, &r->timer);
+}
+
+void log_reports_free(struct log_reports *r)
+{
+    if (!r)
+        return;
+    list_splice_tail(&r->losses, &r->round);
+    for (struct list_node *node; (node = list_pop(&r->losses)) != NULL;)
+        mem_free(LIST_ENTRY(node, struct loss, link));
+    arena_fini(&r->arena);
+    mem_free(r->wanted);
+    mem_free(r);
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// The logs of a directory that have lost committed records, kept on disk until the controller knows.
+//
+// The checkpoints are the evidence of a loss, and the next ones are written from the logs as they are now. So
+// the losses go to a file of their own first. Any thread.
+#ifndef KRAFT_STORAGE_LOG_DIR_LOSSES_H
+#define KRAFT_STORAGE_LOG_DIR_LOSSES_H
+
+#include "storage/log/log_dir.h"
+
+#define LOG_DIR_LOSSES_NAME ".kraft-lost-logs"
+#define LOG_LOST_WHOLE INT64_MAX // as a former end: the log is gone, and it may have ended anywhere
+
+// Notes the logs that are missing, or end below their recovery point or high watermark. Call it once, when
+// all logs are open. Slow.
+void log_dir_find_losses(struct log_dir *d);
+// Where the log is known to have ended before it lost records; 0 if it lost none.
+log_offset log_dir_loss(struct log_dir *d, const char *topic, partition_id partition);
+// Whether the directory was found empty, so that any log that belongs in it is lost.
+bool log_dir_is_blank(struct log_dir *d);
+
+// These three reach the disk with the next checkpoint or log_dir_save_losses.
+void log_dir_note_loss(struct log_dir *d, const char *topic, partition_id partition, log_offset former_end);
+void log_dir_clear_loss(struct log_dir *d, const char *topic, partition_id partition);
+// The metadata is known: forgets the blank state and the losses that log_dir_note_loss has not confirmed.
+void log_dir_settle_losses(struct log_dir *d);
+// Writes the changes, with checkpoints that no longer show a cleared loss. Slow.
+int log_dir_save_losses(struct log_dir *d, struct errmsg *msg);
+
+#endif
