@@ -44,6 +44,13 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
     return leader;
 }
 
+// A leader with a damaged log names another in-sync replica to lead.
+static bool is_hand_over(const struct image_partition *p, const proposal *in, const struct proposed *isr)
+{
+    return !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HAND_OVER)) && isr->count == 1 &&
+           isr->ids[0] != p->leader && partition_in_isr(p, isr->ids[0]);
+}
+
 static bool eligible(const struct controller *c, const struct image_partition *p, broker_id id,
                      broker_epoch epoch)
 {
@@ -67,7 +74,7 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
         return KE_INVALID_REQUEST;
     if (in->partition_epoch < p->partition_epoch)
         return KE_INVALID_UPDATE_VERSION;
-    if (!valid_isr(p, isr))
+    if (!valid_isr(p, isr) && !is_hand_over(p, in, isr))
         return KE_INVALID_REQUEST;
     if (in->leader_recovery_state == RECOVERY_RECOVERING &&
         (isr->count > 1 || p->recovery == RECOVERY_RECOVERED))
@@ -102,15 +109,15 @@ static void answer(struct controller *c, const struct image_partition *p,
     }
 }
 
-// After a refusal the leader stops waiting for the proposed member. A delayed copy of the proposal must not
-// admit that member once it is eligible again, so an empty change raises the partition epoch.
-static void outdate_copies(struct controller *c, const struct image_topic *t, partition_id index,
-                           struct record_list *records)
+// Adds a change that only raises the partition epoch so far.
+static struct kp_partition_change_record *add_change(struct controller *c, const struct image_topic *t,
+                                                     partition_id index, struct record_list *records)
 {
     struct metadata_record *m =
         record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
     m->body.partition_change.topic_id = topic_id(t);
     m->body.partition_change.partition_id = index;
+    return &m->body.partition_change;
 }
 
 static void alter(struct controller *c, broker_id leader, const struct image_topic *t, const proposal *in,
@@ -119,15 +126,22 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
     const struct image_partition *p = topic_partition(t, in->partition_index);
     struct proposed isr = proposed_of(c, in, version);
     enum kafka_error err = judge(c, leader, p, in, &isr);
+    // After a refusal the leader stops waiting for the proposed member. A delayed copy of the proposal must
+    // not admit that member once it is eligible again, so an empty change raises the partition epoch.
     bool refuses_retry = err == KE_INELIGIBLE_REPLICA &&
                          !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPEATED_PROPOSAL));
     if ((err == KE_NONE || refuses_retry) && records->count >= CONTROLLER_RECORDS_MAX)
         err = KE_INVALID_UPDATE_VERSION; // asked again with the next request
     else if (refuses_retry)
-        outdate_copies(c, t, in->partition_index, records);
+        (void)add_change(c, t, in->partition_index, records);
     out->error_code = (int16_t)err;
     if (err != KE_NONE)
         return;
+    if (is_hand_over(p, in, &isr)) {
+        add_change(c, t, in->partition_index, records)->leader = isr.ids[0];
+        out->error_code = KE_NEW_LEADER_ELECTED;
+        return;
+    }
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, p);
     partition_change__set_isr(&b, isr.ids, isr.count);

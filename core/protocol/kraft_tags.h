@@ -17,6 +17,12 @@
 // (int64; -1: it had none).
 #define KP_TAG_CLEAN_MARKS 10000
 #define KP_CLEAN_MARK_BYTES 24
+// AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
+// it is (one byte, 1).
+#define KP_TAG_HAND_OVER 10002
+// Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
+// see core/replica/repair_rules.h.
+#define KP_TAG_REPAIR 10002
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

@@ -33,6 +33,9 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
 }
 
 // One bad batch rejects the whole response. Offsets may have gaps, as in a compacted log.
+//
+// No checksum covers a base offset or a leader epoch. A batch that follows a gap or begins an epoch is
+// therefore appended only if the next one fits it, or if it is the first, which a Kraft leader checks.
 static struct follower_action on_records(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why)
 {
@@ -41,22 +44,34 @@ static struct follower_action on_records(const struct follower_position *at,
                                 .high_watermark = r->high_watermark,
                                 .log_start = r->log_start};
     log_offset next = at->log_end;
+    leader_epoch epoch = at->last_epoch;
+    size_t seen = 0;
     struct batch_iter it = batch_iter_of(r->records);
     // A batch of a later epoch was written after the leader checked this fetch for divergence (KAFKA-18723).
     while (batch_iter_next(&it) && batch_leader_epoch(it.batch) <= at->epoch) {
         if (batch_check_crc(it.batch, why) != 0)
             return step(FOLLOWER_RETRY);
-        if (a.records.len == 0 && starts_inside(at, r->log_start, it.batch)) {
+        if (seen == 0 && starts_inside(at, r->log_start, it.batch)) {
             a.step = FOLLOWER_RESTART;
             a.offset = next = batch_base_offset(it.batch);
         }
         if (batch_base_offset(it.batch) < next || batch_base_offset(it.batch) > OFFSET_MAX)
             return pause_with(FOLLOWER_REJECT, why, "the offsets of the fetched batches are out of order");
+        leader_epoch stamp = batch_leader_epoch(it.batch);
+        if (stamp < epoch && stamp != -1) // -1: written without an epoch by an old release of Kafka
+            return pause_with(FOLLOWER_REJECT, why,
+                              "the leader epochs of the fetched batches are out of order");
+        bool surprising = seen > 0 && (batch_base_offset(it.batch) > next || stamp > epoch);
+        a.records.len = surprising ? seen : seen + it.size;
+        seen += it.size;
         next = batch_next_offset(it.batch);
-        a.records.len += it.size;
+        epoch = stamp > epoch ? stamp : epoch;
     }
     if (it.err != 0 && it.err != ERR_AGAIN)
         return pause_with(FOLLOWER_RETRY, why, "a fetched batch has an invalid header");
+    if (seen == 0 && r->records.len > 0)
+        return pause_with(FOLLOWER_RETRY, why,
+                          "the first fetched batch is incomplete or of a later leader epoch");
     return a;
 }
 

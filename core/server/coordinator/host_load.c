@@ -7,6 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/coordinator/host.h"
+#include "core/server/partition/partition_damage.h"
 
 #define READ_BYTES (256U << 10)
 #define RETRY_MS 1000
@@ -95,6 +96,19 @@ static int locate(struct load *l, struct plog_range *range)
     return err;
 }
 
+// A flipped bit in a base offset passes the checksum, and would make the load skip records.
+static int verify_range(struct load *l, const struct plog_range *range)
+{
+    struct plog_check_args args = {.from = l->next,
+                                   .bound = range->next_offset > l->next ? range->next_offset : l->end,
+                                   .max_bytes = range->len};
+    struct plog_check_result result;
+    if (partition_verify(l->partition, &args, &result, NULL) != 0 || !result.damaged)
+        return 0;
+    l->next = result.damage.from;
+    return err_set(&l->why, ERR_CORRUPT, "the log is damaged");
+}
+
 static int replay_log(struct load *l)
 {
     int err = locate(l, NULL);
@@ -105,7 +119,9 @@ static int replay_log(struct load *l)
         err = locate(l, &range);
         if (err != 0 || !range.file)
             break;
-        err = replay_range(l, &range);
+        err = verify_range(l, &range);
+        if (err == 0)
+            err = replay_range(l, &range);
         plog_range_release(&range);
     }
     return err;
@@ -116,6 +132,8 @@ static void load_work(struct node_job *job)
     struct load *l = LIST_ENTRY(job, struct load, job);
     l->shard = l->type->create();
     l->err = replay_log(l);
+    if (l->err == ERR_CORRUPT)
+        partition_suspect(l->partition, l->next, INT64_MAX);
 }
 
 static void load_done(struct node_job *job)
@@ -128,9 +146,7 @@ static void load_done(struct node_job *job)
     } else if (l->err != 0) {
         if (l->err != ERR_NOTLEADER &&
             log_limit_allow(&h->failures, node_now(host_loop(h)), FAILURE_LOG_PERIOD_US, 1, NULL))
-            log_error(log, l->type->name,
-                      "the coordinator cannot load its log and will retry; move the leadership to a healthy "
-                      "replica",
+            log_error(log, l->type->name, "the coordinator cannot load its log and will retry",
                       "topic=%s partition=%d offset=%" PRId64 " reason=%s", l->type->topic, h->index, l->next,
                       l->why.text[0] ? l->why.text : err_text(l->err));
         l->type->destroy(l->shard);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/compaction/compaction.h"
 
@@ -144,6 +145,9 @@ static void end_pass(struct worker *w, struct broker *b, const char *reason)
     } else if (w->result != ERR_CANCELED) {
         log_error(b->log, "cleaner", "cannot compact a partition; will retry",
                   "topic=%s partition=%d reason=%s", w->topic, w->partition->index, reason);
+    }
+    if (w->result == ERR_CORRUPT) {
+        partition_suspect(w->partition, 0, INT64_MAX);
     }
     replica_retain(w->cleaner->manager, w->partition); // retention has skipped the log meanwhile
 }

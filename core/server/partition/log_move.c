@@ -3,6 +3,7 @@
 #include "core/server/partition/log_move.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_future.h"
 
@@ -45,6 +46,26 @@ static bool is_steady_locked(const struct log_move *move)
     const struct partition *p = move->partition;
     return p->log != NULL && move->truncated_to == INT64_MAX && move->target == plog_dir(move->future) &&
            !plog_is_being_compacted(p->log);
+}
+
+// Checks the next piece, including the header fields that no checksum covers. ERR_AGAIN: the move waits for a
+// repair.
+static int verify_source(struct log_move *move, size_t max_bytes, struct errmsg *why)
+{
+    struct partition *p = move->partition;
+    struct plog_check_args args = {
+        .from = plog_end_offset(move->future), .bound = INT64_MAX, .max_bytes = max_bytes};
+    struct plog_check_result result;
+    struct plog_damage d;
+    (void)partition_verify(p, &args, &result, NULL); // copying reports any other failure
+    mutex_lock(&p->lock);
+    bool damaged = partition_next_damage_locked(p, args.from, &d);
+    bool waits = damaged && partition_expects_repair_locked(p);
+    mutex_unlock(&p->lock);
+    if (!damaged || waits)
+        return waits ? ERR_AGAIN : 0;
+    return err_set(why, ERR_CORRUPT, "offsets %lld to %lld are damaged, and no replica has a good copy",
+                   (long long)d.from, (long long)d.to - 1);
 }
 
 // The I/O lock keeps the source from being truncated under the range.
@@ -183,6 +204,8 @@ enum log_move_status log_move_step(struct log_move *move, size_t max_bytes)
     struct partition *p = move->partition;
     struct errmsg why = {""};
     int err = prepare(move, &why);
+    if (err == 0 && move->future && max_bytes > 0)
+        err = verify_source(move, max_bytes, &why);
     if (err == 0 && move->future && max_bytes > 0)
         err = move->caught_up ? try_switch(move, &why) : copy_some(move, max_bytes, &why);
     bool failed = err != 0 && err != ERR_AGAIN;

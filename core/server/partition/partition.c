@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_wake.h"
@@ -238,6 +239,9 @@ static int16_t load(struct partition *p)
         log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
                   plog_topic(p->log), p->index, why.text);
     }
+    if (partition_needs_load(p)) {
+        partition_note_damage_locked(p);
+    }
     p->load_error = (int16_t)error_map(err);
     atomic_store(&p->unloaded, err != 0);
     return err == 0 && p->resigned ? KE_NOT_LEADER_OR_FOLLOWER : p->load_error;
@@ -342,6 +346,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
         if (p->state.high_watermark != before) {
             partition_high_watermark_moved_locked(p, 0, wl);
         }
+        partition_note_damage_locked(p);
     }
     mutex_unlock(&p->lock);
     return change;

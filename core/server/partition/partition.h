@@ -15,6 +15,7 @@
 #include "core/base/uuid.h"
 #include "core/protocol/gen/errors.h"
 #include "core/replica/partition_state.h"
+#include "core/server/partition/damage_state.h"
 #include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
@@ -60,6 +61,7 @@ struct partition {
     struct log_move *move;         // to another log directory; NULL none. Owned by the log mover
     struct topic_traffic *traffic; // one reference; constant; NULL without a manager
     int64_t follower_lag;          // offsets below the leader's high watermark after the last fetch
+    struct damage_state damage;    // see partition_damage.h
 };
 #define PARTITION_MAGIC 0x50415254u
 
@@ -143,6 +145,7 @@ struct partition_read_args {
     bool committed;                // isolation read_committed
     bool any_replica;              // a follower may answer too (KIP-392)
     bool wait;                     // may wait for the disk: instead of answering `cold`
+    bool repair;                   // for a replica that repairs itself; it reads like a consumer
     broker_id replica;             // asking follower; -1 a consumer
     broker_epoch replica_epoch;    // its broker epoch; -1 unknown
     log_offset replica_log_start;  // its log start

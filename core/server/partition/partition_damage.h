@@ -6,6 +6,7 @@
 #ifndef KRAFT_SERVER_PARTITION_DAMAGE_H
 #define KRAFT_SERVER_PARTITION_DAMAGE_H
 
+#include "core/replica/repair_rules.h"
 #include "core/server/partition/partition.h"
 #include "storage/log/log_check.h"
 
@@ -30,5 +31,40 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
 
 // Reports the damage that the log has recorded, if there is any. Cheap, and harmless to repeat.
 void partition_note_damage_locked(struct partition *p);
+
+// Holds back a read until the offsets [from, bound) are verified. True: they are. Otherwise the partition's
+// watches are woken when the check ends.
+bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound);
+// Whether damage can be expected to go away: there are other replicas, and no attempt has failed yet.
+bool partition_expects_repair_locked(const struct partition *p);
+// The enum kafka_error for a read that met damage: retriable while a repair is expected, else
+// CORRUPT_MESSAGE.
+int16_t partition_damage_error_locked(const struct partition *p);
+// The first damaged range that ends above both `offset` and the log start. False: there is none.
+bool partition_next_damage_locked(const struct partition *p, log_offset offset, struct plog_damage *out);
+// What this replica tells one that repairs itself from it.
+struct repair_source_state partition_source_state_locked(const struct partition *p);
+// Moves a leader's log start past missing segments that no replica has. `offset` is at most first_stored.
+void partition_skip_missing_locked(struct partition *p, log_offset offset);
+struct plog_owner partition_log_owner(struct partition *p);
+
+// ---- for the repairer -----------------------------------------------------------------------------------
+
+// `found` is called with the partition's lock held when a replica gets damage or more of it. Any thread.
+struct damage_listener {
+    void (*found)(struct damage_listener *l, struct partition *p);
+};
+void damage_listen(struct replica_manager *m, struct damage_listener *l); // before the first image
+void damage_count_repair(struct replica_manager *m);
+void damage_count_copied(struct replica_manager *m, uint64_t bytes);
+bool damage_may_log(struct replica_manager *m); // limits the lines of a broker with many damaged replicas
+// Ends an attempt to repair. True: the log has no damage any more, or is gone.
+bool partition_end_repair_locked(struct partition *p, bool no_good_copy);
+
+// ---- for the replica manager ----------------------------------------------------------------------------
+
+struct damage_tracker *damage_tracker_create(struct replica_manager *m);
+void damage_tracker_stop(struct damage_tracker *t);    // on the first data loop
+void damage_tracker_destroy(struct damage_tracker *t); // after the loops and pools have ended
 
 #endif

@@ -81,6 +81,19 @@ void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl
     mutex_unlock(&p->lock);
 }
 
+// It travels as a proposal to shrink the ISR to the successor, so the high watermark keeps waiting for all
+// members.
+bool partition_hand_over_locked(struct partition *p, broker_id successor)
+{
+    struct partition_state *s = &p->state;
+    if (!leads_others(p) || s->isr_change != ISR_SETTLED || successor == s->self ||
+        !partition_state_in_isr(s, successor))
+        return false;
+    partition_state_propose_shrink(s, &successor, 1);
+    send_proposal(p);
+    return true;
+}
+
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl)
 {
     mutex_lock(&p->lock);

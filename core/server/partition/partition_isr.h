@@ -16,6 +16,9 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
 void partition_set_brokers(struct partition *p, const struct image *image, time_ms now, struct wake_list *wl);
 // Proposes to remove the followers that lag for longer than replica.lag.time.max.ms.
 void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl);
+// Asks the controller to let another in-sync replica lead. False: this replica does not lead, `successor` is
+// not in the ISR, or a proposal is under way. A controller of an older release or of Kafka refuses.
+bool partition_hand_over_locked(struct partition *p, broker_id successor);
 // The controller did not apply the proposal made at `partition_epoch`, and never will.
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl);
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/read_guard.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
@@ -61,34 +63,57 @@ static bool read_tail(const struct partition *p, const struct partition_read_arg
     return true;
 }
 
-static void read_bytes(struct partition *p, const struct partition_read_args *args,
-                       struct partition_read *out)
+static void refuse_for(struct partition *p, const struct partition_read_args *args,
+                       struct partition_read *out, int err)
+{
+    log_offset bound = out->range.next_offset > args->offset ? out->range.next_offset : args->offset + 1;
+    plog_range_release(&out->range);
+    out->range = (struct plog_range){0};
+    if (err == ERR_CORRUPT) {
+        partition_suspect_locked(p, args->offset, bound);
+        refuse(out, partition_damage_error_locked(p));
+    } else if (err != ERR_BUSY) {
+        refuse(out, (int16_t)error_map(err));
+    }
+}
+
+static int find_range(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
     struct plog_read_args r = {.offset = args->offset,
-                               .bound = out->bound,
+                               .bound = read_guard_bound_locked(p, args, out->bound),
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
                                .nowait = !args->wait};
+    int err = plog_read(p->log, &r, &out->range, NULL);
+    if (err == 0 && out->range.len == 0 && r.bound < out->bound) { // the rest of the epoch was compacted away
+        r.bound = out->bound;
+        err = plog_read(p->log, &r, &out->range, NULL);
+    }
+    return err;
+}
+
+static void read_bytes(struct partition *p, const struct partition_read_args *args, time_ms now,
+                       struct partition_read *out)
+{
     if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out))) {
         return;
     }
-    int err = plog_read(p->log, &r, &out->range, NULL);
+    int err = find_range(p, args, out);
     if (err == ERR_AGAIN) {
         out->cold = true;
-    } else if (err != 0) {
-        refuse(out, (int16_t)error_map(err));
-    } else {
-        out->older_segment = out->range.len > 0 && !out->range.limited && out->range.next_offset < out->bound;
+        return;
+    }
+    if (err == 0 && out->range.len > 0) {
+        err = read_guard_check_locked(p, args, out, now);
     }
     if (err == 0 && args->committed && out->range.len > 0) {
         err = plog_aborted_in(p->log, args->offset, out->range.next_offset, &out->aborted,
                               &out->aborted_count, NULL);
-        if (err != 0) {
-            plog_range_release(&out->range);
-            out->range = (struct plog_range){0};
-            refuse(out, (int16_t)error_map(err));
-        }
     }
+    if (err != 0) {
+        refuse_for(p, args, out, err);
+    }
+    out->older_segment = out->range.len > 0 && !out->range.limited && out->range.next_offset < out->bound;
 }
 
 // A follower that producers wait for is never throttled.
@@ -98,7 +123,8 @@ static bool is_throttled(const struct partition *p, broker_id replica, time_ms n
            !partition_state_waits_for(&p->state, replica, now);
 }
 
-static void read_throttled(struct partition *p, struct partition_read_args args, struct partition_read *out)
+static void read_throttled(struct partition *p, struct partition_read_args args, time_ms now,
+                           struct partition_read *out)
 {
     struct throttle *throttle = &p->manager->throttles[THROTTLE_LEADER];
     struct throttle_grant grant = throttle_ask(throttle, node_clock(p->manager->broker->node));
@@ -107,7 +133,7 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
         return;
     }
     args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
-    read_bytes(p, &args, out);
+    read_bytes(p, &args, now, out);
     out->charged = !out->cold;
     throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
 }
@@ -162,9 +188,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
         if (args->offset < out->bound && is_throttled(p, args->replica, now)) {
-            read_throttled(p, *args, out);
+            read_throttled(p, *args, now, out);
         } else if (args->offset < out->bound) {
-            read_bytes(p, args, out);
+            read_bytes(p, args, now, out);
         }
     }
     if (args->watch != NULL) {

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/partition/cleaner.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
@@ -30,6 +31,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
         throttle_init(&m->throttles[i]);
     }
     m->mover = log_mover_create(m);
+    m->damage = damage_tracker_create(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
         (void)replica_manager_close(m, -1, NULL);
@@ -152,6 +154,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
 {
     cleaner_destroy(m->cleaner);
     log_mover_destroy(m->mover);
+    damage_tracker_destroy(m->damage);
     int first_error = 0;
     size_t at = 0;
     const struct hmap_slot *slot;

@@ -6,6 +6,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_aside.h"
@@ -101,6 +102,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
         (void)plog_roll_if_old(p->log, now, NULL);
+        partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete && replica_retention_step_locked(m, p, &files) == 0 &&
             files.count > 0) {
             if (partition_state_log_start(&p->state, plog_start_offset(p->log))) {
@@ -281,6 +283,7 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
     log_mover_stop(m->mover);
+    damage_tracker_stop(m->damage);
     cleaner_stop(m->cleaner);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);

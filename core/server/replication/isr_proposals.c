@@ -37,6 +37,7 @@ struct proposal {
     leader_epoch epoch;          // when it was made
     int32_t partition_epoch;     // when it was made
     bool expands;                // else it shrinks
+    bool hands_over;             // its one member is to lead
     bool repeated;               // it was sent before
     int32_t count;               // of members
     struct isr_member members[]; // the new ISR
@@ -66,6 +67,8 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
+    if (p->hands_over)
+        kp_tag_add(&out->unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), arena);
     if (p->repeated)
         kp_tag_add(&out->unknown_tags, KP_TAG_REPEATED_PROPOSAL, SLICE_LIT("\1"), arena);
     out->new_isr = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr);
@@ -247,6 +250,7 @@ void isr_proposals_add(struct isr_proposals *q, struct partition *p)
                               .partition_epoch = s->partition_epoch,
                               .expands = s->isr_change == ISR_EXPANDING};
     copy->count = partition_state_proposed_isr(s, atomic_load(&q->broker->epoch), copy->members);
+    copy->hands_over = copy->count == 1 && copy->members[0].id != s->self;
     node_loop_post(q->loop, &copy->arrival);
 }
 

@@ -274,15 +274,18 @@ static void handle(struct request *rq)
     if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
         replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
     }
+    op->repair = op->replica < 0 && !op->denied &&
+                 !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR)) &&
+                 authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
     rq->times.follower = op->replica >= 0;
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
-    op->may_redirect = op->any_replica && nearest_replica_applies(b, in->rack_id);
+    op->may_redirect = op->any_replica && !op->repair && nearest_replica_applies(b, in->rack_id);
     op->max_bytes = in->max_bytes;
     if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
         op->max_bytes = b->settings.fetch_max_bytes;
     }
-    op->metered = op->replica < 0 && quota_meter_limits_fetch(rq);
+    op->metered = op->replica < 0 && !op->repair && quota_meter_limits_fetch(rq);
     if (op->metered) {
         op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
     }
@@ -291,7 +294,7 @@ static void handle(struct request *rq)
         refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;
     }
-    if (op->replica >= 0) {
+    if (op->replica >= 0 || op->repair) {
         quota_meter_exempt(rq);
         request_from_peer(rq);
     }

@@ -11,6 +11,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_lookup.h"
 #include "core/server/partition/preload.h"
@@ -134,6 +135,10 @@ static void run_search(const struct list_op *op, const struct search *s)
         }
         // Below the known end the answer is sure; else it is as unknown as the end.
         a->error_code = err != 0 ? (int16_t)error_map(err) : found.offset < 0 ? unknown_end : KE_NONE;
+        if (err == ERR_CORRUPT) {
+            partition_suspect_locked(p, p->state.log_start, p->state.log_end);
+            a->error_code = partition_damage_error_locked(p);
+        }
     }
     mutex_unlock(&p->lock);
     if (a->error_code == KE_NONE) {

@@ -2,10 +2,12 @@
 // The answer to a fetch: which partitions to tell, their bytes as file ranges or copies, leader hints.
 #include "core/base/assert.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/partition/traffic.h"
 #include "core/server/request/request_stats.h"
@@ -51,6 +53,17 @@ static void list_aborted(struct request *rq, const struct partition_read *r, par
     }
 }
 
+// It is read after the records, and compaction only raises what it says about purges.
+static void tell_source_state(struct request *rq, struct partition *p, partition_answer *a)
+{
+    uint8_t value[REPAIR_SOURCE_STATE_BYTES];
+    mutex_lock(&p->lock);
+    struct repair_source_state state = partition_source_state_locked(p);
+    mutex_unlock(&p->lock);
+    repair_source_state_encode(&state, value);
+    kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
+}
+
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
 {
     struct request *rq = op->rq;
@@ -72,12 +85,16 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         a->current_leader.leader_epoch = r->epoch;
         leader_hints_add(rq, hints, r->leader);
     }
+    if (op->repair && s->item->partition != NULL) {
+        tell_source_state(rq, s->item->partition, a);
+    }
     if (op->committed && r->error == KE_NONE) {
         list_aborted(rq, r, a);
     }
     if (r->error == KE_NONE && fetch_slot_has_records(s)) {
         take_bytes(rq, r, a);
-        traffic_add(s->item->partition, op->replica >= 0 ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
+        traffic_add(s->item->partition,
+                    op->replica >= 0 || op->repair ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
                     (int64_t)r->range.len);
     }
     if (rq->loop->stats != NULL) {

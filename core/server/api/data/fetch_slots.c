@@ -83,7 +83,7 @@ static struct partition *find_partition(const struct fetch_op *op, struct fetch_
         refuse(s, KE_UNKNOWN_TOPIC_ID, NULL);
         return NULL;
     }
-    if (op->replica < 0 &&
+    if (op->replica < 0 && !op->repair &&
         !authorize(op->rq->ctx, ACL_READ, ACL_TOPIC, by_id ? topic_name(t) : item->topic)) {
         refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
         return NULL;
@@ -151,6 +151,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .committed = op->committed,
                                        .any_replica = op->any_replica,
                                        .wait = op->waited,
+                                       .repair = op->repair,
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,
                                        .replica_log_start = item->log_start,

@@ -208,6 +208,27 @@ static void only_the_leader_may_ask_and_must_stay_in(void **state)
     assert_int_equal(cluster_alter(k, in).error_code, KE_INVALID_REQUEST);
 }
 
+static int16_t hand_over(struct cluster *k, broker_id successor, bool tagged)
+{
+    struct kp_alter_partition_request *in = cluster_proposal(k, "a", &successor, 1);
+    if (tagged)
+        kp_tag_add(&in->topics[0].partitions[0].unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), &k->arena);
+    return cluster_alter(k, in).error_code;
+}
+
+static void a_leader_hands_over_to_an_in_sync_replica_and_stays_in_sync(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(hand_over(k, 3, false), KE_INVALID_REQUEST);
+    assert_int_equal(hand_over(k, 3, true), KE_NEW_LEADER_ELECTED);
+    assert_int_equal(a0(k)->leader, 3);
+    assert_int_equal(a0(k)->epoch, 1);
+    assert_int_equal(a0(k)->isr_count, 3);
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "a", last_two, 2)).error_code, KE_NONE);
+    assert_int_equal(hand_over(k, 1, true), KE_INVALID_REQUEST);
+    assert_int_equal(a0(k)->leader, 3);
+}
+
 static void a_replica_with_an_old_epoch_or_fenced_is_not_let_in(void **state)
 {
     struct cluster *k = *state;
@@ -553,6 +574,7 @@ int main(void)
         T(a_smaller_isr_is_taken_and_answered),
         T(the_swap_needs_both_epochs),
         T(only_the_leader_may_ask_and_must_stay_in),
+        T(a_leader_hands_over_to_an_in_sync_replica_and_stays_in_sync),
         T(a_replica_with_an_old_epoch_or_fenced_is_not_let_in),
         T(a_delayed_proposal_fails_after_its_retry_was_refused),
         T(a_partition_under_two_topic_entries_changes_once),

@@ -40,11 +40,53 @@ static void gaps_are_accepted_and_a_partial_batch_is_dropped(void **state)
 {
     struct batches all = {.len = 0};
     add(&all, 12, 4);
-    add(&all, 20, 5);
+    add(&all, 15, 4);
     add(&all, 23, 5);
     all.len--;
     assert_int_equal(decide(&at, &all).step, FOLLOWER_APPEND);
     assert_int_equal(decide(&at, &all).records.len, 2 * BATCH_HEADER_BYTES);
+}
+
+static void a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first(void **state)
+{
+    const struct {
+        log_offset base;
+        leader_epoch epoch;
+    } surprises[] = {{20, 4}, {13, 5}};
+    for (size_t i = 0; i < 2; i++) {
+        struct batches all = {.len = 0};
+        add(&all, 10, 4);
+        add(&all, surprises[i].base, surprises[i].epoch);
+        assert_int_equal(decide(&at, &all).records.len, BATCH_HEADER_BYTES);
+        add(&all, surprises[i].base + 3, surprises[i].epoch);
+        assert_int_equal(decide(&at, &all).records.len, 3 * BATCH_HEADER_BYTES);
+        all.len = 0;
+        add(&all, surprises[i].base, surprises[i].epoch);
+        assert_int_equal(decide(&at, &all).records.len, BATCH_HEADER_BYTES);
+    }
+}
+
+static void no_flipped_bit_in_a_later_batch_is_appended(void **state)
+{
+    for (size_t count = 2; count <= 3; count++) {
+        for (size_t bit = 0; bit < (size_t)8 * BATCH_HEADER_BYTES; bit++) {
+            struct batches all = {.len = 0};
+            for (size_t i = 0; i < count; i++)
+                add(&all, 10 + 3 * (log_offset)i, 4);
+            all.bytes[1][bit / 8] ^= (uint8_t)(1U << bit % 8);
+            assert_in_range(decide(&at, &all).records.len, 0, BATCH_HEADER_BYTES);
+        }
+    }
+}
+
+static void records_without_progress_make_the_follower_wait(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 10, 6);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_RETRY);
+    batch_set_leader_epoch(all.bytes[0], 5);
+    all.len--;
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_RETRY);
 }
 
 static void a_batch_of_a_later_epoch_ends_the_response(void **state)
@@ -146,6 +188,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gaps_are_accepted_and_a_partial_batch_is_dropped),
+        cmocka_unit_test(a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first),
+        cmocka_unit_test(no_flipped_bit_in_a_later_batch_is_appended),
+        cmocka_unit_test(records_without_progress_make_the_follower_wait),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),

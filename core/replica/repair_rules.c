@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rules for patching a damaged range from another replica.
+#include "core/replica/repair_rules.h"
+
+#include "core/base/bytes.h"
+#include "core/protocol/gen/errors.h"
+#include "core/record/batch.h"
+
+#define BACKOFF_MS_MIN 500U
+#define BACKOFF_MS_MAX 30000U
+
+static struct repair_decision refuse(enum repair_verdict verdict, struct errmsg *why, const char *reason)
+{
+    (void)err_set(why, ERR_AGAIN, "%s", reason);
+    return (struct repair_decision){.verdict = verdict};
+}
+
+// The fetch has shown that both logs have `last_epoch`, so they agree up to its end in the source. An epoch
+// history that was rebuilt around the damage lets the following epoch begin too late.
+static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch)
+{
+    leader_epoch epoch = batch_leader_epoch(batch);
+    return range->last_epoch < 0 || epoch <= range->last_epoch || epoch == range->next_epoch;
+}
+
+// Why a batch cannot follow offset `next`; NULL if it can.
+static const char *find_fault(const struct repair_range *range, const struct repair_response *r,
+                              const uint8_t *batch, log_offset next)
+{
+    log_offset base = batch_base_offset(batch);
+    if (batch_check_crc(batch, NULL) != 0)
+        return "its copy fails the checksum";
+    if (base < 0 || base >= r->high_watermark || batch_last_offset_delta(batch) >= r->high_watermark - base)
+        return "the range is not committed there";
+    if (batch_next_offset(batch) <= next || (base < next && next != range->next))
+        return "its offsets are out of order";
+    if (base > next && !range->compacted)
+        return "its log has a gap there";
+    if (base >= range->to)
+        return range->to <= range->high_watermark ? NULL : "the range is not committed here";
+    if (batch_next_offset(batch) > range->high_watermark)
+        return "the range is not committed here";
+    return is_of_our_history(range, batch) ? NULL : "its leader epochs differ";
+}
+
+static bool lacks_records(const uint8_t *batch, log_offset next)
+{
+    return batch_base_offset(batch) > next || batch_count(batch) <= batch_last_offset_delta(batch);
+}
+
+// If the source has removed a tombstone or marker, this log may still have the records that it cancels. If
+// this log has removed one, the source may still have them.
+static bool could_revive(const struct repair_range *range, const struct repair_response *r, bool sparse)
+{
+    return (range->compacted && range->purged_below > range->from) ||
+           (sparse && r->state.purged_below > range->from);
+}
+
+static struct repair_decision judge_records(const struct repair_range *range, const struct repair_response *r,
+                                            struct errmsg *why)
+{
+    struct repair_decision all = {REPAIR_TAKE, slice_of(r->records.data, 0), range->next}, sure = all;
+    const char *fault = NULL;
+    bool sparse = false;
+    struct batch_iter it = batch_iter_of(r->records);
+    while (all.next < range->to && batch_iter_next(&it) &&
+           (fault = find_fault(range, r, it.batch, all.next)) == NULL) {
+        // No checksum covers a base offset, so a batch after a gap waits for its successor or the next fetch.
+        bool waits = all.records.len > 0 && batch_base_offset(it.batch) > all.next;
+        sparse |= lacks_records(it.batch, all.next);
+        sure = all;
+        all.records.len += it.size;
+        all.next = batch_next_offset(it.batch);
+        sure = waits ? sure : all;
+    }
+    if (sure.records.len == 0)
+        return refuse(REPAIR_LACKS, why, fault ? fault : "it returned no complete batch");
+    if (could_revive(range, r, sparse))
+        return refuse(REPAIR_UNSAFE, why, "compaction may have removed a tombstone or marker");
+    return sure;
+}
+
+struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
+                                    struct errmsg *why)
+{
+    if (r->error != KE_NONE)
+        return refuse(r->error == KE_TOPIC_AUTHORIZATION_FAILED ? REPAIR_DENIED : REPAIR_LACKS, why,
+                      kafka_error_name(r->error));
+    if (r->diverged) // a replica that copied a compacted log never saw the epochs that were compacted away
+        return refuse(range->compacted ? REPAIR_UNSAFE : REPAIR_LACKS, why, "its leader epochs differ");
+    return judge_records(range, r, why);
+}
+
+int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes)
+{
+    if (range->next <= range->from || range->next >= range->to)
+        return 1;
+    double rest = (double)bytes * (double)(range->to - range->next) / (double)(range->next - range->from);
+    if (rest >= REPAIR_FETCH_BYTES_MAX)
+        return REPAIR_FETCH_BYTES_MAX;
+    return rest >= 1 ? (int32_t)rest : 1;
+}
+
+uint32_t repair_backoff_ms(unsigned failures)
+{
+    uint32_t ms = failures <= 16 ? BACKOFF_MS_MIN << (failures - 1) : BACKOFF_MS_MAX;
+    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
+}
+
+void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES])
+{
+    bytes_store_be64(out, (uint64_t)s->purged_below);
+    bytes_store_be64(out + 8, (uint64_t)s->first_stored);
+    out[16] = s->damaged;
+}
+
+struct repair_source_state repair_source_state_decode(struct slice tag)
+{
+    if (tag.len < REPAIR_SOURCE_STATE_BYTES)
+        return (struct repair_source_state){.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
+    return (struct repair_source_state){.purged_below = (log_offset)bytes_load_be64(tag.data),
+                                        .first_stored = (log_offset)bytes_load_be64(tag.data + 8),
+                                        .damaged = tag.data[16] != 0};
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides which batches of another replica may replace a damaged range, as pure functions.
+#ifndef KRAFT_REPLICA_REPAIR_RULES_H
+#define KRAFT_REPLICA_REPAIR_RULES_H
+
+#include "core/base/err.h"
+#include "core/base/slice.h"
+#include "core/base/types.h"
+
+#define REPAIR_FETCH_BYTES_MAX (1 << 20) // of one response, unless a single batch is larger
+#define REPAIR_PURGED_UNKNOWN INT64_MAX  // a source that does not say may have purged anything
+
+// A range of the damaged replica.
+struct repair_range {
+    log_offset from, to;       // the damaged offsets; `to` is exclusive
+    log_offset next;           // the offset that was fetched
+    log_offset high_watermark; // of the damaged replica
+    leader_epoch last_epoch;   // of offset `to` - 1 by the log's epoch history; -1 unknown
+    leader_epoch next_epoch;   // of offset `to`; -1 unknown
+    bool compacted;            // offsets may be absent from the range
+    log_offset purged_below;   // compaction may have removed tombstones or markers below this offset
+};
+
+// What a replica says about its log in a response to a repair fetch.
+struct repair_source_state {
+    log_offset purged_below; // as in repair_range; or REPAIR_PURGED_UNKNOWN
+    log_offset first_stored; // the log start, or the end of the segments missing there; -1 unknown
+    bool damaged;            // it knows of damage in its own log
+};
+
+// One partition of a Fetch response. Nothing in it is trusted.
+struct repair_response {
+    int16_t error;                    // enum kafka_error
+    bool diverged;                    // the source does not have repair_range.last_epoch up to `next`
+    log_offset high_watermark;        // the source's
+    log_offset log_start;             // the source's
+    struct repair_source_state state; // from KP_TAG_REPAIR
+    struct slice records;             // batches; the last one may be incomplete
+};
+
+enum repair_verdict {
+    REPAIR_TAKE,   // add the batches to the patch
+    REPAIR_LACKS,  // the source has no committed, intact copy at `next`
+    REPAIR_DENIED, // it does not let this broker read
+    REPAIR_UNSAFE, // a patch could bring back deleted or aborted records; only the whole log may be copied
+};
+
+struct repair_decision {
+    enum repair_verdict verdict; // the fields below are set for REPAIR_TAKE
+    struct slice records;        // whole, verified batches inside the response's bytes
+    log_offset next;             // the offset after them
+};
+
+// `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.
+struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
+                                    struct errmsg *why);
+// The size of the next fetch: an estimate of the rest of the range, from the `bytes` that came for the
+// offsets before range->next. Without any, it asks for one batch.
+int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes);
+// The pause after `failures` (1 or more) attempts in a row that left damage behind.
+uint32_t repair_backoff_ms(unsigned failures);
+
+// The value of KP_TAG_REPAIR in a Fetch response, big-endian:
+//   0  int64  purged_below
+//   8  int64  first_stored
+//   16 int8   1 if damaged, else 0
+// Later releases may append fields.
+#define REPAIR_SOURCE_STATE_BYTES 17
+void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES]);
+struct repair_source_state repair_source_state_decode(struct slice tag); // all unknown if it is absent
+
+#endif

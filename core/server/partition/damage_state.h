@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a partition remembers about suspected and known damage. Guarded by the partition's lock.
+#ifndef KRAFT_SERVER_DAMAGE_STATE_H
+#define KRAFT_SERVER_DAMAGE_STATE_H
+
+#include "core/base/types.h"
+
+#define DAMAGE_READERS 4 // the consumers share one entry, the followers the others
+
+// An offset that was sent to a reader.
+struct repeated_read {
+    log_offset offset; // the fetch offset
+    uint32_t first_ms; // when it was first sent: the low bits of the wall clock
+    uint32_t count;    // how often since then; 0: the entry is free
+};
+
+struct damage_state {
+    struct repeated_read reads[DAMAGE_READERS]; // to notice a reader that gets no further
+    log_offset verified_end; // one more than the offset that partition_confirm_locked had checked; 0 none
+    mono_us quiet_until;     // suspicions are ignored until then
+    struct repair *repair;   // the repairer's entry; used on its loop only, without the lock
+    unsigned ranges;         // damaged ranges that were reported
+    bool suspected;          // a check is queued or running
+    bool in_repair;          // the repairer has the partition
+    bool no_good_copy;       // its last attempt found none
+};
+
+#endif

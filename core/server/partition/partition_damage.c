@@ -1,0 +1,392 @@
+// SPDX-License-Identifier: Apache-2.0
+// Verifies suspected ranges in the background, and reports the damage of this broker's replicas.
+//
+// Clients can raise suspicions, so the work is bounded: a partition has at most one in the queue, the broker
+// runs one step at a time with a pause after each, and a partition is left alone for a while after a check.
+#include "core/server/partition/partition_damage.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/replica_internal.h"
+#include "storage/layout.h"
+#include "storage/log/log_purge.h"
+
+#define STEP_BYTES (4U << 20)    // what other suspicions and a shutdown wait for
+#define PACE_BYTES_PER_MS 65536U // 64 MiB/s for all checks together
+#define PAUSE_MS_MIN 2U          // between two steps
+#define QUIET_US_MIN 1000000U    // after a check; one more microsecond for every few bytes that it read
+#define QUIET_BYTES_PER_US 4U
+#define QUIET_US_MAX 60000000U
+#define RESTARTS_MAX 8 // of one check, when the log changes under it
+#define LOG_PERIOD_US 10000000
+#define LOG_LINES 50
+
+struct suspicion {
+    struct list_node link;        // in the queue, unless its step runs
+    struct partition *partition;  // one reference
+    log_offset from, next, bound; // the range, and how far it is checked
+    uint64_t bytes;               // read so far
+    unsigned restarts;            // see RESTARTS_MAX
+    bool awaited;                 // a follower's read waits for the result
+};
+
+struct damage_tracker {
+    struct replica_manager *manager;                // whose
+    struct damage_listener *listener;               // NULL none
+    struct mutex lock;                              // guards the two below; taken last
+    struct list queue;                              // struct suspicion
+    bool busy;                                      // the task, the job or the timer is under way
+    bool stopped;                                   // on the loop
+    struct node_task task;                          // starts the first step
+    struct node_job job;                            // one step
+    struct node_timer timer;                        // the pause after it
+    struct node_pool *pool;                         // NULL until it is needed
+    uint64_t step_bytes;                            // read by the last step
+    struct log_limit log_limit;                     // see damage_may_log
+    _Atomic uint64_t found, repairs, bytes_copied;  // see damage_stats
+    _Atomic int64_t damaged_replicas, unrepairable; // see damage_stats
+};
+
+struct damage_stats damage_stats(struct replica_manager *m)
+{
+    struct damage_tracker *t = m->damage;
+    return (struct damage_stats){.found = atomic_load(&t->found),
+                                 .repairs = atomic_load(&t->repairs),
+                                 .bytes_copied = atomic_load(&t->bytes_copied),
+                                 .damaged_replicas = atomic_load(&t->damaged_replicas),
+                                 .unrepairable = atomic_load(&t->unrepairable)};
+}
+
+void damage_listen(struct replica_manager *m, struct damage_listener *l)
+{
+    m->damage->listener = l;
+}
+
+void damage_count_repair(struct replica_manager *m)
+{
+    (void)atomic_fetch_add(&m->damage->repairs, 1);
+}
+
+void damage_count_copied(struct replica_manager *m, uint64_t bytes)
+{
+    (void)atomic_fetch_add(&m->damage->bytes_copied, bytes);
+}
+
+bool damage_may_log(struct replica_manager *m)
+{
+    return log_limit_allow(&m->damage->log_limit, node_clock(m->broker->node), LOG_PERIOD_US, LOG_LINES,
+                           NULL);
+}
+
+struct plog_owner partition_log_owner(struct partition *p)
+{
+    return (struct plog_owner){.io_lock = &p->io_lock, .lock = &p->lock, .log = &p->log};
+}
+
+// ---- known damage ---------------------------------------------------------------------------------------
+
+// The ranges that reach above the log start. Free the result, which may be NULL.
+static struct plog_damage *list_damage(const struct partition *p, unsigned *count)
+{
+    *count = 0;
+    if (p->log == NULL || p->deleted || !plog_is_damaged(p->log))
+        return NULL;
+    unsigned all = plog_damage_list(p->log, NULL, 0);
+    struct plog_damage *ranges = mem_calloc(all + 1, sizeof *ranges);
+    (void)plog_damage_list(p->log, ranges, all);
+    for (unsigned i = 0; i < all; i++)
+        if (ranges[i].to > p->state.log_start)
+            ranges[(*count)++] = ranges[i];
+    return ranges;
+}
+
+bool partition_next_damage_locked(const struct partition *p, log_offset offset, struct plog_damage *out)
+{
+    unsigned count, i = 0;
+    struct plog_damage *ranges = list_damage(p, &count);
+    while (i < count && ranges[i].to <= offset)
+        i++;
+    if (i < count)
+        *out = ranges[i];
+    mem_free(ranges);
+    return i < count;
+}
+
+struct repair_source_state partition_source_state_locked(const struct partition *p)
+{
+    struct plog_damage first;
+    struct repair_source_state s = {.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
+    if (p->log == NULL || !plog_is_loaded(p->log))
+        return s;
+    s.purged_below = plog_purged_below(p->log);
+    s.damaged = partition_next_damage_locked(p, 0, &first);
+    s.first_stored =
+        s.damaged && first.missing && first.from <= p->state.log_start ? first.to : p->state.log_start;
+    return s;
+}
+
+void partition_skip_missing_locked(struct partition *p, log_offset offset)
+{
+    log_offset old_start = p->state.log_start;
+    if (offset <= old_start || plog_advance_start(p->log, offset, NULL) != 0)
+        return;
+    log_warn(p->manager->broker->log, "log", "the oldest segments are missing, the log starts after them",
+             "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)old_start,
+             (long long)offset);
+    if (partition_state_log_start(&p->state, offset))
+        plog_set_high_watermark(p->log, p->state.high_watermark);
+}
+
+bool partition_expects_repair_locked(const struct partition *p)
+{
+    return p->state.replicas_count > 1 && !p->damage.no_good_copy;
+}
+
+int16_t partition_damage_error_locked(const struct partition *p)
+{
+    return partition_expects_repair_locked(p) ? KE_KAFKA_STORAGE_ERROR : KE_CORRUPT_MESSAGE;
+}
+
+static void log_damage(struct partition *p, const struct plog_damage *d)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    plog_path(p->log, dir, sizeof dir);
+    if (damage_may_log(p->manager))
+        log_error(p->manager->broker->log, "repair", d->missing ? "log has lost records" : "log is damaged",
+                  "log=%s-%d file=%s/%020lld.log position=%llu first_offset=%lld last_offset=%lld",
+                  plog_topic(p->log), p->index, dir, (long long)d->segment, (unsigned long long)d->position,
+                  (long long)d->from, (long long)d->to - 1);
+}
+
+static void set_no_good_copy(struct partition *p, bool value)
+{
+    (void)atomic_fetch_add(&p->manager->damage->unrepairable, (int)value - (int)p->damage.no_good_copy);
+    p->damage.no_good_copy = value;
+}
+
+// `fresh`: the range that a check has just discovered; NULL if it is not known which are new.
+static void report(struct partition *p, const struct plog_damage *fresh)
+{
+    struct damage_tracker *t = p->manager->damage;
+    unsigned count, known = p->damage.ranges;
+    struct plog_damage *ranges = list_damage(p, &count);
+    bool news = count > known || (count > 0 && fresh != NULL);
+    p->damage.ranges = count;
+    if (news && fresh != NULL && count <= known + 1)
+        log_damage(p, fresh);
+    else
+        for (unsigned i = 0; news && i < count; i++)
+            log_damage(p, &ranges[i]);
+    mem_free(ranges);
+    if (!news)
+        return;
+    (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
+    (void)atomic_fetch_add(&t->damaged_replicas, !p->damage.in_repair);
+    p->damage.in_repair = true;
+    set_no_good_copy(p, false);
+    if (t->listener != NULL)
+        t->listener->found(t->listener, p);
+}
+
+void partition_note_damage_locked(struct partition *p)
+{
+    if (p->manager == NULL || p->log == NULL || (p->damage.ranges == 0 && !plog_is_damaged(p->log)))
+        return;
+    if (p->state.role == REPLICA_LEADER && p->state.replicas_count == 1)
+        partition_skip_missing_locked(p, partition_source_state_locked(p).first_stored);
+    report(p, NULL);
+}
+
+bool partition_end_repair_locked(struct partition *p, bool no_good_copy)
+{
+    report(p, NULL);
+    bool whole = p->damage.ranges == 0;
+    set_no_good_copy(p, no_good_copy && !whole);
+    if (whole && p->damage.in_repair) {
+        p->damage.in_repair = false;
+        (void)atomic_fetch_sub(&p->manager->damage->damaged_replicas, 1);
+    }
+    return whole;
+}
+
+int partition_verify(struct partition *p, const struct plog_check_args *args, struct plog_check_result *out,
+                     struct errmsg *msg)
+{
+    struct plog_owner owner = partition_log_owner(p);
+    mutex_lock(&p->lock);
+    bool unloaded = p->log != NULL && !plog_is_loaded(p->log);
+    mutex_unlock(&p->lock);
+    if (unloaded)
+        (void)partition_load(p); // plog_check reports a log that is still not loaded
+    int err = plog_check(&owner, args, out, msg);
+    mutex_lock(&p->lock);
+    if (p->manager != NULL && err == 0 && out->damaged && out->discovered)
+        report(p, &out->damage);
+    partition_note_damage_locked(p);
+    mutex_unlock(&p->lock);
+    return err;
+}
+
+// ---- suspicions -----------------------------------------------------------------------------------------
+
+static struct node_loop *loop_of(const struct damage_tracker *t)
+{
+    return t->manager->broker->loops[0].requests.loop;
+}
+
+static void enqueue(struct damage_tracker *t, struct suspicion *s)
+{
+    mutex_lock(&t->lock);
+    list_add_tail(&t->queue, &s->link);
+    bool idle = !t->busy;
+    t->busy = true;
+    mutex_unlock(&t->lock);
+    if (idle)
+        node_loop_post(loop_of(t), &t->task);
+}
+
+static void suspect(struct partition *p, log_offset from, log_offset bound, bool awaited)
+{
+    if (p->damage.suspected)
+        return;
+    p->damage.suspected = true;
+    struct suspicion *s = mem_alloc(sizeof *s);
+    *s = (struct suspicion){.partition = partition_ref(p),
+                            .from = from,
+                            .next = from,
+                            .bound = bound < p->state.log_end ? bound : p->state.log_end,
+                            .awaited = awaited};
+    enqueue(p->manager->damage, s);
+}
+
+void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)
+{
+    struct plog_damage known;
+    if (p->manager == NULL)
+        return;
+    partition_note_damage_locked(p);
+    if (partition_next_damage_locked(p, from, &known) && known.from <= from)
+        return;
+    if (node_clock(p->manager->broker->node) >= p->damage.quiet_until)
+        suspect(p, from, bound, false);
+}
+
+void partition_suspect(struct partition *p, log_offset from, log_offset bound)
+{
+    mutex_lock(&p->lock);
+    partition_suspect_locked(p, from, bound);
+    mutex_unlock(&p->lock);
+}
+
+bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound)
+{
+    if (p->manager == NULL || p->damage.verified_end == from + 1)
+        return true;
+    suspect(p, from, bound, true);
+    return false;
+}
+
+static void suspicion_free(struct suspicion *s)
+{
+    partition_unref(s->partition);
+    mem_free(s);
+}
+
+static void conclude(struct suspicion *s, int err)
+{
+    struct partition *p = s->partition;
+    struct wake_list wl = {.count = 0};
+    uint64_t quiet_us = QUIET_US_MIN + s->bytes / QUIET_BYTES_PER_US;
+    mutex_lock(&p->lock);
+    p->damage.suspected = false;
+    if (!s->awaited)
+        p->damage.quiet_until =
+            node_clock(p->manager->broker->node) + (quiet_us < QUIET_US_MAX ? quiet_us : QUIET_US_MAX);
+    if (err == 0 && s->awaited) // a read stops in front of any damage that was found
+        p->damage.verified_end = s->from + 1;
+    if (err == 0)
+        partition_wake_watches_locked(p, 0, true, &wl);
+    mutex_unlock(&p->lock);
+    wake_list_send(&wl);
+    suspicion_free(s);
+}
+
+static void step_work(struct node_job *job)
+{
+    struct damage_tracker *t = LIST_ENTRY(job, struct damage_tracker, job);
+    mutex_lock(&t->lock);
+    struct suspicion *s = LIST_ENTRY(list_pop(&t->queue), struct suspicion, link);
+    mutex_unlock(&t->lock);
+    struct plog_check_args args = {.from = s->next, .bound = s->bound, .max_bytes = STEP_BYTES};
+    struct plog_check_result result = {0};
+    int err = partition_verify(s->partition, &args, &result, NULL);
+    t->step_bytes = result.bytes;
+    s->bytes += result.bytes;
+    bool more = err == 0 && result.next > s->next && result.next < s->bound;
+    if (more)
+        s->next = result.next;
+    if (more || (err == ERR_AGAIN && s->restarts++ < RESTARTS_MAX))
+        enqueue(t, s);
+    else
+        conclude(s, err);
+}
+
+static void step_done(struct node_job *job)
+{
+    struct damage_tracker *t = LIST_ENTRY(job, struct damage_tracker, job);
+    if (!t->stopped)
+        node_timer_start(loop_of(t), &t->timer, PAUSE_MS_MIN + t->step_bytes / PACE_BYTES_PER_MS);
+}
+
+static void next_step(struct damage_tracker *t)
+{
+    if (t->stopped)
+        return;
+    mutex_lock(&t->lock);
+    bool busy = t->busy = !list_is_empty(&t->queue);
+    mutex_unlock(&t->lock);
+    if (!busy)
+        return;
+    if (t->pool == NULL)
+        t->pool = node_pool_create(t->manager->broker->node, "verify", 1);
+    t->job = (struct node_job){.work = step_work, .done = step_done, .loop = loop_of(t)};
+    node_pool_run(t->pool, &t->job);
+}
+
+static void task_cb(struct node_task *task)
+{
+    next_step(LIST_ENTRY(task, struct damage_tracker, task));
+}
+
+static void timer_cb(struct node_timer *timer)
+{
+    next_step(LIST_ENTRY(timer, struct damage_tracker, timer));
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+
+struct damage_tracker *damage_tracker_create(struct replica_manager *m)
+{
+    struct damage_tracker *t = mem_zalloc(sizeof *t);
+    t->manager = m;
+    t->task.run = task_cb;
+    t->timer.fire = timer_cb;
+    mutex_init(&t->lock);
+    list_init(&t->queue);
+    return t;
+}
+
+void damage_tracker_stop(struct damage_tracker *t)
+{
+    t->stopped = true;
+    node_timer_stop(loop_of(t), &t->timer);
+}
+
+void damage_tracker_destroy(struct damage_tracker *t)
+{
+    LIST_FOR_EACH_SAFE(node, &t->queue)
+    {
+        suspicion_free(LIST_ENTRY(node, struct suspicion, link));
+    }
+    mutex_fini(&t->lock);
+    mem_free(t);
+}

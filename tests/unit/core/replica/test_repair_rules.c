@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which batches of another replica may replace a damaged range.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/record/batch.h"
+#include "core/replica/repair_rules.h"
+
+// Offsets 10 to 15 of epoch 4 are damaged. The batches are headers only, of three offsets each.
+struct scene {
+    struct repair_range range;
+    struct repair_response response;
+    uint8_t bytes[4][BATCH_HEADER_BYTES];
+};
+
+static void init(struct scene *s, bool compacted)
+{
+    *s = (struct scene){.range = {.from = 10,
+                                  .next = 10,
+                                  .to = 16,
+                                  .high_watermark = 30,
+                                  .last_epoch = 4,
+                                  .next_epoch = 7,
+                                  .compacted = compacted},
+                        .response = {.high_watermark = 30}};
+    s->response.records = slice_of(s->bytes, 0);
+}
+
+static void add(struct scene *s, log_offset base, leader_epoch epoch, int32_t records)
+{
+    uint8_t *b = s->bytes[s->response.records.len / BATCH_HEADER_BYTES];
+    batch_set_base_offset(b, base);
+    batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+    batch_set_leader_epoch(b, epoch);
+    batch_set_magic(b, BATCH_MAGIC);
+    batch_set_last_offset_delta(b, 2);
+    batch_set_count(b, records);
+    batch_seal(b);
+    s->response.records.len += BATCH_HEADER_BYTES;
+}
+
+static void init_whole(struct scene *s, bool compacted)
+{
+    init(s, compacted);
+    for (log_offset base = 10; base < 19; base += 3)
+        add(s, base, 4, 3);
+}
+
+static enum repair_verdict verdict(const struct scene *s)
+{
+    return repair_judge(&s->range, &s->response, NULL).verdict;
+}
+
+static void assert_takes(const struct scene *s, size_t batches, log_offset next)
+{
+    struct repair_decision d = repair_judge(&s->range, &s->response, NULL);
+    assert_int_equal(d.verdict, REPAIR_TAKE);
+    assert_int_equal(d.records.len, batches * BATCH_HEADER_BYTES);
+    assert_int_equal(d.next, next);
+}
+
+static void what_follows_the_range_is_ignored_even_if_it_is_damaged(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    batch_set_max_timestamp(s.bytes[2], 1);
+    assert_takes(&s, 2, 16);
+}
+
+static void the_batches_before_the_sources_own_damage_are_taken(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    batch_set_max_timestamp(s.bytes[1], 1);
+    assert_takes(&s, 1, 13);
+    batch_set_max_timestamp(s.bytes[0], 1);
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+}
+
+static void only_what_both_sides_have_committed_is_taken(void **state)
+{
+    struct scene s;
+    for (int side = 0; side < 2; side++) {
+        init_whole(&s, false);
+        log_offset *mark = side == 0 ? &s.range.high_watermark : &s.response.high_watermark;
+        *mark = 15;
+        assert_takes(&s, 1, 13);
+        *mark = 12;
+        assert_int_equal(verdict(&s), REPAIR_LACKS);
+    }
+}
+
+static void another_epoch_history_is_refused(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    batch_set_leader_epoch(s.bytes[1], 5); // an epoch that this log never had
+    assert_takes(&s, 1, 13);
+    batch_set_leader_epoch(s.bytes[1], 7); // the one after the range, which may have begun inside it
+    assert_takes(&s, 2, 16);
+    s.response.diverged = true;
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+}
+
+static void no_flipped_bit_of_a_base_offset_is_taken(void **state)
+{
+    struct scene s;
+    for (int bit = 0; bit < 64; bit++) {
+        init_whole(&s, false);
+        batch_set_base_offset(s.bytes[1], (log_offset)(13 ^ (uint64_t)1 << bit));
+        assert_takes(&s, 1, 13);
+    }
+}
+
+static void a_gap_is_taken_only_in_a_compacted_log(void **state)
+{
+    struct scene s;
+    init(&s, false);
+    add(&s, 20, 7, 3);
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+    s.range.compacted = true;
+    assert_takes(&s, 1, 23);
+}
+
+static void a_last_batch_after_a_gap_waits_for_the_next_fetch(void **state)
+{
+    struct scene s;
+    init(&s, true);
+    add(&s, 10, 4, 3);
+    add(&s, 14, 4, 3);
+    assert_takes(&s, 1, 13);
+}
+
+static void a_source_that_may_have_purged_the_range_gives_only_complete_batches(void **state)
+{
+    struct scene s;
+    const log_offset marks[] = {11, repair_source_state_decode(SLICE_NULL).purged_below};
+    for (size_t i = 0; i < 2; i++) {
+        init_whole(&s, true);
+        s.response.state.purged_below = marks[i];
+        assert_takes(&s, 2, 16);
+        init(&s, true);
+        add(&s, 10, 4, 2);
+        s.response.state.purged_below = marks[i];
+        assert_int_equal(verdict(&s), REPAIR_UNSAFE);
+        s.response.state.purged_below = 10;
+        assert_takes(&s, 1, 13);
+    }
+}
+
+// The source may hold a value whose tombstone, further on, is gone here.
+static void a_log_that_has_purged_above_the_range_is_not_patched(void **state)
+{
+    struct scene s;
+    init_whole(&s, true);
+    s.range.purged_below = 25;
+    assert_int_equal(verdict(&s), REPAIR_UNSAFE);
+    s.range.purged_below = 10;
+    assert_takes(&s, 2, 16);
+}
+
+static void errors_and_empty_responses_give_nothing(void **state)
+{
+    struct scene s;
+    init(&s, true);
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+    s.response.error = KE_CORRUPT_MESSAGE;
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+    s.response.error = KE_TOPIC_AUTHORIZATION_FAILED;
+    assert_int_equal(verdict(&s), REPAIR_DENIED);
+}
+
+static void a_fetch_asks_for_no_more_than_the_range_probably_has(void **state)
+{
+    struct repair_range range = {.from = 10, .next = 10, .to = 20};
+    assert_int_equal(repair_fetch_bytes(&range, 0), 1);
+    range.next = 12;
+    assert_int_equal(repair_fetch_bytes(&range, 200), 800);
+    assert_int_equal(repair_fetch_bytes(&range, UINT64_MAX), REPAIR_FETCH_BYTES_MAX);
+}
+
+static void attempts_slow_down_to_a_limit(void **state)
+{
+    assert_int_equal(repair_backoff_ms(1), 500);
+    assert_int_equal(repair_backoff_ms(3), 2000);
+    assert_int_equal(repair_backoff_ms(7), 30000);
+    assert_int_equal(repair_backoff_ms(UINT32_MAX), 30000);
+}
+
+static void the_source_state_survives_appended_fields(void **state)
+{
+    uint8_t tag[REPAIR_SOURCE_STATE_BYTES + 3] = {0};
+    repair_source_state_encode(
+        &(struct repair_source_state){.purged_below = 5, .first_stored = 7, .damaged = true}, tag);
+    struct repair_source_state s = repair_source_state_decode(slice_of(tag, sizeof tag));
+    assert_true(s.purged_below == 5 && s.first_stored == 7 && s.damaged);
+    assert_int_equal(repair_source_state_decode(slice_of(tag, 16)).first_stored, -1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_follows_the_range_is_ignored_even_if_it_is_damaged),
+        cmocka_unit_test(the_batches_before_the_sources_own_damage_are_taken),
+        cmocka_unit_test(only_what_both_sides_have_committed_is_taken),
+        cmocka_unit_test(another_epoch_history_is_refused),
+        cmocka_unit_test(no_flipped_bit_of_a_base_offset_is_taken),
+        cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
+        cmocka_unit_test(a_last_batch_after_a_gap_waits_for_the_next_fetch),
+        cmocka_unit_test(a_source_that_may_have_purged_the_range_gives_only_complete_batches),
+        cmocka_unit_test(a_log_that_has_purged_above_the_range_is_not_patched),
+        cmocka_unit_test(errors_and_empty_responses_give_nothing),
+        cmocka_unit_test(a_fetch_asks_for_no_more_than_the_range_probably_has),
+        cmocka_unit_test(attempts_slow_down_to_a_limit),
+        cmocka_unit_test(the_source_state_survives_appended_fields),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
