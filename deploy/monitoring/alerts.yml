@@ -74,6 +74,28 @@ groups:
           summary: 'An election may have lost records'
           runbook: The log of the controller names the partitions. Tell their owners, and check consumer positions with `kraft-admin groups describe`.
 
+      - alert: KraftCommittedRecordsSetAside
+        expr: kraft_log_dir_set_aside_bytes{reason="committed"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} holds committed records that its leader has lost'
+          runbook: List the files with `kraft-admin log-dirs`, produce their records again with `kraft-admin replay`, then delete them with `kraft-admin log-dirs remove`.
+
+      - alert: KraftUnconfirmedRecordsSetAside
+        expr: delta(kraft_log_dir_set_aside_bytes{reason="unconfirmed"}[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has set aside records that may have been committed'
+          runbook: After the crash of one broker, these are writes that were not acknowledged with acks=all. If several brokers failed or an election was unclean, replay them.
+
+      - alert: KraftClockAhead
+        expr: kraft_clock_ahead_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The clock of {{ $labels.instance }} is {{ $value }} seconds ahead of the other nodes'
+          runbook: Correct the wrong clock. Meanwhile the broker applies retention to replicated partitions by the other nodes' time.
+
       - alert: KraftIsrShrinking
         expr: increase(kafka_server_replicamanager_isrshrinks_total[3m]) > 0
         for: 5m

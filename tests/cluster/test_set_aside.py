@@ -2,6 +2,7 @@
 """Records that leave a log are kept within a bound, and can be listed, read, produced again and removed."""
 import json
 import pathlib
+import signal
 import subprocess
 
 import guarded
@@ -69,6 +70,21 @@ def test_committed_records_survive_an_unclean_election_and_can_be_produced_again
 
     admin_json(loser, 'log-dirs', 'remove', '--broker', '11', '--name', name)
     kraft.wait_for('the metric', lambda: monitoring.Metrics(loser).values(ASIDE_BYTES, reason='committed') == [0])
+
+
+def test_a_crashed_leader_keeps_records_above_its_stored_high_watermark(cluster):
+    brokers = replicated.start(cluster, 2, extra={'replica.fetch.max.bytes': 1})
+    brokers.create_topic('t', [[11, 12]])
+    brokers[12].signal(signal.SIGSTOP)
+    for value in (b'in the pending fetch', b'uncopied'):
+        brokers.produce('t', wire.batch([value]), acks=1)
+    brokers[11].kill()
+    brokers[12].signal(signal.SIGCONT)
+    brokers.produce('t', wire.batch([b'later']))
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    (name, (reason, _)), = set_aside(brokers[11]).items()
+    assert reason == 'unconfirmed' and b'uncopied' in pathlib.Path(brokers[11].data, name).read_bytes()
 
 
 def test_replay_leaves_out_damage_and_what_was_not_committed(shared_node, tmp_path):

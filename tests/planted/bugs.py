@@ -105,6 +105,8 @@ BUGS = [
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'int err = plog_append_copied(',
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
+    Bug('kept-segment-not-synced', 'storage/log/log_keep.c', 'plog__sync(k->unsynced[i])', '0', 'tests/unit/storage/test_storage_aside'),
+    Bug('recovery-cutoff-evicted', 'storage/log/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage_aside'),
     Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
 

@@ -44,7 +44,7 @@ static int report_dir_problems(struct admin *a, const struct kp_manage_set_aside
     return status;
 }
 
-int log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows)
+void log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows)
 {
     struct kp_manage_set_aside_request request = {0};
     struct kp_manage_set_aside_response response;
@@ -56,9 +56,9 @@ int log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows)
         if (json_integer_value(json_object_get(row, "broker")) == broker)
             fill_row(row, broker, find_dir(&response, json_string_value(json_object_get(row, "directory"))));
     }
-    if (err != 0) // Apache Kafka and earlier releases do not have the API
-        return err == ERR_UNSUPPORTED ? ADMIN_OK : admin_failed(a, err);
-    return report_dir_problems(a, &response);
+    if (err != 0 && err != ERR_UNSUPPORTED) // Apache Kafka and earlier releases do not have the API
+        (void)admin_refused(a, "broker %d did not list what is set aside: %s", broker, a->err.text);
+    (void)report_dir_problems(a, &response);
 }
 
 void log_dirs_print_aside(json_t *rows)

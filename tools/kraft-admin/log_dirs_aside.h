@@ -6,8 +6,8 @@
 #include "tools/kraft-admin/admin.h"
 
 // Adds the set_aside keys to the rows of this broker's directories. They are null if the broker cannot tell.
-// Returns ADMIN_OK, or an exit code after printing the error.
-int log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows);
+// A failure is printed, but does not fail the command.
+void log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows);
 // Prints the items of all rows as one table, if there are any.
 void log_dirs_print_aside(json_t *rows);
 

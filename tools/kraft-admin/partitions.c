@@ -213,8 +213,7 @@ static int log_dirs(struct admin *a)
         }
         for (int32_t k = 0; k < r.results_count; k++)
             add_dir(&r.results[k], broker, rows);
-        if ((rc = log_dirs_add_aside(a, broker, rows)))
-            status = rc;
+        log_dirs_add_aside(a, broker, rows);
     }
     if (!found && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
+#include "storage/log/log_retain.h"
 #include "tests/unit/storage/fixture.h"
 
 #define HOUR ((int64_t)3600 * 1000)
@@ -419,10 +420,56 @@ static void the_log_start_only_rises_and_not_past_the_end(void **state)
     store_fini(&s);
 }
 
+static unsigned retain_as_follower(struct store *s, struct partition_log *log)
+{
+    struct plog_retention rules = {.now = s->now, .expiry_time = s->now, .high_watermark = plog_end_offset(log), .only_below_start = true};
+    assert_int_equal(plog_retain_by(log, &rules, &doomed, NULL), 0);
+    unsigned n = doomed.count;
+    plog_doomed_remove(&doomed);
+    return n;
+}
+
+static void a_follower_deletes_only_what_the_log_start_has_passed(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    s.config.retention_ms = s.config.retention_bytes = 1;
+    struct partition_log *log = hourly(&s, 9);
+    assert_int_equal(retain_as_follower(&s, log), 0);
+    assert_int_equal(plog_advance_start(log, 8, NULL), 0);
+    assert_int_equal(retain_as_follower(&s, log), 2);
+    assert_int_equal(plog_start_offset(log), 8);
+    assert_int_equal(plog_advance_start(log, 9, NULL), 0);
+    assert_int_equal(retain_as_follower(&s, log), 1);
+    assert_int_equal(plog_size(log), 0);
+    plog_drop(log);
+    store_fini(&s);
+}
+
+static void an_idle_log_that_rested_as_a_follower_expires_once_it_leads(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    s.config.retention_ms = 1;
+    assert_int_equal(plog_close(hourly(&s, 9), NULL), 0);
+    store_close_dir(&s);
+    store_open_dir(&s);
+    struct partition_log *log = store_reopen(&s, "t", true, NULL);
+    assert_int_equal(retain_as_follower(&s, log), 0);
+    uint64_t listings = vfs_faulty_calls(s.disk, VFS_CALL_LIST);
+    assert_int_equal(retain_as_follower(&s, log), 0);
+    assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_LIST), listings);
+    assert_int_equal(retain(&s, log, 9), 3);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(time_retention_takes_segments_whose_newest_record_is_too_old),
+        cmocka_unit_test(a_follower_deletes_only_what_the_log_start_has_passed),
+        cmocka_unit_test(an_idle_log_that_rested_as_a_follower_expires_once_it_leads),
         cmocka_unit_test(a_time_index_that_could_not_be_made_does_not_make_a_segment_old),
         cmocka_unit_test(time_retention_rolls_an_active_segment_that_is_over_time),
         cmocka_unit_test(a_full_disk_does_not_keep_retention_from_making_room),

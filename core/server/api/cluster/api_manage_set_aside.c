@@ -142,6 +142,15 @@ static bool accept_request(struct aside_op *op)
            refuse(op, KE_KAFKA_STORAGE_ERROR, "the directory is offline");
 }
 
+// A job that is stuck on a failed disk may hold the long pool's only thread, and that is when operators ask.
+static struct node_pool *pool_of(const struct broker *b)
+{
+    for (unsigned i = 0; i < replica_manager_dirs(b->replicas); i++)
+        if (!replica_manager_dir_is_online(b->replicas, i))
+            return b->pool_short;
+    return b->pool_long;
+}
+
 static void handle(struct request *rq)
 {
     struct kp_manage_set_aside_request *in = REQUEST_DECODE(rq, manage_set_aside_request);
@@ -158,7 +167,7 @@ static void handle(struct request *rq)
         return;
     }
     (void)request_keep_context(rq); // for the audit lines
-    node_pool_run(op->broker->pool_long, &op->job);
+    node_pool_run(pool_of(op->broker), &op->job);
 }
 
 const struct request_api api_manage_set_aside = {.key = KP_API_MANAGE_SET_ASIDE, .on_broker = handle};

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a broker gives up of its cutoff files when its disk is full.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/server/partition/replica_aside.h"
+#include "storage/layout.h"
+#include "storage/small_file.h"
+#include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/core/server/broker_fixture.h"
+
+#define FILE_BYTES 10000
+
+static struct fixture f;
+
+static void plant(char path[LAYOUT_PATH_BYTES], const char *name)
+{
+    static const uint8_t bytes[FILE_BYTES];
+    assert_true(layout_join(path, f.broker.settings.log_dirs[0], name));
+    assert_int_equal(small_file_write(f.broker.vfs, path, slice_of(bytes, sizeof bytes), NULL), 0);
+}
+
+static int16_t produce(void)
+{
+    log_offset base;
+    return client_produce(&f.clients[0], "t", 0, 1, fixture_batch(&f, 1, -1, -1), &base);
+}
+
+static void appends_win_over_what_followers_kept_but_not_over_what_recovery_kept(void **state)
+{
+    char kept[LAYOUT_PATH_BYTES], recovered[LAYOUT_PATH_BYTES];
+    fixture_start(&f, 1);
+    struct vfs_faulty *disk = world_host_disk(f.host);
+    (void)fixture_connect(&f, 0);
+    assert_int_equal(produce(), KE_NONE);
+    plant(kept, "t-0/00000000000000000001.committed-1.cutoff");
+    plant(recovered, "t-0/00000000000000000001.cutoff");
+    replica_aside_changed(f.broker.replicas);
+    world_run(f.world, 2 * REPLICA_ASIDE_REVIEW_MS);
+    assert_int_equal(replica_aside_bytes(f.broker.replicas, 0, ASIDE_COMMITTED), FILE_BYTES);
+
+    vfs_faulty_set_capacity(disk, vfs_faulty_used(disk));
+    assert_int_equal(produce(), KE_KAFKA_STORAGE_ERROR);
+    world_run(f.world, 2 * REPLICA_ASIDE_REVIEW_MS);
+    assert_false(vfs_faulty_exists(disk, kept));
+    assert_true(vfs_faulty_exists(disk, recovered));
+    assert_int_equal(replica_aside_dropped_bytes(f.broker.replicas), FILE_BYTES);
+    vfs_faulty_set_capacity(disk, 0);
+    fixture_stop(&f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(appends_win_over_what_followers_kept_but_not_over_what_recovery_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
