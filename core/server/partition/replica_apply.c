@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
@@ -125,6 +126,7 @@ static void keep_aside(struct replica_manager *m, struct stored_log *s)
     replica_random_hex(m, hex);
     (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
     (void)plog_set_stray(s->log, hex, NULL);
+    replica_aside_changed(m);
     mem_free(s->name);
     mem_free(s);
 }

@@ -422,7 +422,10 @@ static void the_log_start_only_rises_and_not_past_the_end(void **state)
 
 static unsigned retain_as_follower(struct store *s, struct partition_log *log)
 {
-    struct plog_retention rules = {.now = s->now, .expiry_time = s->now, .high_watermark = plog_end_offset(log), .only_below_start = true};
+    struct plog_retention rules = {.now = s->now,
+                                   .expiry_time = s->now,
+                                   .high_watermark = plog_end_offset(log),
+                                   .only_below_start = true};
     assert_int_equal(plog_retain_by(log, &rules, &doomed, NULL), 0);
     unsigned n = doomed.count;
     plog_doomed_remove(&doomed);
