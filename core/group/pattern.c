@@ -174,7 +174,7 @@ static struct pattern *compile(struct slice text, bool utf8, struct errmsg *msg)
     *p = (struct pattern){.utf8 = utf8, .states = STATES_FIRST};
     p->workspace = mem_alloc(workspace_ints(p->states) * sizeof *p->workspace);
     // The start optimizations would look for a required character in the first piece of a name only.
-    uint32_t options = PCRE2_ANCHORED | PCRE2_NO_AUTO_POSSESS | PCRE2_DOLLAR_ENDONLY |
+    uint32_t options = PCRE2_ANCHORED | PCRE2_NO_AUTO_POSSESS | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_CIRCUMFLEX |
                        PCRE2_NO_START_OPTIMIZE | (utf8 ? PCRE2_UTF : PCRE2_NEVER_UTF);
     p->code = pcre2_compile(text.data, text.len, options, &error, &position, context);
     p->match = pcre2_match_data_create(1, memory);

@@ -209,11 +209,29 @@ static void write_data_loops(struct exposition *e)
     exposition_single(e, "kafka_server_fetchsessioncache_numincrementalfetchpartitionscached",
                       fetch_sessions_partitions(sessions), "Partitions in fetch sessions.");
     exposition_single(e, "kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total",
-                      fetch_sessions_evictions(sessions), "Fetch sessions dropped for lack of slots.");
+                      fetch_sessions_evictions(sessions),
+                      "Fetch sessions dropped for lack of slots or memory.");
+}
+
+static void write_budget(struct exposition *e)
+{
+    const struct budget_share *shares = e->monitor->server->budget.shares;
+    exposition_family(e, "kraft_memory_limit_bytes", "Shares of the memory budget.");
+    for (enum budget_use use = 0; use < BUDGET_USES; use++)
+        exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].limit);
+    // The network layer counts frames itself.
+    exposition_family(e, "kraft_memory_used_bytes", "Memory charged to each share.");
+    for (enum budget_use use = BUDGET_FRAMES + 1; use < BUDGET_USES; use++)
+        exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].used);
+    exposition_family(e, "kraft_memory_refusals_total",
+                      "Requests refused, connections closed and state dropped at the limit of a share.");
+    for (enum budget_use use = BUDGET_FRAMES + 1; use < BUDGET_USES; use++)
+        exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].refusals);
 }
 
 void metrics_requests(struct exposition *e)
 {
+    write_budget(e);
     const struct kind *kinds = list_kinds(e);
     write_counts(e, kinds);
     write_quantiles(e, kinds);

@@ -80,6 +80,7 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
         l->requests.flush_appends = flush_appends;
     }
     b->sessions = fetch_sessions_create(b->settings.fetch_sessions_max);
+    fetch_sessions_set_budget(b->sessions, b->budget[BUDGET_SESSIONS]);
     return replica_manager_open(b, &b->replicas, msg);
 }
 

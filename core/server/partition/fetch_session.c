@@ -9,13 +9,15 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/partition.h"
 
-#define TOPIC_IDS_FROM 13 // fetch version that asks by topic id
+#define TOPIC_IDS_FROM 13       // fetch version that asks by topic id
+#define ITEM_OVERHEAD_BYTES 112 // its slot in the map, and the allocator's part
 
 struct fetch_sessions {
-    struct mutex lock;         // guards all that follows, and `in_use` and `closed` of the sessions
-    int32_t slots;             // most sessions
-    struct hmap by_id;         // id -> session
-    _Atomic int64_t evictions; // for lack of slots
+    struct mutex lock;           // guards all that follows, and `in_use` and `closed` of the sessions
+    int32_t slots;               // most sessions
+    struct hmap by_id;           // id -> session
+    _Atomic int64_t evictions;   // for lack of slots or memory
+    struct budget_share *budget; // NULL: no limit
 };
 
 struct fetch_sessions *fetch_sessions_create(int32_t slots)
@@ -25,6 +27,11 @@ struct fetch_sessions *fetch_sessions_create(int32_t slots)
     c->slots = slots;
     hmap_init(&c->by_id, HMAP_U64);
     return c;
+}
+
+void fetch_sessions_set_budget(struct fetch_sessions *c, struct budget_share *share)
+{
+    c->budget = share;
 }
 
 void fetch_item_bind(struct fetch_item *item, struct partition *p)
@@ -39,9 +46,15 @@ void fetch_item_bind(struct fetch_item *item, struct partition *p)
     item->partition = p != NULL ? partition_ref(p) : NULL;
 }
 
-static void free_item(struct fetch_item *item)
+static int64_t item_bytes(const struct fetch_item *item)
+{
+    return (int64_t)(sizeof *item + item->key_len) + ITEM_OVERHEAD_BYTES;
+}
+
+static void free_item(struct fetch_session *s, struct fetch_item *item)
 {
     if (item != NULL) {
+        s->bytes -= item_bytes(item);
         fetch_item_bind(item, NULL);
         list_remove(&item->link);
         mem_free(item);
@@ -56,7 +69,7 @@ static void free_session(struct fetch_session *s)
     }
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_key, &at)) != NULL;) {
-        free_item(slot->value);
+        free_item(s, slot->value);
     }
     watch_set_fini(&s->watches);
     hmap_fini(&s->by_key);
@@ -171,7 +184,8 @@ static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetc
         item->sent_high_watermark = item->sent_log_start = -1;
         item->slot = -1;
         item->watch.set = &s->watches;
-        free_item(hmap_put(&s->by_key, slice_of(item->key, key_len), item));
+        s->bytes += item_bytes(item);
+        free_item(s, hmap_put(&s->by_key, slice_of(item->key, key_len), item));
     } else if (item->current_epoch != p->current_leader_epoch) {
         item->sent_high_watermark = item->sent_log_start = -1; // it may have dropped the last response
     }
@@ -192,7 +206,7 @@ static void forget(struct fetch_session *s, const struct kp_fetch_request_forgot
             continue;
         }
         size_t n = make_key(key, s->by_id, &t->topic_id, t->topic, t->partitions[i]);
-        free_item(hmap_remove(&s->by_key, slice_of(key, n)));
+        free_item(s, hmap_remove(&s->by_key, slice_of(key, n)));
     }
 }
 
@@ -215,7 +229,65 @@ static struct fetch_session *evict(struct fetch_sessions *c, struct fetch_sessio
 {
     (void)hmap_remove_u64(&c->by_id, (uint64_t)(uint32_t)s->id);
     s->closed = true;
-    return s->in_use ? NULL : s;
+    if (s->in_use) {
+        return NULL;
+    }
+    budget_add(c->budget, -s->charged);
+    return s;
+}
+
+static bool is_idle(const struct fetch_session *s, mono_us now)
+{
+    return !s->in_use && now >= s->last_used + FETCH_SESSION_IDLE_US;
+}
+
+// Takes the session with the most memory out of the cache, among those that give way to `s`. With `s` NULL,
+// only idle ones do. The caller frees it.
+static struct fetch_session *take_largest(struct fetch_sessions *c, const struct fetch_session *s,
+                                          mono_us now)
+{
+    struct fetch_session *largest = NULL;
+    size_t at = 0;
+    mutex_lock(&c->lock);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->by_id, &at)) != NULL;) {
+        struct fetch_session *o = slot->value;
+        bool yields = s != NULL && !o->in_use &&
+                      (o->privileged == s->privileged ? o->charged > s->bytes : s->privileged);
+        if ((yields || is_idle(o, now)) && (largest == NULL || o->charged > largest->charged)) {
+            largest = o;
+        }
+    }
+    largest = largest != NULL ? evict(c, largest) : NULL;
+    mutex_unlock(&c->lock);
+    return largest;
+}
+
+void fetch_sessions_drop_idle(struct fetch_sessions *c, mono_us now)
+{
+    for (struct fetch_session *s; (s = take_largest(c, NULL, now)) != NULL;) {
+        free_session(s);
+    }
+}
+
+// Brings the charge of a session in use up to date. False: there is no room for what it has grown by.
+static bool charge(struct fetch_sessions *c, struct fetch_session *s, mono_us now)
+{
+    int64_t growth = s->bytes - s->charged;
+    while (growth > 0 && !budget_has_room(c->budget, growth)) {
+        struct fetch_session *victim = take_largest(c, s, now);
+        if (victim == NULL && s->privileged && budget_has_room(c->budget, growth - c->budget->limit / 2)) {
+            break;
+        }
+        budget_count_refusal(c->budget);
+        if (victim == NULL) {
+            return false;
+        }
+        c->evictions++;
+        free_session(victim);
+    }
+    budget_add(c->budget, growth);
+    s->charged = s->bytes;
+    return true;
 }
 
 static bool ranks_below(const struct fetch_session *a, const struct fetch_session *b)
@@ -235,8 +307,7 @@ static struct fetch_session *find_victim(struct fetch_sessions *c, const struct 
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&c->by_id, &at)) != NULL) {
         struct fetch_session *o = slot->value;
-        if (!o->in_use && now >= o->last_used + FETCH_SESSION_IDLE_US &&
-            (idle == NULL || o->last_used < idle->last_used)) {
+        if (is_idle(o, now) && (idle == NULL || o->last_used < idle->last_used)) {
             idle = o;
         }
         if (least == NULL || ranks_below(o, least)) {
@@ -281,7 +352,7 @@ void fetch_session_close(struct fetch_sessions *c, int32_t id)
     free_session(unused);
 }
 
-static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *in, bool by_id,
+static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *in, bool by_id, mono_us now,
                       struct fetch_session **out)
 {
     int16_t error = KE_NONE;
@@ -298,11 +369,18 @@ static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *i
         s->in_use = true;
     }
     mutex_unlock(&c->lock);
-    *out = error == KE_NONE ? s : NULL;
-    if (error == KE_NONE) {
-        update(s, in);
+    *out = NULL;
+    if (error != KE_NONE) {
+        return error;
     }
-    return error;
+    update(s, in);
+    if (!charge(c, s, now)) { // the client starts over with a full fetch
+        fetch_session_close(c, s->id);
+        fetch_session_end(c, s, now);
+        return KE_FETCH_SESSION_ID_NOT_FOUND;
+    }
+    *out = s;
+    return KE_NONE;
 }
 
 int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_request *in, int16_t version,
@@ -313,7 +391,7 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
     *incremental =
         in->session_epoch != FETCH_SESSION_FINAL_EPOCH && in->session_epoch != FETCH_SESSION_FIRST_EPOCH;
     if (*incremental) {
-        return resume(c, in, by_id, out);
+        return resume(c, in, by_id, now, out);
     }
     if (in->session_id != 0) {
         fetch_session_close(c, in->session_id);
@@ -329,7 +407,7 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
     list_init(&s->pending);
     watch_set_init(&s->watches);
     update(s, in);
-    if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH) {
+    if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH && charge(c, s, now)) {
         take_slot(c, s, now, random);
     }
     *out = s;
@@ -345,6 +423,7 @@ void fetch_session_end(struct fetch_sessions *c, struct fetch_session *s, mono_u
     bool drop = s->closed;
     mutex_unlock(&c->lock);
     if (drop) {
+        budget_add(c->budget, -s->charged);
         free_session(s);
     }
 }

@@ -6,10 +6,14 @@
 // place of one that was idle for two minutes, or of one that ranks below it (consumers below followers, fewer
 // partitions below more); else it gets id 0 and lives for one fetch.
 //
+// Sessions in slots are charged to the memory budget. At its limit, larger sessions that are not in use give
+// way. Followers' sessions never give way to consumers', and may exceed the limit by half.
+//
 // The cache is used from any thread. A session is used by one fetch at a time (`in_use`).
 #ifndef KRAFT_SERVER_FETCH_SESSION_H
 #define KRAFT_SERVER_FETCH_SESSION_H
 
+#include "core/base/budget.h"
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/types.h"
@@ -19,7 +23,7 @@
 
 #define FETCH_SESSION_FINAL_EPOCH (-1)           // closes a session, or asks for none
 #define FETCH_SESSION_FIRST_EPOCH 0              // asks for a new one
-#define FETCH_SESSION_IDLE_US (120ull * 1000000) // after it a session gives way to any new one
+#define FETCH_SESSION_IDLE_US (120ull * 1000000) // after it a session gives way to any new one, or is dropped
 
 // A partition that is fetched.
 struct fetch_item {
@@ -51,6 +55,8 @@ struct fetch_session {
     bool closed;                // out of the cache: freed when no longer in use
     mono_us last_used;          // end of the last fetch
     size_t size;                // partitions when the last fetch ended; under the cache's lock
+    int64_t bytes;              // memory of its items
+    int64_t charged;            // of them, to the budget
     broker_id replica;          // who read last; -1 a consumer
     broker_epoch replica_epoch; // its broker epoch
     bool committed;             // its isolation was read_committed
@@ -65,6 +71,9 @@ void fetch_item_bind(struct fetch_item *item, struct partition *p);
 void fetch_session_set_reader(struct fetch_session *s, broker_id replica, broker_epoch epoch, bool committed);
 
 struct fetch_sessions *fetch_sessions_create(int32_t slots);
+void fetch_sessions_set_budget(struct fetch_sessions *c,
+                               struct budget_share *share); // before the first fetch
+void fetch_sessions_drop_idle(struct fetch_sessions *c, mono_us now);
 void fetch_sessions_destroy(struct fetch_sessions *c); // NULL allowed
 
 // Finds or makes the session of this fetch and brings it up to date. *incremental: tell only what changed.

@@ -50,6 +50,7 @@ enum upkeep {
     UPKEEP_CHECKPOINTS,     // recovery points and log starts
     UPKEEP_RETENTION,       // retention, rolling
     UPKEEP_PRODUCERS,       // producer expiry
+    UPKEEP_SESSIONS,        // idle fetch sessions
     UPKEEP_FLUSH,           // flush.ms
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
     UPKEEP_ASIDE,           // the bound on cutoff files

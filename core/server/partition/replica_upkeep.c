@@ -10,6 +10,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_aside.h"
+#include "core/server/partition/fetch_session.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
 
@@ -150,6 +151,11 @@ static void work_producers(struct replica_manager *m)
     replica_manager_each(m, expire_producers, &now);
 }
 
+static void work_sessions(struct replica_manager *m)
+{
+    fetch_sessions_drop_idle(m->broker->sessions, node_clock(m->broker->node));
+}
+
 // ---- checkpoints and flush ------------------------------------------------------------------------------
 
 static void work_high_watermarks(struct replica_manager *m)
@@ -259,6 +265,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
         [UPKEEP_CHECKPOINTS] = {checkpoint_ms, m->broker->pool_short, work_checkpoints, NULL},
         [UPKEEP_RETENTION] = {s->log_retention_check_ms, m->broker->pool_long, work_retention, NULL},
         [UPKEEP_PRODUCERS] = {producers_ms, m->broker->pool_long, work_producers, NULL},
+        [UPKEEP_SESSIONS] = {FETCH_SESSION_IDLE_US / 2000, m->broker->pool_long, work_sessions, NULL},
         [UPKEEP_FLUSH] = {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms
                                                                                     : 1000,
                           m->broker->pool_short, work_flush, flush_due},

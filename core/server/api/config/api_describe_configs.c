@@ -20,7 +20,7 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
 
-#define ANSWER_BYTES_MAX (512u << 20) // in memory: the configs of some fifty thousand topics
+#define BROKERS_MAX 16 // broker and logger resources answered in one request; only three of them can differ
 
 typedef struct kp_describe_configs_request_describe_configs_resource asked_resource;
 typedef struct kp_describe_configs_response_describe_configs_result described_resource;
@@ -30,8 +30,10 @@ typedef struct kp_describe_configs_response_describe_configs_synonym described_s
 struct describing {
     struct request *rq;                           // whose arena
     const struct kp_describe_configs_request *in; // what is wanted
-    const struct image *image;                    // of this turn
+    const struct image *image;                    // one reference
     const struct server_config *config;           // of this node
+    struct kp_describe_configs_response out;      // so far
+    int brokers;                                  // broker and logger resources described
 };
 
 static bool is_asked(const asked_resource *r, struct slice key)
@@ -195,6 +197,12 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         refuse(out, error, kafka_error_text(error));
         return;
     }
+    bool is_broker =
+        r->resource_type == CONFIG_RESOURCE_BROKER || r->resource_type == CONFIG_RESOURCE_BROKER_LOGGER;
+    if (is_broker && ++d->brokers > BROKERS_MAX) {
+        refuse(out, KE_INVALID_REQUEST, "The request names too many brokers; ask each broker once");
+        return;
+    }
     switch (r->resource_type) {
     case CONFIG_RESOURCE_TOPIC:
         if (!image_topic_named(d->image, r->resource_name)) {
@@ -228,16 +236,26 @@ static void describe(struct describing *d, const asked_resource *r, described_re
     describe_all_keys(d, r, &chain, out);
 }
 
-// A resource takes five bytes to name, and a broker some hundred thousand to describe.
-static bool is_too_large(struct request *rq, int32_t described)
+// A resource takes five bytes to name and thousands to describe, so a long list takes several turns.
+static void describe_more(struct request *rq)
 {
-    if (rq->arena.used <= ANSWER_BYTES_MAX)
-        return false;
-    log_warn(rq->loop->log, "request", "request asks for too much at once, connection closed",
-             "api=%s version=%d client=" SLICE_FMT " count=%d", kp_apis[rq->api_key].name, rq->version,
-             SLICE_ARG(rq->ctx->client_host), described);
-    request_close(rq);
-    return true;
+    struct describing *d = rq->state;
+    const struct image *image = d->image;
+    while (!request_gone(rq) && d->out.results_count < d->in->resources_count) {
+        int32_t i = d->out.results_count++;
+        describe(d, &d->in->resources[i], &d->out.results[i]);
+        if (!request_has_room(rq, 1, 1)) {
+            image_unref(image);
+            return;
+        }
+        if (d->out.results_count < d->in->resources_count && request_turn_is_over(rq)) {
+            request_post(rq, describe_more);
+            return;
+        }
+    }
+    d->out.throttle_time_ms = rq->throttle_ms;
+    REQUEST_REPLY(rq, describe_configs_response, &d->out);
+    image_unref(image);
 }
 
 static void answer(struct request *rq, const struct server_config *config)
@@ -245,17 +263,12 @@ static void answer(struct request *rq, const struct server_config *config)
     struct kp_describe_configs_request *in = REQUEST_DECODE(rq, describe_configs_request);
     if (!in)
         return;
-    struct describing d = {.rq = rq, .in = in, .image = request_image(rq), .config = config};
-    struct kp_describe_configs_response out;
-    kp_describe_configs_response_init(&out);
-    out.throttle_time_ms = rq->throttle_ms;
-    out.results = arena_alloc(&rq->arena, ((size_t)in->resources_count + 1) * sizeof *out.results);
-    for (int32_t i = 0; i < in->resources_count; i++) {
-        describe(&d, &in->resources[i], &out.results[out.results_count++]);
-        if (is_too_large(rq, out.results_count))
-            return;
-    }
-    REQUEST_REPLY(rq, describe_configs_response, &out);
+    const struct image *image = request_image(rq);
+    struct describing *d = rq->state = arena_alloc(&rq->arena, sizeof *d);
+    *d = (struct describing){.rq = rq, .in = in, .image = image ? image_ref(image) : NULL, .config = config};
+    kp_describe_configs_response_init(&d->out);
+    d->out.results = arena_alloc(&rq->arena, ((size_t)in->resources_count + 1) * sizeof *d->out.results);
+    describe_more(rq);
 }
 
 static void handle_on_broker(struct request *rq)

@@ -24,12 +24,14 @@
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/request/quota_meter.h"
 
-#define REPLICA_STATE_FROM 15 // version with ReplicaState
-#define ANY_REPLICA_FROM 11   // version whose consumers may read from followers
-#define PASSES_MAX 3          // over its partitions before a fetch lets the loop serve others
-#define NAME_GROWTH_MAX 16    // a valid name has under 256 bytes, and a requested partition at least 16
+#define REPLICA_STATE_FROM 15       // version with ReplicaState
+#define ANY_REPLICA_FROM 11         // version whose consumers may read from followers
+#define PASSES_MAX 3                // over its partitions before a fetch lets the loop serve others
+#define EXACT_SLOTS_FROM 64         // more slots than this are allocated at once, not by growing
+#define PRESSED_BYTES_MAX (1 << 20) // of a consumer's response while memory is short
+#define NAME_GROWTH_MAX 16          // a valid name has under 256 bytes, and a requested partition at least 16
 #define SLOT_BYTES                                                                                           \
-    (3 * sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                       \
+    (sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                           \
      sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
 
 static void try_fetch(struct fetch_op *op, bool final);
@@ -249,6 +251,29 @@ static bool names_fit(const struct request *rq, const struct kp_fetch_request *i
     return bytes <= NAME_GROWTH_MAX * rq->frame.len;
 }
 
+// False: the request is gone.
+static bool reserve_slots(struct fetch_op *op)
+{
+    struct request *rq = op->rq;
+    const struct fetch_session *session = op->session;
+    size_t pending = 0;
+    LIST_FOR_EACH(it, &session->pending)
+    {
+        pending++;
+    }
+    // A session without a slot in the cache is charged to its request.
+    size_t uncharged = (size_t)(session->bytes - session->charged);
+    rq->arena.limit += uncharged;
+    if (!request_has_room(rq, 1, pending * SLOT_BYTES + uncharged)) {
+        return false;
+    }
+    if (pending > EXACT_SLOTS_FROM) {
+        op->slots = arena_alloc(&rq->arena, pending * sizeof *op->slots);
+        op->slots_cap = (int32_t)pending;
+    }
+    return true;
+}
+
 static void handle(struct request *rq)
 {
     struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
@@ -285,6 +310,9 @@ static void handle(struct request *rq)
     if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
         op->max_bytes = b->settings.fetch_max_bytes;
     }
+    if (op->replica < 0 && op->max_bytes > PRESSED_BYTES_MAX && rq->loop->memory.pressed) {
+        op->max_bytes = PRESSED_BYTES_MAX;
+    }
     op->metered = op->replica < 0 && !op->repair && quota_meter_limits_fetch(rq);
     if (op->metered) {
         op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
@@ -308,7 +336,7 @@ static void handle(struct request *rq)
         return;
     }
     struct fetch_session *session = op->session;
-    if (!request_has_room(rq, hmap_count(&session->by_key), SLOT_BYTES)) { // it grew fetch by fetch
+    if (!reserve_slots(op)) {
         fetch_session_close(b->sessions, session->id);
         fetch_session_end(b->sessions, session, now);
         return;

@@ -14,6 +14,7 @@
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define HINTS_FROM 16                   // version with leader hints
+#define UNKNOWN_PARTITIONS_MAX 1000     // that any session may remember
 #define PARTITION_BYTES 42              // what quotas count for the fields of a partition
 
 typedef struct kp_fetch_response_partition_data partition_answer;
@@ -152,6 +153,19 @@ static void charge_quota(struct fetch_op *op)
     op->withheld = !quota_meter_charge_fetch(op->rq, bytes);
 }
 
+// A consumer needs no right to name partitions that do not exist, so they do not earn it a session.
+static bool is_mostly_unknown(const struct fetch_op *op)
+{
+    if (op->replica >= 0 || op->slots_count <= UNKNOWN_PARTITIONS_MAX) {
+        return false;
+    }
+    size_t unknown = 0;
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        unknown += op->slots[i].item->partition == NULL;
+    }
+    return unknown > UNKNOWN_PARTITIONS_MAX && 2 * unknown > hmap_count(&op->session->by_key);
+}
+
 void fetch_reply(struct fetch_op *op)
 {
     struct request *rq = op->rq;
@@ -163,7 +177,8 @@ void fetch_reply(struct fetch_op *op)
     kp_fetch_response_init(&out);
     out.throttle_time_ms = rq->throttle_ms;
     out.session_id = op->session->id;
-    if (op->withheld && !op->incremental) { // clients do not start a session from an empty response
+    // Clients do not start a session from an empty response.
+    if ((op->withheld && !op->incremental) || is_mostly_unknown(op)) {
         fetch_session_close(op->broker->sessions, op->session->id);
         out.session_id = 0;
     }

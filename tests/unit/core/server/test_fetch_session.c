@@ -224,6 +224,82 @@ static void a_session_in_use_is_not_shared_and_survives_its_eviction(void **unus
     fetch_sessions_destroy(c);
 }
 
+// Room for one session of eight partitions.
+static struct fetch_sessions *small_cache(struct budget_share *share)
+{
+    struct fetch_sessions *c = fetch_sessions_create(10);
+    *share = (struct budget_share){.limit = INT32_MAX};
+    fetch_sessions_set_budget(c, share);
+    int32_t id = new_session(c, 8, 0);
+    share->limit = share->used;
+    fetch_session_close(c, id);
+    assert_int_equal(share->used, 0);
+    return c;
+}
+
+static void at_the_memory_limit_the_larger_session_gives_way(void **unused)
+{
+    (void)unused;
+    struct budget_share share;
+    struct fetch_sessions *c = small_cache(&share);
+    assert_int_not_equal(new_session(c, 8, 0), 0);
+    assert_int_equal(new_session(c, 8, 0), 0);
+    assert_int_not_equal(new_session(c, 3, 0), 0);
+    assert_int_equal(fetch_sessions_partitions(c), 3);
+    assert_int_equal(new_session(c, 6, 0), 0);
+    assert_int_equal(share.used, share.limit / 8 * 3);
+    fetch_sessions_destroy(c);
+}
+
+static void a_session_that_outgrows_the_budget_is_closed(void **unused)
+{
+    (void)unused;
+    struct budget_share share;
+    struct fetch_sessions *c = small_cache(&share);
+    assert_int_not_equal(new_session(c, 2, 0), 0);
+    struct asked a;
+    struct fetch_session *s;
+    bool incremental;
+    ask(&a, new_session(c, 2, 0), 1, 8);
+    assert_int_equal(begin(c, &a, 0, &s, &incremental), KE_FETCH_SESSION_ID_NOT_FOUND);
+    assert_int_equal(share.used, share.limit / 8 * 2);
+    fetch_sessions_destroy(c);
+}
+
+static void a_follower_gets_a_session_while_consumers_use_all_memory(void **unused)
+{
+    (void)unused;
+    struct budget_share share;
+    struct fetch_sessions *c = small_cache(&share);
+    struct asked a;
+    struct fetch_session *consumer;
+    struct fetch_session *follower;
+    bool incremental;
+    ask(&a, 0, FETCH_SESSION_FIRST_EPOCH, 8);
+    assert_int_equal(begin(c, &a, 0, &consumer, &incremental), KE_NONE);
+    ask(&a, 0, FETCH_SESSION_FIRST_EPOCH, 4);
+    assert_int_equal(fetch_session_begin(c, &a.in, VERSION, true, 0, 9, &follower, &incremental), KE_NONE);
+    assert_int_not_equal(follower->id, 0);
+    fetch_session_end(c, follower, 0);
+    fetch_session_end(c, consumer, 0);
+    assert_int_not_equal(new_session(c, 1, 0), 0);
+    assert_int_equal(fetch_sessions_partitions(c), 5);
+    fetch_sessions_destroy(c);
+}
+
+static void idle_sessions_are_dropped(void **unused)
+{
+    (void)unused;
+    struct budget_share share;
+    struct fetch_sessions *c = small_cache(&share);
+    new_session(c, 2, 0);
+    new_session(c, 3, SECOND_US);
+    fetch_sessions_drop_idle(c, FETCH_SESSION_IDLE_US);
+    assert_int_equal(fetch_sessions_partitions(c), 3);
+    assert_int_equal(share.used, share.limit / 8 * 3);
+    fetch_sessions_destroy(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +313,10 @@ int main(void)
         cmocka_unit_test(a_smaller_session_gives_way_to_a_larger_one),
         cmocka_unit_test(a_followers_session_takes_the_place_of_a_consumers),
         cmocka_unit_test(a_session_in_use_is_not_shared_and_survives_its_eviction),
+        cmocka_unit_test(at_the_memory_limit_the_larger_session_gives_way),
+        cmocka_unit_test(a_session_that_outgrows_the_budget_is_closed),
+        cmocka_unit_test(a_follower_gets_a_session_while_consumers_use_all_memory),
+        cmocka_unit_test(idle_sessions_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
