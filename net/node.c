@@ -115,7 +115,7 @@ void node_stop(struct node *n, const char *fmt, ...)
     else
         fprintf(stderr, "the process stops at once: %s\n", reason);
     fflush(stderr);
-    _exit(1);
+    quick_exit(1); // lets the program flush its log
 }
 
 // ---- making

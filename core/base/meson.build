@@ -9,6 +9,7 @@ base_lib = static_library('base', files(
     'err.c',
     'hash.c',
     'hmap.c',
+    'log_throttle.c',
     'loggers.c',
     'logline.c',
     'mem.c',

@@ -21,6 +21,7 @@ group_sources = files(
   'names.c',
   'offset_requests.c',
   'offsets.c',
+  'outside_commit.c',
   'partition_set.c',
   'pattern.c',
   'records.c',

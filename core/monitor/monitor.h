@@ -7,6 +7,7 @@
 #define KRAFT_MONITOR_MONITOR_H
 
 #include "core/base/http_call.h"
+#include "core/base/log_throttle.h"
 #include "core/base/loggers.h"
 #include "core/base/metrics.h"
 #include "core/config/server_config.h"
@@ -25,6 +26,7 @@ struct monitor_opts {
     struct node *node;
     const struct server_config *config;
     struct loggers *loggers;
+    const struct log_losses *log_losses;
     struct metrics *registry; // its counters and gauges are exported as kraft_NAME
     struct process_usage (*process_usage)(void);
     uint64_t (*thread_cpu_us)(void); // of the calling thread

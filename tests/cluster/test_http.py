@@ -2,7 +2,9 @@
 """The HTTP listener of one node: limits, access, probes, paging and settings."""
 import base64
 import contextlib
+import ctypes
 import os
+import pathlib
 import random
 import select
 import socket
@@ -76,6 +78,35 @@ def test_mutated_and_abandoned_requests_do_no_harm(node):
         with contextlib.suppress(ConnectionError), connect(node) as connection:
             connection.sendall(sent * 2)
     until('an answer', lambda: status(node.http_port, '/can-restart') == 200)
+
+
+@contextlib.contextmanager
+def frozen_thread(node, name):
+    seize, interrupt, detach, any_thread = 0x4206, 0x4207, 17, 0x40000000
+    thread, = [int(p.parent.name) for p in pathlib.Path(f'/proc/{node.process.pid}/task').glob('*/comm') if p.read_text().strip().endswith(name)]
+    ptrace = ctypes.CDLL(None).ptrace
+    if ptrace(seize, thread, None, None) != 0:
+        pytest.skip('ptrace is not allowed')
+    ptrace(interrupt, thread, None, None)
+    os.waitpid(thread, any_thread)
+    try:
+        yield
+    finally:
+        ptrace(detach, thread, None, None)
+
+
+def test_probes_do_not_wait_for_scrapes_and_scrapes_share_a_rendering(node):
+    until('probes', lambda: status(node.http_port, '/startupz') == status(node.http_port, '/readyz') == 200)
+    with contextlib.ExitStack() as stack:
+        scrapes = [stack.enter_context(connect(node)) for _ in range(60)]
+        with frozen_thread(node, 'monitor'):
+            for scrape in scrapes:
+                scrape.sendall(b'GET /metrics HTTP/1.0\r\n\r\n')
+            until('refusals beyond the limit', lambda: len(select.select(scrapes, [], [], 0)[0]) >= 12)
+            assert [status(node.http_port, path) for path in ('/livez', '/startupz', '/readyz', '/v1/ready')] == [200, 200, 200, 204]
+        responses = [stack.enter_context(scrape.makefile('rb')).read() for scrape in scrapes]
+    bodies = [response.partition(b'\r\n\r\n')[2] for response in responses if response[9:12] == b'200']
+    assert len(bodies) == 48 and len(set(bodies)) == 1
 
 
 def test_the_page_is_locked_down(node):

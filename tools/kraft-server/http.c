@@ -77,9 +77,9 @@ void http_warn_if_exposed(const struct server_config *config, struct log_sink *l
             "port=%u", c->port);
 }
 
-struct metrics *http_init(struct http *h)
+struct metrics *http_init(struct http *h, const struct log_losses *log_losses)
 {
-    *h = (struct http){0};
+    *h = (struct http){.log_losses = log_losses};
     metrics_init(&h->registry);
     return &h->registry;
 }
@@ -93,6 +93,7 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     struct monitor_opts opts = {.node = node,
                                 .config = config,
                                 .loggers = loggers,
+.log_losses = h->log_losses,
                                 .registry = &h->registry,
                                 .process_usage = process_usage,
                                 .thread_cpu_us = thread_cpu_us};

@@ -56,8 +56,12 @@ struct program {
     bool restart;                 // it asked to be started again
 };
 
+static struct program program; // one a process
+
 static int fail(int status, const struct errmsg *msg)
 {
+    if (program.log.sink.write)
+        log_lines_flush(&program.log);
     fprintf(stderr, "kraft-server: %s\n", msg->text);
     return status;
 }
@@ -178,7 +182,7 @@ static int create(struct program *p, struct errmsg *msg)
     server_size_budget(c, machine_bytes, &budget);
     struct net_options net = {
         .descriptors_kept = files + OTHER_FILES + http_files(&c->http),
-        .metrics = http_init(&p->http),
+        .metrics = http_init(&p->http, &p->log.losses),
         .log = &p->loggers.sink,
         .frame_memory_bytes = (uint64_t)budget.shares[BUDGET_FRAMES].limit,
         .user_timeout_ms = LINK_DEAD_MS,
@@ -262,9 +266,13 @@ static int run(struct program *p)
     return EXIT_OK;
 }
 
+static void flush_log(void)
+{
+    log_lines_flush(&program.log);
+}
+
 int main(int argc, char **argv)
 {
-    static struct program program; // one a process
     struct program *p = &program;
     struct errmsg msg = {.text = ""};
     // Few arenas: the threads share little, and idle memory is part of what we promise.
@@ -274,9 +282,11 @@ int main(int argc, char **argv)
         return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;
     int err = log_lines_open(&p->log, p->options.log_file, p->options.debug);
     if (err != 0) {
-        (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s", p->options.log_file, strerror(err));
+        (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s", p->options.log_file ? p->options.log_file : "the log", strerror(err));
         return fail(EXIT_USAGE, &msg);
     }
+    (void)atexit(flush_log);
+    (void)at_quick_exit(flush_log); // see node_stop
     loggers_init(&p->loggers, &p->log.sink);
     if (read_config(p, &msg) != 0)
         return fail(EXIT_USAGE, &msg);

@@ -41,6 +41,7 @@ struct request_conn {
     struct admission_ticket ticket;          // counts towards the connection limits
     struct request_watch *watches;           // told when the connection is gone
     struct client_software *software;        // where it is counted; may be NULL
+    uint64_t audited_group;                  // the era of its last audited offset reset
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
     struct conn_memory memory;               // its part of the budget
     uint32_t turn_frames;                    // requests since its responses were last sent
