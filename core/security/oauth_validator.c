@@ -38,9 +38,13 @@ static int add_key(const struct oauth_source *s, const json_t *key, struct strbu
 static int extract_keys(const struct oauth_source *s, struct slice document, time_ms wall,
                         struct strbuf *lines, int64_t *period_ms, struct errmsg *msg)
 {
-    json_t *set = json_loadb((const char *)document.data, document.len, 0, NULL);
+    json_error_t syntax;
+    json_t *set = json_loadb((const char *)document.data, document.len, 0, &syntax);
     const json_t *keys = json_object_get(set, "keys");
-    int err = json_is_array(keys) ? 0 : err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set");
+    if (!set)
+        return err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set: invalid JSON at line %d, column %d",
+                       syntax.line, syntax.column);
+    int err = json_is_array(keys) ? 0 : err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set: it has no \"keys\" array");
     for (size_t i = 0; err == 0 && i < json_array_size(keys); i++)
         err = add_key(s, json_array_get(keys, i), lines, msg);
     json_decref(set);

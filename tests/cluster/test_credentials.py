@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Certificates, JAAS files and password files in the forms that people make and save them in."""
+import json
 import subprocess
 import types
 
@@ -126,3 +127,15 @@ def test_jaas_files_and_password_files(cluster, tmp_path):
     assert 'zero byte' in set_password('wide', 'secret'.encode('utf-16-le')).stderr
     assert 'not UTF-8' in set_password('latin', 'sécret'.encode('latin-1')).stderr
     assert 'space' in set_password('spaced', b'secret \r\n').stderr
+
+
+def test_the_check_locates_a_mistake_in_a_key_set(cluster, tmp_path):
+    settings = {'sasl.enabled.mechanisms': 'OAUTHBEARER', 'sasl.oauthbearer.jwks.endpoint.url': (tmp_path / 'keys').as_uri(),
+                'sasl.oauthbearer.expected.issuer': 'a', 'sasl.oauthbearer.expected.audience': 'b'}
+    node, key = sasl.single(cluster, settings, (), SASL='SASL_PLAINTEXT'), json.dumps(sasl.Key(tmp_path, 'key').public)
+    for content, reason in (f'{{"keys": [\n{key},\n]}}', 'invalid JSON at line 3'), (key, 'no "keys" array'), ('{"keys": []}', 'no usable signing key'):
+        (tmp_path / 'keys').write_text(content)
+        assert reason in check_config(node)[1]
+    for encoding in ENCODINGS:
+        (tmp_path / 'keys').write_text(f'{{"keys": [{key}]}}', encoding=encoding)
+        assert 'warning' not in check_config(node)[1]
