@@ -53,8 +53,10 @@ static struct log_kind *kind_of(struct log_throttle *t, const struct log_line *l
             vacant = k;
     }
     vacant->hash = hash;
-    (void)snprintf(vacant->component, sizeof vacant->component, "%s", vacant == last ? "server" : line->component);
-    (void)snprintf(vacant->message, sizeof vacant->message, "%s", vacant == last ? "(various)" : line->message);
+    (void)snprintf(vacant->component, sizeof vacant->component, "%s",
+                   vacant == last ? "server" : line->component);
+    (void)snprintf(vacant->message, sizeof vacant->message, "%s",
+                   vacant == last ? "(various)" : line->message);
     return vacant;
 }
 

@@ -2,12 +2,15 @@
 // Copies groups into a DescribeBrokerStats response.
 #include "core/group/summary.h"
 
+#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
 
 #define NAME_BYTES_MAX 256 // ids can have 32 KiB, and a metric label is repeated for every partition
+
+#define KINDS_MAX 16 // pairs of a state and a protocol
 
 typedef struct kp_describe_broker_stats_response_group group_row;
 
@@ -40,13 +43,19 @@ static void list_members(struct roster *roster, struct group_summary *s, group_r
     }
 }
 
-// Lists all offsets of the group or none, so that sums over them are right.
-static void list_offsets(const struct group *g, struct group_summary *s, group_row *row)
+static int32_t count_offsets(const struct group *g)
 {
     int32_t count = 0;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));)
         count += ((const struct topic_offsets *)slot->value)->count;
+    return count;
+}
+
+// Lists all offsets of the group or none, so that sums over them are right.
+static void list_offsets(const struct group *g, struct group_summary *s, group_row *row)
+{
+    int32_t count = count_offsets(g);
     row->partial = count > s->offsets_left;
     if (row->partial) {
         s->out->offsets_left_out += count;
@@ -54,7 +63,7 @@ static void list_offsets(const struct group *g, struct group_summary *s, group_r
     }
     s->offsets_left -= count;
     row->offsets = ARENA_ARRAY(s->arena, row->offsets, count);
-    at = 0;
+    size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *t = slot->value;
         const struct image_topic *topic = image_topic_named(g->shard->image, t->name);
@@ -78,17 +87,43 @@ static void reserve(struct group_summary *s, size_t more)
     s->out->groups = rows;
 }
 
+static void leave_out(const struct group *g, struct group_summary *s, struct slice state,
+                      struct slice protocol)
+{
+    struct kp_describe_broker_stats_response *out = s->out;
+    if (out->groups_left_out_count == 0)
+        out->groups_left_out = ARENA_ARRAY(s->arena, out->groups_left_out, KINDS_MAX);
+    struct kp_describe_broker_stats_response_group_count *kind = out->groups_left_out;
+    const void *end = kind + out->groups_left_out_count;
+    while (kind != end && !(slice_equal(kind->state, state) && slice_equal(kind->protocol, protocol)))
+        kind++;
+    if (kind == end) {
+        MUST(out->groups_left_out_count < KINDS_MAX);
+        out->groups_left_out_count++;
+        *kind = (struct kp_describe_broker_stats_response_group_count){.state = state, .protocol = protocol};
+    }
+    kind->count++;
+    out->offsets_left_out += count_offsets(g);
+}
+
+// Groups with members have a limit of their own, so that abandoned ones cannot crowd them out.
 void group_summarize(struct shard *s, struct group_summary *summary)
 {
     const struct hmap *groups = &group_shard_of(s)->groups;
-    reserve(summary, hmap_count(groups));
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
         struct group *g = slot->value;
+        struct slice state = slice_str(group_state_name(g));
+        struct slice protocol = slice_str(g->consumer ? "consumer" : "classic");
+        int32_t *listed = &summary->groups_listed[!group_is_empty(g)];
+        if (*listed >= summary->groups_max) {
+            leave_out(g, summary, state, protocol);
+            continue;
+        }
+        ++*listed;
+        reserve(summary, 1);
         group_row *row = &summary->out->groups[summary->out->groups_count++];
-        *row = (group_row){.name = printable(summary->arena, g->id),
-                           .state = slice_str(group_state_name(g)),
-                           .protocol = slice_str(g->consumer ? "consumer" : "classic")};
+        *row = (group_row){.name = printable(summary->arena, g->id), .state = state, .protocol = protocol};
         if (g->consumer || g->classic)
             list_members(g->consumer ? &g->consumer->roster : &g->classic->roster, summary, row);
         list_offsets(g, summary, row);

@@ -6,11 +6,15 @@
 #include "core/protocol/gen/describe_broker_stats_response.h"
 #include "core/shard/shard.h"
 
+#define GROUP_SUMMARY_ROWS_MIN 20000 // groups that are listed however few offsets may be
+
 struct group_summary {
-    struct kp_describe_broker_stats_response *out; // groups and offsets_left_out are filled
+    struct kp_describe_broker_stats_response *out; // groups and what was left out are filled
     struct arena *arena;                           // holds them
     size_t capacity;                               // of out->groups
     int32_t offsets_left, members_left;            // how many more may be listed
+    int32_t groups_max;                            // with members, and as many without
+    int32_t groups_listed[2];                      // without members, and with
 };
 
 void group_summarize(struct shard *s, struct group_summary *summary); // changes nothing in the shard

@@ -64,6 +64,10 @@ static int64_t count_groups(const stats_response *own, const char *state_or_prot
     for (int32_t i = 0; i < own->groups_count; i++)
         count += text_equal_fold(own->groups[i].state, state_or_protocol) ||
                  text_equal_fold(own->groups[i].protocol, state_or_protocol);
+    for (int32_t i = 0; i < own->groups_left_out_count; i++)
+        if (text_equal_fold(own->groups_left_out[i].state, state_or_protocol) ||
+            text_equal_fold(own->groups_left_out[i].protocol, state_or_protocol))
+            count += own->groups_left_out[i].count;
     return count;
 }
 
@@ -76,7 +80,9 @@ void metrics_groups(struct exposition *e)
     const struct report *report = round_report(r, e->monitor->config->id);
     const stats_response *own = report ? &report->stats : &nothing;
     e->offsets_left_out = own->offsets_left_out;
-    exposition_single(e, MANAGER, own->groups_count, "Groups that this broker coordinates.");
+    e->groups_left_out = count_groups_left_out(own);
+    exposition_single(e, MANAGER, own->groups_count + e->groups_left_out,
+                      "Groups that this broker coordinates.");
     for (size_t i = 0; i < COUNT_OF(states); i++)
         exposition_single(e, arena_printf(&e->arena, MANAGER "%s", states[i]), count_groups(own, states[i]),
                           "Groups in this state.");

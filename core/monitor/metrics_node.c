@@ -37,7 +37,8 @@ static void write_process(struct exposition *e)
     exposition_family(e, "kraft_log_lines_total", "Lines for the node's log, including lost ones.");
     for (size_t i = 0; i < COUNT_OF(levels); i++)
         exposition_sample(e, LABEL(e, "level", levels[i]), m->opts.loggers->lines[i]);
-    exposition_family(e, "kraft_log_lines_lost_total", "Lines that were rate-limited, or that the log did not take.");
+    exposition_family(e, "kraft_log_lines_lost_total",
+                      "Lines that were rate-limited, or that the log did not take.");
     exposition_sample(e, LABEL(e, "reason", "suppressed"), m->opts.log_losses->suppressed);
     exposition_sample(e, LABEL(e, "reason", "dropped"), m->opts.log_losses->dropped);
     exposition_sample(e, LABEL(e, "reason", "dropped_audit"), m->opts.log_losses->dropped_audit);

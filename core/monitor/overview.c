@@ -34,12 +34,15 @@ static json_t *totals_of(const struct view *v)
         for (int32_t i = 0; r && i < r->stats.dirs_count; i++)
             size = add_known(size, r->stats.dirs[i].used_bytes);
     }
+    int64_t groups = v->round->groups_count;
+    for (int32_t i = 0; i < v->round->reports_count; i++)
+        groups += count_groups_left_out(&v->round->reports[i].stats);
     json_t *totals = json_object();
     set_number(totals, "brokers", image_broker_count(v->image));
     set_number(totals, "brokers_up", up);
     set_number(totals, "topics", image_topic_count(v->image));
     set_number(totals, "partitions", image_partition_count(v->image));
-    set_number(totals, "groups", v->round->groups_count);
+    set_number(totals, "groups", groups);
     set_number(totals, "size", size);
     return totals;
 }

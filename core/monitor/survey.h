@@ -33,6 +33,14 @@ static inline int64_t add_known(int64_t a, int64_t b)
     return a > INT64_MAX - b ? INT64_MAX : a + b;
 }
 
+static inline int64_t count_groups_left_out(const stats_response *stats)
+{
+    int64_t count = 0;
+    for (int32_t i = 0; i < stats->groups_left_out_count; i++)
+        count += stats->groups_left_out[i].count;
+    return count;
+}
+
 struct rates {
     int64_t bytes_in, bytes_out, records_in; // per second
 };

@@ -42,9 +42,13 @@ static int extract_keys(const struct oauth_source *s, struct slice document, tim
     json_t *set = json_loadb((const char *)document.data, document.len, 0, &syntax);
     const json_t *keys = json_object_get(set, "keys");
     if (!set)
-        return err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set: invalid JSON at line %d, column %d",
+        return err_set(msg, ERR_INVALID,
+                       "the document is not a JSON Web Key Set: invalid JSON at line %d, column %d",
                        syntax.line, syntax.column);
-    int err = json_is_array(keys) ? 0 : err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set: it has no \"keys\" array");
+    int err =
+        json_is_array(keys)
+            ? 0
+            : err_set(msg, ERR_INVALID, "the document is not a JSON Web Key Set: it has no \"keys\" array");
     for (size_t i = 0; err == 0 && i < json_array_size(keys); i++)
         err = add_key(s, json_array_get(keys, i), lines, msg);
     json_decref(set);

@@ -91,11 +91,11 @@ bool sasl_config_flag(const struct sasl_config *c, const char *key)
 
 int sasl_config_lacks(const struct sasl_config *c, const char *what, const char *options, struct errmsg *msg)
 {
-    return err_set(
-        msg, ERR_INVALID,
-        "%s needs %s: set %ssasl.jaas.config=%s required %s; or put that entry into the section %s of the JAAS file in kraft.sasl.jaas.file",
-        mechanisms[c->mechanism].name, what, c->prefix, mechanisms[c->mechanism].module, options,
-        c->listener ? "KafkaServer" : "KafkaClient");
+    return err_set(msg, ERR_INVALID,
+                   "%s needs %s: set %ssasl.jaas.config=%s required %s; or put that entry into the section "
+                   "%s of the JAAS file in kraft.sasl.jaas.file",
+                   mechanisms[c->mechanism].name, what, c->prefix, mechanisms[c->mechanism].module, options,
+                   c->listener ? "KafkaServer" : "KafkaClient");
 }
 
 static int refuse_plugins(const struct sasl_config *c, struct errmsg *msg)

@@ -10,6 +10,7 @@ import select
 import socket
 import subprocess
 
+import group_wire
 import kraft
 import monitoring
 import pytest
@@ -191,6 +192,20 @@ def test_settings_choose_the_series(cluster):
     assert metrics.values('kafka_log_log_size') == [0] * 3 and metrics.values('kafka_server_replicamanager_partitioncount') == [9]
     assert metrics.values('kraft_metrics_series_left_out') == [6, 3, 0] and 'kafka_consumergroup_lag' not in metrics.series
     assert metrics.values('kafka_server_brokertopicmetrics_messagesinpersec', topic='') == [3]
+
+
+@pytest.mark.slow
+def test_groups_beyond_the_limit_are_counted_but_get_no_series(cluster):
+    node = monitoring.single(cluster, {'offsets.topic.num.partitions': 1, 'kraft.metrics.group.offsets.max': 0})
+    kraft.admin(node.address, 'topics', 'create', '--topic', 't')
+    monitoring.commit([node], 'first', 't', 0)
+    with group_wire.Member(node.port, None) as client:
+        for client.group in map(str, range(20004)):
+            assert client.commit('t', 0) == wire.NONE
+    until('all groups', lambda: Metrics(node).values('kafka_coordinator_group_groupmetadatamanager_numgroupsempty') == [20005])
+    metrics = Metrics(node)
+    assert len(metrics.values('kafka_consumergroup_members')) == 20000 and metrics.values('kraft_metrics_series_left_out', kind='group') == [5]
+    assert get(node, '/api/v1/overview')['totals']['groups'] == 20005
 
 
 def test_probes_answer_during_recovery(cluster):

@@ -93,7 +93,7 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     struct monitor_opts opts = {.node = node,
                                 .config = config,
                                 .loggers = loggers,
-.log_losses = h->log_losses,
+                                .log_losses = h->log_losses,
                                 .registry = &h->registry,
                                 .process_usage = process_usage,
                                 .thread_cpu_us = thread_cpu_us};

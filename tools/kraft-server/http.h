@@ -16,7 +16,8 @@ struct http {
 
 unsigned http_files(const struct http_config *c); // descriptors that Kafka clients must leave for it
 void http_warn_if_exposed(const struct server_config *config, struct log_sink *log);
-struct metrics *http_init(struct http *h, const struct log_losses *log_losses); // before node_create; returns the registry
+struct metrics *http_init(struct http *h,
+                          const struct log_losses *log_losses); // before node_create; returns the registry
 // Before server_create, so that the probes answer during recovery.
 int http_start(struct http *h, struct node *node, const struct server_config *config, struct loggers *loggers,
                struct tls_provider *tls, struct errmsg *msg);

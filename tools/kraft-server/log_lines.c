@@ -2,8 +2,8 @@
 // Log lines: "2026-01-31T12:00:00.123Z INFO  component: message key=value", each in one write.
 //
 // A caller queues its line and waits briefly for the writer, so that a crash right afterwards loses nothing.
-// When the log is slow, callers stop waiting. When it is blocked, the queue fills and lines are dropped, audit
-// lines last. Once it moves again, a line says how many are missing.
+// When the log is slow, callers stop waiting. When it is blocked, the queue fills and lines are dropped,
+// audit lines last. Once it moves again, a line says how many are missing.
 #include "tools/kraft-server/log_lines.h"
 
 #include <errno.h>
@@ -16,13 +16,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LINE_BYTES 1536                 // time, level, component, message, fields, newline
-#define QUEUE_BYTES ((size_t)4 << 20)   // only the pages in use are resident
+#define LINE_BYTES 1536                  // time, level, component, message, fields, newline
+#define QUEUE_BYTES ((size_t)4 << 20)    // only the pages in use are resident
 #define ORDINARY_BYTES (QUEUE_BYTES / 4) // beyond this, only audit lines are queued
-#define RESIDENT_BYTES 16384            // of an empty queue
-#define WAIT_US 50000                   // for one line
-#define WAIT_SHARE 100                  // over time, callers wait for at most one part in so many
-#define REPORT_US 10000000              // between reports of losses
+#define RESIDENT_BYTES 16384             // of an empty queue
+#define WAIT_US 50000                    // for one line
+#define WAIT_SHARE 100                   // over time, callers wait for at most one part in so many
+#define REPORT_US 10000000               // between reports of losses
 #define FLUSH_US 1000000
 
 static mono_us now_us(void)

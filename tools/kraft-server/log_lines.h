@@ -13,19 +13,19 @@ struct log_lines {
     int fd;                   // where lines go; the same for the whole run
     struct log_losses losses; // since the start
 
-    pthread_mutex_t mutex;        // guards the rest; never held during a write
-    pthread_cond_t work, written; // wake the writer; wake those who wait for it
-    struct log_throttle throttle; // decides what is queued
-    char *queue;                  // a ring of lines
-    size_t head, used, touched;   // its oldest byte; its length; the end of the pages in use
-    uint64_t queued, done;        // lines that were ever put into it, and taken out
-    int64_t told, told_audit;     // dropped lines that have been reported
+    pthread_mutex_t mutex;          // guards the rest; never held during a write
+    pthread_cond_t work, written;   // wake the writer; wake those who wait for it
+    struct log_throttle throttle;   // decides what is queued
+    char *queue;                    // a ring of lines
+    size_t head, used, touched;     // its oldest byte; its length; the end of the pages in use
+    uint64_t queued, done;          // lines that were ever put into it, and taken out
+    int64_t told, told_audit;       // dropped lines that have been reported
     int64_t telling, telling_audit; // the same once line number `report_line` is written
-    uint64_t report_line;         // the latest report of them
-    mono_us report_due;           // 0 unless there are losses to report
-    mono_us wait_regained;        // when callers may spend their whole allowance on waiting again
-    bool stalled;                 // somebody gave up waiting, and the queue has not been empty since
-    bool reopen;                  // was requested
+    uint64_t report_line;           // the latest report of them
+    mono_us report_due;             // 0 unless there are losses to report
+    mono_us wait_regained;          // when callers may spend their whole allowance on waiting again
+    bool stalled;                   // somebody gave up waiting, and the queue has not been empty since
+    bool reopen;                    // was requested
 };
 
 int log_lines_open(struct log_lines *l, const char *path, bool debug); // 0 or an errno value

@@ -282,7 +282,8 @@ int main(int argc, char **argv)
         return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;
     int err = log_lines_open(&p->log, p->options.log_file, p->options.debug);
     if (err != 0) {
-        (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s", p->options.log_file ? p->options.log_file : "the log", strerror(err));
+        (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s",
+                      p->options.log_file ? p->options.log_file : "the log", strerror(err));
         return fail(EXIT_USAGE, &msg);
     }
     (void)atexit(flush_log);

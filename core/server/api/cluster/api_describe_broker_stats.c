@@ -163,6 +163,9 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
                              .groups = {.out = &c->out,
                                         .arena = &c->arena,
                                         .offsets_left = in->rows_limit,
+                                        .groups_max = in->rows_limit > GROUP_SUMMARY_ROWS_MIN
+                                                          ? in->rows_limit
+                                                          : GROUP_SUMMARY_ROWS_MIN,
                                         .members_left = in->details ? in->rows_limit : 0},
                              .shard = -1,
                              .visit.run = visit_cb,

@@ -55,14 +55,15 @@ static const struct offset_move *audit_topic(struct request *rq, const struct of
             strbuf_printf(&list, "%s%d:%lld>%lld", m > first ? "," : "", m->partition, (long long)m->from,
                           (long long)m->to);
     audit_change(rq->loop->log, rq->ctx, LOG_OFFSETS_RESET, "group=%s topic=%s partitions=%td%s offsets=%s%s",
-                 AUDIT_TEXT(in->group_id), AUDIT_TEXT(first->topic), m - first, stored ? "" : " outcome=unknown",
-                 strbuf_text(&list), m - first > AUDITED_OFFSETS_MAX ? ",..." : "");
+                 AUDIT_TEXT(in->group_id), AUDIT_TEXT(first->topic), m - first,
+                 stored ? "" : " outcome=unknown", strbuf_text(&list),
+                 m - first > AUDITED_OFFSETS_MAX ? ",..." : "");
     strbuf_fini(&list);
     return m;
 }
 
-// A consumer that assigns partitions itself commits like a tool that resets offsets. After the first commit of
-// a connection, only those that go back are logged, until the connection turns to another group or members
+// A consumer that assigns partitions itself commits like a tool that resets offsets. After the first commit
+// of a connection, only those that go back are logged, until the connection turns to another group or members
 // have used this one.
 static void reply_outside(struct request *rq, const struct coordinator_item *items)
 {
@@ -98,7 +99,8 @@ static void handle(struct request *rq)
     }
     bool outside = in->generation_id_or_member_epoch < 0;
     if (outside) {
-        rq->state = arena_dup(&rq->arena, &(struct outside_exchange){.exchange = *x}, sizeof(struct outside_exchange));
+        rq->state = arena_dup(&rq->arena, &(struct outside_exchange){.exchange = *x},
+                              sizeof(struct outside_exchange));
         (void)request_keep_context(rq); // for the audit line
     }
     group_api_submit(rq, outside ? &outside_op : &op, in->group_id, ACL_READ, KE_NONE);

@@ -43,7 +43,8 @@ static void suppressed_lines_are_reported_once(void **state)
 {
     struct log_kind kind;
     (void)flood((struct log_line){LOG_LEVEL_WARN, "request", "malformed", ""}, 0);
-    (void)log_throttle_allow(&throttle, &(struct log_line){LOG_LEVEL_INFO, "net", "later", ""}, 999 * SECOND_US);
+    (void)log_throttle_allow(&throttle, &(struct log_line){LOG_LEVEL_INFO, "net", "later", ""},
+                             999 * SECOND_US);
     assert_true(log_throttle_take_report(&throttle, &kind));
     assert_string_equal(kind.message, "malformed");
     assert_int_equal(kind.suppressed, FLOOD - 60);
@@ -54,9 +55,12 @@ static void only_offset_resets_are_limited_among_audit_lines(void **state)
 {
     assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", "ACL created", "by=User:a"}, 0), FLOOD);
     assert_int_equal(flood((struct log_line){LOG_LEVEL_DEBUG, "request", "handled", ""}, 0), FLOOD);
-    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:a n=1"}, 0), 5000);
-    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:a n=2"}, 0), 0);
-    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:b n=1"}, 0), 5000);
+    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:a n=1"}, 0),
+                     5000);
+    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:a n=2"}, 0),
+                     0);
+    assert_int_equal(flood((struct log_line){LOG_LEVEL_INFO, "audit", LOG_OFFSETS_RESET, "by=User:b n=1"}, 0),
+                     5000);
 }
 
 static void messages_that_vary_are_limited_too(void **state)

@@ -2,6 +2,8 @@
 // Committed offsets: who may commit, and when offsets and groups go away.
 #include "tests/unit/core/group/fixture.h"
 
+#include "core/group/summary.h"
+
 #define RETENTION_MS (7LL * 24 * 3600 * 1000)
 #define CHECK_MS 600000
 
@@ -179,11 +181,39 @@ static void a_transaction_cannot_commit_for_a_former_generation(void **state)
     assert_int_equal(committed(f, "t", 0), 1);
 }
 
+// The summary has been filled by other shards: it has room for a group with members only.
+static void a_full_summary_counts_groups_instead_of_listing_them(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {0};
+    struct client b = {0};
+    struct kp_describe_broker_stats_response out = {0};
+    struct group_summary summary = {.out = &out,
+                                    .arena = new_call(f, 0)->arena,
+                                    .offsets_left = 9,
+                                    .groups_max = 1,
+                                    .groups_listed = {1, 0}};
+    assert_int_equal(commit(f, NULL, "t", 0, 1), KE_NONE);
+    group_summarize(f->shard, &summary);
+    form_group(f, &a, &b);
+    for (int i = 0; i < 3; i++)
+        group_summarize(f->shard, &summary);
+    assert_int_equal(out.groups_count, 1);
+    assert_int_equal(out.groups[0].size, 2);
+    assert_int_equal(out.offsets_left_out, 3);
+    assert_int_equal(out.groups_left_out_count, 2);
+    assert_true(slice_equal_str(out.groups_left_out[0].state, "Empty"));
+    assert_int_equal(out.groups_left_out[0].count, 1);
+    assert_true(slice_equal_str(out.groups_left_out[1].state, "Stable"));
+    assert_int_equal(out.groups_left_out[1].count, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(only_current_members_commit_in_an_active_group),
         GROUP_TEST(refused_commits_create_nothing),
+        GROUP_TEST(a_full_summary_counts_groups_instead_of_listing_them),
         GROUP_TEST(offsets_without_members_expire_one_by_one),
         GROUP_TEST(retention_starts_when_a_classic_group_becomes_empty),
         GROUP_TEST(retention_starts_when_a_consumer_group_becomes_empty),
