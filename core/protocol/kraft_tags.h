@@ -23,6 +23,9 @@
 // Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
 // see core/replica/repair_rules.h.
 #define KP_TAG_REPAIR 10002
+// Fetch response to a follower, per partition with records: struct log_purge as int64 and uint32.
+#define KP_TAG_PURGED 10000
+#define KP_TAG_PURGED_BYTES 12
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

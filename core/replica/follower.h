@@ -30,6 +30,15 @@ struct follower_response {
     leader_epoch diverging_epoch; // -1 none
     log_offset diverging_end;     // where that epoch ends in the leader's log
     struct slice records;         // batches; the last one may be incomplete
+    log_offset purged_below;      // the leader's log may lack tombstones and markers below it; -1 not known
+    uint32_t purge_count;         // changes when the leader purges more
+};
+
+// The state of the leader's log from which all records of a follower's log were copied.
+struct follower_source {
+    bool known;           // the follower has copied from nothing else since its log was empty
+    leader_epoch epoch;   // of the leader
+    uint32_t purge_count; // that it reported
 };
 
 enum follower_step {
@@ -52,6 +61,7 @@ struct follower_action {
     log_offset log_start;      // the leader's
     log_offset offset;         // TRUNCATE: where `epoch` or the leader's log ends. Else: its log start
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
+    log_offset purged_below;   // as in the response that `records` come from
     const char *start_over; // RESTART: why a log that the leader's start has not passed is given up; or NULL
 };
 
@@ -66,6 +76,11 @@ static inline struct follower_action follower_start_over(log_offset leader_start
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
 struct follower_action follower_on_fetch(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why);
+// Call it with the result of follower_on_fetch. Turns `a` into starting over if the leader has purged a
+// tombstone or marker that the follower's records may need. `source` begins zeroed and is kept between
+// responses.
+void follower_check_purged(struct follower_source *source, const struct follower_position *at,
+                           const struct follower_response *r, struct follower_action *a);
 // The ListOffsets response to `asked`, which is one of the FOLLOWER_ASK steps.
 struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why);

@@ -148,6 +148,8 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
     l->compaction_canceled = true;
     l->generation++;
     l->names_changed++;
+    if (rc == 0) // segments that it still lists would count as lost
+        rc = plog__checksums_write(log, msg);
     if (rc) {
         plog_doomed_fini(out);
         return plog__failed(log, rc, msg, "retention failed");

@@ -102,6 +102,12 @@ static void read_settings(struct cleaner *c)
     image_unref(image);
 }
 
+// A replica outside the ISR may still need every tombstone and marker.
+static bool all_in_sync(const struct partition_state *s)
+{
+    return s->replicas_count > 0 && s->isr_count == s->replicas_count && s->leader >= 0;
+}
+
 static bool is_due_locked(struct partition *p, time_ms now, struct compaction_plan *plan)
 {
     return p->log != NULL && !p->deleted && p->move == NULL &&
@@ -122,6 +128,7 @@ static bool begin_pass(struct worker *w, struct node *node)
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (is_due_locked(p, node_wall(node), &plan)) {
+        plan.keep_expired = !all_in_sync(&p->state);
         w->pass = compaction_begin(&plan, &w->options);
         w->topic = mem_strdup(plog_topic(p->log));
     }

@@ -19,7 +19,7 @@
 #include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
-#include "storage/log/log.h"
+#include "storage/log/log_purge.h"
 
 struct replica_manager;
 
@@ -168,6 +168,8 @@ struct partition_read {
     log_offset diverging_end;     // end offset of that epoch
     struct plog_range range;      // bytes; release it. len 0: nothing
     struct chunk *memory;         // followers only: `range` lies in it instead of a file; release it
+    bool tells_purge;             // `purge` is set: a follower reads a compacted log
+    struct log_purge purge;       // at the moment of the read
     struct plog_aborted *aborted; // mem_alloc, NULL none
     unsigned aborted_count;       // number of them
 };

@@ -8,6 +8,7 @@
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
+#include "storage/log/log_purge.h"
 #include "storage/log/log_keep.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
@@ -78,6 +79,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
                   struct errmsg *why)
 {
     struct partition_state *s = &p->state;
+    plog_purge_inherit(p->log, a->purged_below, a->records);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));

@@ -193,6 +193,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
             read_bytes(p, args, now, out);
         }
     }
+    if (follower && out->range.len > 0) {
+        out->purge = plog_purge_state(p->log);
+        out->tells_purge = out->purge.below > 0 || p->rules->log->cleanup_compact;
+    }
     if (args->watch != NULL) {
         args->watch->wakes_on = args->wakes_on;
         list_add_tail(&p->watches, &args->watch->link);

@@ -39,6 +39,7 @@ struct followed {
     struct fetcher *fetcher;        // whose
     struct partition *partition;    // one reference; NULL when REMOVED
     struct follower_position at;    // what the next fetch says
+    struct follower_source source;  // where the log was copied from
     struct list_node link;          // in the fetcher's list for its state
     struct list_node change_link;   // in `changed`; the response in flight is then out of date for it
     struct node_timer timer;        // ends DELAYED

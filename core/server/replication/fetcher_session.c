@@ -161,9 +161,14 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
                                          .diverging_epoch = p->diverging_epoch.epoch,
                                          .diverging_end = p->diverging_epoch.end_offset,
                                          .records = p->records.bytes};
+    struct slice purge = kp_tag_get(&p->unknown_tags, KP_TAG_PURGED);
+    bool told = purge.len >= KP_TAG_PURGED_BYTES;
+    response.purged_below = told ? (log_offset)bytes_load_be64(purge.data) : -1;
+    response.purge_count = told ? bytes_load_be32(purge.data + 8) : 0;
     struct errmsg why;
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);
+    follower_check_purged(&e->source, &e->at, &response, &action);
     followed__act(e, &action, &why);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The answer to a fetch: which partitions to tell, their bytes as file ranges or copies, leader hints.
 #include "core/base/assert.h"
+#include "core/base/bytes.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/partition/broker.h"
@@ -15,6 +16,7 @@
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define HINTS_FROM 16                   // version with leader hints
 #define UNKNOWN_PARTITIONS_MAX 1000     // that any session may remember
+#define TAGS_FROM 12                    // version with tagged fields
 #define PARTITION_BYTES 42              // what quotas count for the fields of a partition
 
 typedef struct kp_fetch_response_partition_data partition_answer;
@@ -65,6 +67,14 @@ static void tell_source_state(struct request *rq, struct partition *p, partition
     kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
 }
 
+static void tell_purge(struct request *rq, struct log_purge purge, partition_answer *a)
+{
+    uint8_t value[KP_TAG_PURGED_BYTES];
+    bytes_store_be64(value, (uint64_t)purge.below);
+    bytes_store_be32(value + 8, purge.count);
+    kp_tag_add(&a->unknown_tags, KP_TAG_PURGED, slice_of(value, sizeof value), &rq->arena);
+}
+
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
 {
     struct request *rq = op->rq;
@@ -97,6 +107,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         traffic_add(s->item->partition,
                     op->replica >= 0 || op->repair ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
                     (int64_t)r->range.len);
+    }
+    if (r->tells_purge && rq->version >= TAGS_FROM) {
+        tell_purge(rq, r->purge, a);
     }
     if (rq->loop->stats != NULL) {
         request_stats_error(rq, a->error_code);

@@ -5,5 +5,7 @@ test('replica_repair_rules', executable('test_repair_rules', 'test_repair_rules.
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
 test('replica_follower', executable('test_follower_decisions', 'test_follower.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+test('replica_follower_purge', executable('test_follower_purge', 'test_follower_purge.c',
+    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
 test('replica_retention_clock', executable('test_retention_clock', 'test_retention_clock.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
