@@ -5,7 +5,7 @@
 
 #include "core/base/slice.h"
 
-// The value of the last option that sets `name`, without quotes around it. Null if there is none.
+// The value of the last option that sets `name`. Null if there is none.
 // `environment` ends with NULL, and may be NULL.
 struct slice java_option(char *const *environment, struct slice name);
 

@@ -55,26 +55,32 @@ void config_values_set(struct config_values *v, struct slice key, struct slice v
     e->line = line;
 }
 
-// The number of the first line with a PEM header; UINT32_MAX if there is none.
-static uint32_t first_pem_line(struct slice text)
+// Adds a character for each line of the text: 'P' if it continues a PEM block, up to the END line.
+static void mark_pem_lines(struct slice text, struct strbuf *marks)
 {
-    const uint8_t *header = text.len > 0 ? memmem(text.data, text.len, "-----BEGIN", 10) : NULL;
-    if (!header) {
-        return UINT32_MAX;
+    bool inside = false;
+    strbuf_add_char(marks, ' ');
+    for (size_t at = 0; at < text.len; at++) {
+        const uint8_t *here = text.data + at;
+        size_t left = text.len - at;
+        if (left >= 10 && memcmp(here, "-----BEGIN", 10) == 0) {
+            inside = true;
+        } else if (left >= 8 && memcmp(here, "-----END", 8) == 0) {
+            inside = false;
+        } else if (*here == '\n' || (*here == '\r' && (left == 1 || here[1] != '\n'))) {
+            strbuf_add_char(marks, inside ? 'P' : ' ');
+        }
     }
-    uint32_t line = 1;
-    for (const uint8_t *at = text.data; at < header; at++) {
-        line += *at == '\n' || (*at == '\r' && at[1] != '\n');
-    }
-    return line;
 }
 
-// PEM text that lacks backslashes turns into keys, which warnings and DescribeConfigs would show. Kafka's
-// few keys without a dot are short words in lower case.
-static bool is_pem_text(struct slice key)
+// PEM text that lacks backslashes turns into keys, which warnings and DescribeConfigs would show. A block may
+// lack its END line, so keys that look like Kafka's stay: they have a dot, or are a short word in lower case.
+static bool is_pem_text(const struct property *item, const struct strbuf *marks)
 {
-    const char *text = (const char *)key.data;
-    return !strchr(text, '.') && (key.len > 16 || text[strspn(text, "abcdefghijklmnopqrstuvwxyz")] != '\0');
+    const char *key = (const char *)item->key.data;
+    bool word = item->key.len <= 16 && key[strspn(key, "abcdefghijklmnopqrstuvwxyz")] == '\0';
+    bool inside = item->line <= marks->len && marks->data[item->line - 1] == 'P';
+    return strncmp(key, "-----", 5) == 0 || (inside && !word && !strchr(key, '.'));
 }
 
 int config_values_add_file(struct config_values *v, struct slice text, struct errmsg *msg)
@@ -85,9 +91,10 @@ int config_values_add_file(struct config_values *v, struct slice text, struct er
     struct properties p;
     properties_init(&p);
     int rc = properties_parse(&p, text, msg);
-    uint32_t pem_line = first_pem_line(text);
+    struct strbuf marks = {0};
+    mark_pem_lines(text, &marks);
     for (size_t i = 0; rc == 0 && i < p.count; i++) {
-        if (p.items[i].line >= pem_line && is_pem_text(p.items[i].key)) {
+        if (is_pem_text(&p.items[i], &marks)) {
             struct slice stand_in = SLICE_LIT("(PEM text whose lines do not end with a backslash)");
             if (!config_values_find(v, stand_in)) {
                 config_values_set(v, stand_in, SLICE_LIT(""), CONFIG_FROM_FILE, p.items[i].line);
@@ -98,6 +105,7 @@ int config_values_add_file(struct config_values *v, struct slice text, struct er
         struct config_entry *e = hmap_get(&v->by_key, p.items[i].key);
         e->replaced_line = p.items[i].replaced_line;
     }
+    strbuf_fini(&marks);
     properties_fini(&p);
     return rc;
 }

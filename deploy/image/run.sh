@@ -81,7 +81,7 @@ collect_secrets() {
         if [[ $name == *_FILENAME ]]; then
             put_variable "${key%_*}_LOCATION" "$file"
         elif [ -r "$file" ]; then
-            put_variable "${key%_*}_PASSWORD" "$(LC_ALL=C sed '1s/^\xef\xbb\xbf//; s/\r$//' "$file")"
+            put_variable "${key%_*}_PASSWORD" "$(tr -d '\r' <"$file" | sed "1s/^"$'\xef\xbb\xbf'"//")"
         else
             warn "ignoring $name: it must name a readable file in /etc/kafka/secrets"
         fi

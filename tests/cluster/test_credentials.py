@@ -100,20 +100,37 @@ def test_pem_text_that_is_not_one_value_is_not_printed(cluster, pki, start, line
     assert [line for line in lines[1:-1] if line[:12] in said] == []
 
 
+def test_keys_beside_whole_pem_text_are_kept(cluster, pki, tmp_path):
+    server = pki.ca.issue('server')
+    encrypted = openssl('pkcs8', '-topk8', '-in', server.key, '-passout', 'pass:secret').decode()
+    (tmp_path / 'secrets').write_text('privateKey=' + encrypted.strip().replace('\n', ' \\\n') + '\nKEY_PASSWORD=secret\n')
+    node = tls_node.prepare(cluster, {'ssl': {}}, {
+        'config.providers': 'file', 'ssl.keystore.key': f'${{file:{tmp_path}/secrets:privateKey}}',
+        'ssl.key.password': f'${{file:{tmp_path}/secrets:KEY_PASSWORD}}', 'ssl.keystore.certificate.chain': text(server.cert).replace('\n', ' ')})
+    assert check_config(node) == (0, f'{node.config}: the configuration is good\n')
+
+
+def test_a_secret_in_a_file_of_its_own_may_have_a_byte_order_mark(cluster, pki, tmp_path):
+    (tmp_path / 'password').write_text('secret\r\n', encoding='utf-8-sig')
+    node = tls_node.prepare(cluster, {'ssl': {}}, {'config.providers': 'dir', 'ssl.keystore.password': f'${{dir:{tmp_path}:password}}',
+                                                   'ssl.keystore.location': pki.ca.issue('server').pkcs12('secret')})
+    assert check_config(node)[0] == 0
+
+
 def test_jaas_files_and_password_files(cluster, tmp_path):
     first = sasl.jaas('PLAIN', user_alice='<${alice.password}${/}>', user_bob='${{kept}}${open')
-    second = sasl.jaas('PLAIN', user_bob='ignored', user_carol='pässword')
+    second = sasl.jaas('PLAIN', user_bob='ignored', user_carol='päss${end}')
     jaas = f'KafkaServer {{\n{first}\n{second}\n}};\nClient {{ Other required principal=* key="${{unused}}"; }};\n'
     options = f'-Dalice.password=old -Djava.security.auth.login.config==file:{tmp_path}/jaas'
     node = sasl.single(cluster, {'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512', 'connection.failed.authentication.delay.ms': 0}, SASL='SASL_PLAINTEXT')
     for encoding in ENCODINGS:
         (tmp_path / 'jaas').write_text(jaas, encoding=encoding, newline='\r\n')
-        node.env = {'KAFKA_OPTS': options.replace('alice', 'other')}
+        node.env = {'KAFKA_OPTS': options.replace('alice.password', 'end')}
         status, said = check_config(node)
         assert status == 2 and 'user_alice has the placeholder ${alice.password}' in said
-    node.env = {'KAFKA_OPTS': f'{options} -Dalice.password="new"'}
+    node.env = {'KAFKA_OPTS': f'{options} -Dalice.password="new"', 'JAVA_TOOL_OPTIONS': '-Dalice.password=older -Dend="a b"'}
     port = node.start().ports['SASL']
-    logins = [('alice', '<new/>'), ('bob', '${{kept}}${open'), ('carol', 'pässword'), ('alice', '<${alice.password}${/}>'), ('bob', 'ignored')]
+    logins = [('alice', '<"new"/>'), ('bob', '${{kept}}${open'), ('carol', 'pässa b'), ('alice', '<${alice.password}${/}>'), ('bob', 'ignored')]
     assert [sasl.accepts(port, 'PLAIN', *login) for login in logins] == [True, True, True, False, False]
 
     def set_password(user, content):
