@@ -168,10 +168,12 @@ static int cut_and_keep(struct partition *p, const struct follower_position *at,
     mutex_lock(&p->lock);
     if (err == 0 && check(p, at, why) != FOLLOW_READY)
         err = err_set(why, ERR_AGAIN, "the replica changed while its log was being set aside");
-    if (err == 0 && a->start_over != NULL)
-        partition_report_loss_locked(p, p->state.log_end);
-    if (err == 0)
+    if (err == 0) {
         err = plog_keep_cut(p->log, keep, why);
+        // After the cut, so that a report that is still unsent ends when the log has been copied.
+        if (err != ERR_AGAIN && a->start_over != NULL)
+            partition_report_loss_locked(p, p->state.log_end);
+    }
     report_kept(p, a, keep);
     plog_keep_fini(keep);
     return err;
