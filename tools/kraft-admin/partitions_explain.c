@@ -34,7 +34,7 @@ static struct finding diagnose_broker(struct arena *arena, const partition_info 
     if (b->info.stopping)
         return (struct finding){"broker_stopping", "the broker is shutting down", "start it again"};
     if (broker_list_has(BROKER_LIST(p, lost), id))
-        return (struct finding){"log_lost", "it returned without its log and must not lead", NULL};
+        return (struct finding){"log_lost", "it has lost records, and leads only if no replica has more", NULL};
     if (broker_list_has(BROKER_LIST(p, offline), id))
         return (struct finding){
             "log_dir_offline", "its log directory has failed",
@@ -114,6 +114,8 @@ static const char *offline_remedy(struct admin *a, const struct inventory_partit
                             ? "no replica is known to have every record"
                             : arena_printf(&a->arena, "it gets a leader when broker %s returns with its log",
                                            admin_numbers(a, heirs.ids, heirs.count));
+    if (p->waits_for.len > 0)
+        clean = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(p->waits_for));
     return arena_printf(
         &a->arena,
         "%s. To continue at the risk of losing records: kraft-admin topics elect --unclean --topic " SLICE_FMT

@@ -1,0 +1,401 @@
+// SPDX-License-Identifier: Apache-2.0
+// Elections that compare the replicas' logs, and reports of lost records.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+#include "core/base/bytes.h"
+#include "core/controller/controller_logs.h"
+#include "core/protocol/gen/elect_leaders_request.h"
+#include "core/protocol/gen/elect_leaders_response.h"
+#include "core/protocol/gen/report_logs_request.h"
+#include "core/protocol/gen/report_logs_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "tests/unit/core/controller/cluster.h"
+
+#define WAIT_MS 30000
+#define CRASHED (-1) // as the epoch in a clean mark
+
+static struct cluster cluster, *const k = &cluster;
+
+// A log as its replica describes it. It begins in epoch 0.
+struct log {
+    log_offset end, committed, former_end;
+    int64_t damaged;
+    leader_epoch epoch;     // a second one; 0 none
+    log_offset epoch_start; // of that
+    int16_t error;
+};
+
+static const struct image_partition *partition(void)
+{
+    return cluster_part(k, "t", 0);
+}
+
+static broker_id leader(void)
+{
+    return partition()->leader;
+}
+
+static struct uuid topic(void)
+{
+    return topic_id(image_topic_named(k->img, SLICE_LIT("t")));
+}
+
+static void pass_ms(uint32_t ms)
+{
+    k->c.now += (mono_us)ms * 1000;
+    controller_expire_sessions(cluster_op(k), &k->records);
+    cluster_commit(k);
+}
+
+static void set_up(int16_t elr)
+{
+    cluster_init(k);
+    k->opts.recovery_wait_ms = WAIT_MS;
+    k->opts.session_timeout_ms = 100 * WAIT_MS;
+    cluster_feature(k, FEATURE_ELR, elr);
+    cluster_brokers(k, 1, 3);
+    cluster_create_on(k, "t", (int32_t[]){1, 2, 3}, 3);
+}
+
+static int with_elr(void **state)
+{
+    set_up(1);
+    return 0;
+}
+
+static int without_elr(void **state)
+{
+    set_up(0);
+    return 0;
+}
+
+static int stop(void **state)
+{
+    cluster_fini(k);
+    return 0;
+}
+
+// Broker 3 leads last, in epoch 2.
+static void all_die(void)
+{
+    for (broker_id id = 1; id <= 3; id++)
+        cluster_gone(k, id);
+}
+
+static struct kp_broker_registration_request *new_process(broker_id id, broker_epoch mark_epoch)
+{
+    struct kp_broker_registration_request *in =
+        cluster_registration(k, id, 1000 + (uint64_t)image_offset(k->img), NULL);
+    uint8_t mark[KP_CLEAN_MARK_BYTES];
+    memcpy(mark, in->log_dirs, sizeof(struct uuid));
+    bytes_store_be64(mark + sizeof(struct uuid), (uint64_t)mark_epoch);
+    kp_tag_add(&in->unknown_tags, KP_TAG_CLEAN_MARKS, slice_of(mark, sizeof mark), &k->arena);
+    in->previous_broker_epoch = mark_epoch;
+    return in;
+}
+
+static void join(const struct kp_broker_registration_request *in)
+{
+    assert_int_equal(cluster_register(k, in), KE_NONE);
+    assert_false(cluster_beat(k, in->broker_id, false, false).is_fenced);
+}
+
+static void restart(broker_id first, broker_id last)
+{
+    for (broker_id id = first; id <= last; id++)
+        join(new_process(id, CRASHED));
+}
+
+static struct kp_report_logs_response report(broker_id id, struct kp_report_logs_request in)
+{
+    struct kp_report_logs_response out;
+    in.broker_id = id;
+    in.broker_epoch = image_broker(k->img, id)->epoch;
+    controller_report_logs(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    assert_int_equal(out.error_code, KE_NONE);
+    return out;
+}
+
+static int32_t wanted_from(broker_id id)
+{
+    return report(id, (struct kp_report_logs_request){0}).wanted_count;
+}
+
+static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
+{
+    struct kp_report_logs_request_epoch epochs[] = {{.epoch = log.epoch, .start_offset = log.epoch_start}, {0}};
+    struct kp_report_logs_request_log in = {.topic_id = topic(),
+                                            .leader_epoch = asked_epoch,
+                                            .error_code = log.error,
+                                            .end_offset = log.end,
+                                            .high_watermark = log.committed,
+                                            .former_end = log.former_end,
+                                            .damaged_offsets = log.damaged,
+                                            .epochs = epochs,
+                                            .epochs_count = log.epoch > 0 ? 2 : 1};
+    (void)report(id, (struct kp_report_logs_request){.logs = &in, .logs_count = 1});
+}
+
+static void answer(broker_id id, struct log log)
+{
+    assert_int_equal(wanted_from(id), 1);
+    answer_at(id, partition()->epoch, log);
+}
+
+static int report_loss_at(broker_id id, int32_t partition_epoch)
+{
+    struct kp_report_logs_request_loss loss = {.topic_id = topic(), .partition_epoch = partition_epoch};
+    int error = report(id, (struct kp_report_logs_request){.losses = &loss, .losses_count = 1}).loss_errors[0];
+    pass_ms(1);
+    return error;
+}
+
+static void report_loss(broker_id id)
+{
+    assert_int_equal(report_loss_at(id, partition()->partition_epoch), KE_NONE);
+}
+
+// ---- which log is best ----------------------------------------------------------------------------------
+static void the_best_log_leads_as_soon_as_all_have_answered(void **state)
+{
+    static const struct {
+        const char *what;
+        struct log logs[3];
+        broker_id best;
+    } rows[] = {
+        {"longest", {{.end = 90}, {.end = 100}, {.end = 10}}, 2},
+        {"last leader among equals", {{.end = 100}, {.end = 100}, {.end = 100}}, 3},
+        {"intact among equals", {{.end = 100, .damaged = 2}, {.end = 100}, {.end = 100, .damaged = 1}}, 2},
+        {"longer though damaged", {{.end = 100, .damaged = 50}, {.end = 99}, {.end = 99}}, 1},
+        {"later epoch", {{.end = 100}, {.end = 60, .epoch = 1, .epoch_start = 50}, {.end = 40}}, 2},
+        {"not a branch that the last leader never took",
+         {{.end = 120, .epoch = 1, .epoch_start = 50}, {.end = 90}, {.end = 100}},
+         3},
+        {"nor one beside committed records",
+         {{.end = 120, .epoch = 1, .epoch_start = 50}, {.end = 100, .committed = 100}, {.end = 40}},
+         2},
+        {"but a committed branch",
+         {{.end = 70, .committed = 70, .epoch = 1, .epoch_start = 50}, {.end = 50}, {.end = 100}},
+         1},
+        {"not an epoch from the future", {{.end = 90, .epoch = 4096, .epoch_start = 89}, {.end = 100}, {.end = 9}}, 2},
+    };
+    for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
+        set_up((int16_t)(i % 2));
+        all_die();
+        restart(1, 3);
+        for (broker_id id = 3; id >= 1; id--) {
+            assert_int_equal(leader(), LEADER_NONE);
+            answer(id, rows[i / 2].logs[id - 1]);
+        }
+        if (leader() != rows[i / 2].best)
+            fail_msg("%s, ELR level %zu: broker %d leads", rows[i / 2].what, i % 2, leader());
+        assert_int_equal(partition()->isr_count, 1);
+        cluster_fini(k);
+    }
+}
+
+static void a_replica_that_stopped_cleanly_leads_without_a_question(void **state)
+{
+    all_die();
+    restart(1, 2);
+    assert_int_equal(wanted_from(1), 0);
+    join(new_process(3, image_broker(k->img, 3)->epoch));
+    assert_int_equal(leader(), 3);
+}
+
+// ---- waiting --------------------------------------------------------------------------------------------
+static void the_wait_for_an_absent_replica_is_bounded(void **state)
+{
+    all_die();
+    restart(2, 3);
+    answer(2, (struct log){.end = 100});
+    answer(3, (struct log){.end = 90});
+    pass_ms(WAIT_MS - 1);
+    assert_int_equal(leader(), LEADER_NONE);
+    pass_ms(1);
+    assert_int_equal(leader(), 2);
+}
+
+static void a_replica_known_to_be_behind_does_not_lead(void **state)
+{
+    all_die();
+    restart(2, 3);
+    answer(2, (struct log){.end = 100});
+    answer(3, (struct log){.end = 90});
+    cluster_gone(k, 2);
+    pass_ms(2 * WAIT_MS);
+    restart(2, 2);
+    assert_int_equal(leader(), LEADER_NONE); // the new process has to answer for itself
+    answer(2, (struct log){.end = 80});
+    assert_int_equal(leader(), 3);
+}
+
+static void an_unreadable_log_counts_as_absent_and_is_asked_for_again(void **state)
+{
+    all_die();
+    restart(1, 3);
+    answer(1, (struct log){.end = 90});
+    answer(2, (struct log){.end = 90});
+    answer(3, (struct log){.error = KE_KAFKA_STORAGE_ERROR});
+    assert_int_equal(wanted_from(3), 0);
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), LEADER_NONE);
+    answer(3, (struct log){.end = 100});
+    assert_int_equal(leader(), 3);
+}
+
+static void a_new_controller_asks_again_and_ignores_other_epochs(void **state)
+{
+    all_die();
+    restart(1, 3);
+    answer(1, (struct log){.end = 100});
+    controller_sessions_reset(&k->sessions, k->c.now);
+    pass_ms(1);
+    answer_at(1, partition()->epoch - 1, (struct log){.end = 0});
+    answer(2, (struct log){.end = 90});
+    answer(3, (struct log){.end = 90});
+    answer(1, (struct log){.end = 100});
+    assert_int_equal(leader(), 1);
+}
+
+static void a_broker_that_cannot_answer_is_not_waited_for(void **state)
+{
+    all_die();
+    struct kp_broker_registration_request *old = cluster_registration(k, 1, 77, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_TRANSACTIONS;
+    join(old);
+    restart(2, 3);
+    answer(2, (struct log){.end = 100});
+    answer(3, (struct log){.end = 90});
+    assert_int_equal(leader(), 2);
+}
+
+static void many_partitions_are_asked_for_in_batches(void **state)
+{
+    assert_int_equal(cluster_create(k, "many", 2 * LOG_SURVEY_BATCH_MAX, 3), KE_NONE);
+    all_die();
+    restart(1, 3);
+    unsigned requests = 0;
+    for (broker_id id = 1; id <= 3; id++) {
+        struct kp_report_logs_request in = {.logs = arena_zalloc(&k->arena, LOG_SURVEY_BATCH_MAX * sizeof *in.logs)};
+        for (struct kp_report_logs_response out; (out = report(id, in)).wanted_count > 0; requests++) {
+            for (in.logs_count = 0; in.logs_count < out.wanted_count; in.logs_count++) {
+                in.logs[in.logs_count].topic_id = out.wanted[in.logs_count].topic_id;
+                in.logs[in.logs_count].partition_index = out.wanted[in.logs_count].partition_index;
+                in.logs[in.logs_count].leader_epoch = out.wanted[in.logs_count].leader_epoch;
+                in.logs[in.logs_count].end_offset = id == 1;
+            }
+            pass_ms(WAIT_MS / 10);
+        }
+    }
+    assert_int_equal(requests, 9);
+    assert_int_equal(image_set_count(k->img, IMAGE_SET_LEADER, 1), 2 * LOG_SURVEY_BATCH_MAX + 1);
+    pass_ms(LOG_SURVEY_SWEEP_MS);
+    assert_int_equal(hmap_count(&k->sessions.surveys.by_partition), 0);
+}
+
+// ---- unclean elections ----------------------------------------------------------------------------------
+static void an_automatic_unclean_election_compares_the_running_replicas(void **state)
+{
+    all_die();
+    restart(1, 2);
+    k->opts.unclean_election = true;
+    (void)controller_elect_unclean(cluster_op(k), &k->records);
+    cluster_commit(k);
+    answer(1, (struct log){.end = 10});
+    answer(2, (struct log){.end = 20});
+    assert_int_equal(leader(), 2);
+}
+
+static void so_does_a_requested_one(void **state)
+{
+    struct kp_elect_leaders_request in = {.election_type = 1, .topic_partitions_count = -1};
+    struct kp_elect_leaders_response out;
+    all_die();
+    restart(1, 2);
+    for (broker_id id = 1; id <= 2; id++) {
+        assert_true(controller_prepare_elections(cluster_op(k), &in));
+        answer(id, (struct log){.end = id});
+    }
+    assert_int_equal(leader(), LEADER_NONE);
+    assert_false(controller_prepare_elections(cluster_op(k), &in));
+    controller_elect_leaders(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    assert_int_equal(leader(), 2);
+}
+
+// ---- losses ---------------------------------------------------------------------------------------------
+static void an_old_copy_of_a_disk_leads_only_after_all_have_answered(void **state)
+{
+    all_die();
+    restart(2, 2);
+    join(new_process(3, image_broker(k->img, 3)->epoch - 1));
+    answer(2, (struct log){.end = 5});
+    answer(3, (struct log){.end = 10});
+    pass_ms(2 * WAIT_MS);
+    assert_int_equal(leader(), LEADER_NONE);
+    restart(1, 1);
+    answer(1, (struct log){.end = 100});
+    assert_int_equal(leader(), 1);
+}
+
+static void a_log_that_makes_up_for_a_loss_leads_after_the_wait(void **state)
+{
+    cluster_gone(k, 1);
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){2}, 1)).error_code, KE_NONE);
+    report_loss(2);
+    answer(2, (struct log){.end = 10, .former_end = 100});
+    answer(3, (struct log){.end = 99});
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), LEADER_NONE);
+    restart(3, 3);
+    answer(3, (struct log){.end = 100});
+    assert_int_equal(leader(), 3);
+}
+
+static void a_repeated_report_does_not_hit_a_replica_that_has_rejoined(void **state)
+{
+    int32_t epoch = partition()->partition_epoch;
+    report_loss(1);
+    assert_int_equal(leader(), 2);
+    assert_false(partition_in_isr(partition(), 1));
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){1, 2, 3}, 3)).error_code, KE_NONE);
+    assert_int_equal(report_loss_at(1, epoch), KE_INVALID_UPDATE_VERSION);
+    assert_true(partition_in_isr(partition(), 1));
+}
+
+static void a_report_voids_an_earlier_proposal_to_admit_the_replica(void **state)
+{
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){1, 2}, 2)).error_code, KE_NONE);
+    struct kp_alter_partition_request *admit = cluster_proposal(k, "t", (int32_t[]){1, 2, 3}, 3);
+    report_loss(3);
+    assert_int_equal(cluster_alter(k, admit).error_code, KE_INVALID_UPDATE_VERSION);
+}
+
+int main(void)
+{
+#define T(name) cmocka_unit_test_setup_teardown(name, with_elr, stop), {#name ", without ELR", name, without_elr, stop, NULL}
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
+        T(a_replica_that_stopped_cleanly_leads_without_a_question),
+        T(the_wait_for_an_absent_replica_is_bounded),
+        T(a_replica_known_to_be_behind_does_not_lead),
+        T(an_unreadable_log_counts_as_absent_and_is_asked_for_again),
+        T(a_new_controller_asks_again_and_ignores_other_epochs),
+        T(a_broker_that_cannot_answer_is_not_waited_for),
+        T(many_partitions_are_asked_for_in_batches),
+        T(an_automatic_unclean_election_compares_the_running_replicas),
+        T(so_does_a_requested_one),
+        T(an_old_copy_of_a_disk_leads_only_after_all_have_answered),
+        T(a_log_that_makes_up_for_a_loss_leads_after_the_wait),
+        T(a_repeated_report_does_not_hit_a_replica_that_has_rejoined),
+        T(a_report_voids_an_earlier_proposal_to_admit_the_replica),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
