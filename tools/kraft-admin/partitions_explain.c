@@ -34,7 +34,8 @@ static struct finding diagnose_broker(struct arena *arena, const partition_info 
     if (b->info.stopping)
         return (struct finding){"broker_stopping", "the broker is shutting down", "start it again"};
     if (broker_list_has(BROKER_LIST(p, lost), id))
-        return (struct finding){"log_lost", "it has lost records, and leads only if no replica has more", NULL};
+        return (struct finding){"log_lost", "it has lost records, and leads only if no replica has more",
+                                NULL};
     if (broker_list_has(BROKER_LIST(p, offline), id))
         return (struct finding){
             "log_dir_offline", "its log directory has failed",

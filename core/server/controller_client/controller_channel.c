@@ -184,6 +184,8 @@ static void send_request(struct controller_channel *ch, struct channel_request *
         request_fail(ch, r, ERR_UNSUPPORTED);
         return;
     }
+    if (!ch->sent.head)
+        peer_line_expect(&ch->line, ch->answer_timeout_ms);
     r->correlation = peer_line_send(&ch->line, r->api, version, &body);
     r->sent_version = version;
     r->where = IN_SENT;
@@ -192,8 +194,6 @@ static void send_request(struct controller_channel *ch, struct channel_request *
 
 static void send_all(struct controller_channel *ch)
 {
-    if (!ch->sent.head && ch->queue.head)
-        peer_line_expect(&ch->line, ch->answer_timeout_ms);
     // `answer` of one that cannot be sent may queue or cancel others, hence the look at the head each time.
     while (ch->state == CH_READY && ch->queue.head)
         send_request(ch, ch->queue.head);

@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/controller/log_survey.h"
 #include "core/metadata/image.h"
+#include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"
@@ -82,17 +83,29 @@ static struct partition *find_online(const struct log_reports *r, struct uuid to
     return NULL;
 }
 
+// 0 while the first image is being applied.
+static int published_version(struct broker *b)
+{
+    const struct image *image = broker_image(b);
+    int version = image ? image_metadata_version(image) : 0;
+    image_unref(image);
+    return version;
+}
+
 static enum loss_state advance_locked(const struct log_reports *r, struct loss *l, struct partition *p)
 {
     if (l->state == LOSS_TAKEN && l->count == p->loss.count)
         partition_loss_taken_locked(p, l->partition_epoch);
+    int version = l->state == LOSS_REFUSED ? published_version(r->broker) : 0;
+    if (version > 0 && version < METADATA_VERSION_DIRECTORIES)
+        partition_loss_abandon_locked(p);
     if (!partition_loss_is_due_locked(p)) {
         if (dir_assignments_reporting_loss(r->dirs))
             return LOSS_ASSIGNED;
         partition_loss_unstore_locked(p);
         return LOSS_ENDED;
     }
-    if (l->state == LOSS_REFUSED) {
+    if (version > 0) {
         partition_loss_assign_locked(p);
         return LOSS_ASSIGNED;
     }
@@ -210,7 +223,7 @@ static int encode(struct channel_request *request, int16_t version, struct rope 
     return kp_report_logs_request_encode(&r->out, out, version);
 }
 
-// `in` NULL: the controller does not serve the API. True: a loss has come closer to its end.
+// `in` NULL: the controller does not serve the API. True: it has taken a loss.
 static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_response *in)
 {
     bool progress = false;
@@ -224,7 +237,7 @@ static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_res
             l->state = LOSS_REFUSED;
         else if (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE)
             l->state = LOSS_TAKEN;
-        progress = progress || l->state != LOSS_DUE;
+        progress = progress || l->state == LOSS_TAKEN;
     }
     return progress;
 }

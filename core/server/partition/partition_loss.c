@@ -21,11 +21,13 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
     p->lost_end = end > p->lost_end ? end : p->lost_end;
     p->loss.former_end = p->lost_end;
     p->loss.was_short = plog_end_offset(p->log) < p->lost_end;
-    p->loss.pending = true;
     p->loss.count++;
     p->resigned = p->resigned || p->state.role == REPLICA_LEADER;
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
-    b->ops->report_loss(b, &p->topic_id, p->index);
+    if (!p->loss.pending) {
+        p->loss.pending = true;
+        b->ops->report_loss(b, &p->topic_id, p->index);
+    }
 }
 
 void partition_clear_loss_locked(struct partition *p)
@@ -74,6 +76,13 @@ void partition_loss_assign_locked(struct partition *p)
         p->lost_end =
             0; // no log end would ever clear it, and the broker is fenced until the controller knows
     }
+}
+
+void partition_loss_abandon_locked(struct partition *p)
+{
+    p->loss.pending = false;
+    p->lost_end = 0;
+    p->resigned = false;
 }
 
 void partition_loss_unstore_locked(struct partition *p)

@@ -26,6 +26,8 @@ bool partition_loss_is_due_locked(struct partition *p);
 void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch);
 // Reports the loss to a controller that does not serve ReportLogs, through a directory assignment.
 void partition_loss_assign_locked(struct partition *p);
+// The controller cannot be told in any way, so the replica goes on with what it has.
+void partition_loss_abandon_locked(struct partition *p);
 // Removes the stored loss from every log directory, unless another one is pending.
 void partition_loss_unstore_locked(struct partition *p);
 

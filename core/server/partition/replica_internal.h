@@ -75,21 +75,20 @@ struct stranded {
 };
 
 struct replica_manager {
-    struct broker *broker;              // whose
-    struct file_cache *files;           // descriptors of all logs
-    struct replica_dir *dirs;           // as in settings.log_dirs
-    unsigned dirs_count;                // number of them
-    struct mutex lock;                  // guards `topics` and `doomed`
-    struct hmap topics;                 // topic id -> topic_replicas
-    struct hmap stored;                 // name -> stored_log; used by the applying thread only
-    struct replica_observer *observers; // constant from the first image on
-    atomic_int tails;                   // partitions whose log_tail holds memory
-    atomic_uint removals;               // partitions that left `topics` so far
-    struct stranded *stranded;          // closed with the manager
-    bool seen_image;                    // the first image was applied
-    bool reported_loss;                 // the checkpoints may still describe a log that was reported as lost
-    struct doomed *doomed;              // to be removed later
-    bool stopping;                      // no more upkeep
+    struct broker *broker;                  // whose
+    struct file_cache *files;               // descriptors of all logs
+    struct replica_dir *dirs;               // as in settings.log_dirs
+    unsigned dirs_count;                    // number of them
+    struct mutex lock;                      // guards `topics` and `doomed`
+    struct hmap topics;                     // topic id -> topic_replicas
+    struct hmap stored;                     // name -> stored_log; used by the applying thread only
+    struct replica_observer *observers;     // constant from the first image on
+    atomic_int tails;                       // partitions whose log_tail holds memory
+    atomic_uint removals;                   // partitions that left `topics` so far
+    struct stranded *stranded;              // closed with the manager
+    bool seen_image;                        // the first image was applied
+    struct doomed *doomed;                  // to be removed later
+    bool stopping;                          // no more upkeep
     struct upkeep_job upkeep[UPKEEP_COUNT]; // timers
     struct cleaner *cleaner;                // compaction; NULL until upkeep starts
     atomic_bool timed_flush;                // some topic has flush.ms: look every second

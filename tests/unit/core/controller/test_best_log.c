@@ -9,6 +9,7 @@
 
 #include "core/base/bytes.h"
 #include "core/controller/controller_logs.h"
+#include "core/controller/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/gen/report_logs_request.h"
@@ -129,7 +130,8 @@ static int32_t wanted_from(broker_id id)
 
 static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
 {
-    struct kp_report_logs_request_epoch epochs[] = {{.epoch = log.epoch, .start_offset = log.epoch_start}, {0}};
+    struct kp_report_logs_request_epoch epochs[] = {{.epoch = log.epoch, .start_offset = log.epoch_start},
+                                                    {0}};
     struct kp_report_logs_request_log in = {.topic_id = topic(),
                                             .leader_epoch = asked_epoch,
                                             .error_code = log.error,
@@ -151,7 +153,8 @@ static void answer(broker_id id, struct log log)
 static int report_loss_at(broker_id id, int32_t partition_epoch)
 {
     struct kp_report_logs_request_loss loss = {.topic_id = topic(), .partition_epoch = partition_epoch};
-    int error = report(id, (struct kp_report_logs_request){.losses = &loss, .losses_count = 1}).loss_errors[0];
+    int error =
+        report(id, (struct kp_report_logs_request){.losses = &loss, .losses_count = 1}).loss_errors[0];
     pass_ms(1);
     return error;
 }
@@ -183,7 +186,9 @@ static void the_best_log_leads_as_soon_as_all_have_answered(void **state)
         {"but a committed branch",
          {{.end = 70, .committed = 70, .epoch = 1, .epoch_start = 50}, {.end = 50}, {.end = 100}},
          1},
-        {"not an epoch from the future", {{.end = 90, .epoch = 4096, .epoch_start = 89}, {.end = 100}, {.end = 9}}, 2},
+        {"not an epoch from the future",
+         {{.end = 90, .epoch = 4096, .epoch_start = 89}, {.end = 100}, {.end = 9}},
+         2},
     };
     for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
         set_up((int16_t)(i % 2));
@@ -283,7 +288,8 @@ static void many_partitions_are_asked_for_in_batches(void **state)
     restart(1, 3);
     unsigned requests = 0;
     for (broker_id id = 1; id <= 3; id++) {
-        struct kp_report_logs_request in = {.logs = arena_zalloc(&k->arena, LOG_SURVEY_BATCH_MAX * sizeof *in.logs)};
+        struct kp_report_logs_request in = {
+            .logs = arena_zalloc(&k->arena, LOG_SURVEY_BATCH_MAX * sizeof *in.logs)};
         for (struct kp_report_logs_response out; (out = report(id, in)).wanted_count > 0; requests++) {
             for (in.logs_count = 0; in.logs_count < out.wanted_count; in.logs_count++) {
                 in.logs[in.logs_count].topic_id = out.wanted[in.logs_count].topic_id;
@@ -345,6 +351,26 @@ static void an_old_copy_of_a_disk_leads_only_after_all_have_answered(void **stat
     assert_int_equal(leader(), 1);
 }
 
+static void an_old_copy_of_one_directory_concerns_only_its_own_logs(void **state)
+{
+    all_die();
+    for (size_t old = 2; old-- > 0;) { // the log is in the first directory
+        broker_epoch previous = image_broker(k->img, 3)->epoch;
+        struct kp_broker_registration_request *in = cluster_registration(k, 3, 2000 + old, NULL);
+        struct uuid dirs[] = {in->log_dirs[0], uuid_number(7000)};
+        uint8_t marks[2][KP_CLEAN_MARK_BYTES];
+        for (size_t i = 0; i < 2; i++) {
+            memcpy(marks[i], &dirs[i], sizeof dirs[i]);
+            bytes_store_be64(marks[i] + sizeof dirs[i], (uint64_t)(previous - (i == old)));
+        }
+        in->log_dirs = dirs;
+        in->log_dirs_count = 2;
+        kp_tag_add(&in->unknown_tags, KP_TAG_CLEAN_MARKS, slice_of(marks, sizeof marks), &k->arena);
+        join(in);
+        assert_int_equal(lost_log(k->img, image_topic(k->img, topic()), 0, 3), old == 0);
+    }
+}
+
 static void a_log_that_makes_up_for_a_loss_leads_after_the_wait(void **state)
 {
     cluster_gone(k, 1);
@@ -380,7 +406,11 @@ static void a_report_voids_an_earlier_proposal_to_admit_the_replica(void **state
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, with_elr, stop), {#name ", without ELR", name, without_elr, stop, NULL}
+#define T(name)                                                                                              \
+    cmocka_unit_test_setup_teardown(name, with_elr, stop),                                                   \
+    {                                                                                                        \
+#name ", without ELR", name, without_elr, stop, NULL                                                 \
+    }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
@@ -393,6 +423,7 @@ int main(void)
         T(an_automatic_unclean_election_compares_the_running_replicas),
         T(so_does_a_requested_one),
         T(an_old_copy_of_a_disk_leads_only_after_all_have_answered),
+        T(an_old_copy_of_one_directory_concerns_only_its_own_logs),
         T(a_log_that_makes_up_for_a_loss_leads_after_the_wait),
         T(a_repeated_report_does_not_hit_a_replica_that_has_rejoined),
         T(a_report_voids_an_earlier_proposal_to_admit_the_replica),
