@@ -17,8 +17,9 @@
 struct batch_hole {
     uint64_t pos, end;    // the bytes [pos, end)
     log_offset from, to;  // the offsets [from, to)
-    log_offset undecided; // transactions from this offset on may have ended in the hole; -1 if the producer
-                          // state includes the hole's batches
+    log_offset undecided; // transactions from this offset on may have ended in the hole, and no transaction
+                          // index says so; -1 if the indexes include the hole's batches
+    bool skipped;         // producer state or a snapshot was built without them
 };
 
 struct batch_scan {

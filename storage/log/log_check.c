@@ -67,7 +67,7 @@ static void choose_anchors(struct check *c, struct partition_log *log, unsigned 
 static int open_segment(struct partition_log *log, struct segment *s, bool direct, struct vfs_file **out,
                         struct errmsg *msg)
 {
-    if (!direct || s->pin || s == plog__active(log))
+    if (!direct || s->pin || s->synced < s->size) // a direct read would have to wait for the writeback
         return plog__open(log, s, out, msg);
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     struct vfs *fs = log_dir_fs(log->dir);
@@ -193,6 +193,7 @@ static bool record(struct check *c, struct partition_log *log)
         return changed;
     c->out->damaged = true;
     c->out->discovered = plog__hole_add(log, s, c->hole);
+    plog__holes_lost_markers(log, i);
     c->out->damage = plog__damage_of(s, plog__hole_from(s, c->hole.from));
     c->out->next = c->out->damage.to;
     return changed || c->out->discovered;
@@ -200,6 +201,7 @@ static bool record(struct check *c, struct partition_log *log)
 
 static int end(struct check *c, const struct plog_owner *owner, struct errmsg *msg)
 {
+    mutex_lock(owner->io_lock);
     mutex_lock(owner->lock);
     struct partition_log *log = *owner->log;
     int rc = 0;
@@ -209,11 +211,9 @@ static int end(struct check *c, const struct plog_owner *owner, struct errmsg *m
         rc = err_set(msg, ERR_AGAIN, "the log has changed");
     bool changed = rc == 0 && record(c, log);
     mutex_unlock(owner->lock);
-    if (changed) { // without the file, the damage is found again after a restart
-        mutex_lock(owner->io_lock);
+    if (changed) // without the file, the damage is found again after a restart
         (void)plog__holes_store_owned(owner, NULL);
-        mutex_unlock(owner->io_lock);
-    }
+    mutex_unlock(owner->io_lock);
     return rc;
 }
 
@@ -233,7 +233,7 @@ int plog_check(const struct plog_owner *owner, const struct plog_check_args *arg
         walk(&c);
         vfs_file_unref(c.walk.scan.file);
     } else {
-        c.hole = (struct batch_hole){0, c.walk.scan.end, c.walk.base, c.walk.end, -1};
+        c.hole = (struct batch_hole){0, c.walk.scan.end, c.walk.base, c.walk.end, -1, false};
         c.found = true;
     }
     batch_scan_fini(&c.walk.scan);

@@ -120,5 +120,11 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
         l->checksums.written = crc;
         l->checksums.names = l->names_changed;
     }
+    // An outdated list of segments would make the next load miss those that were removed on purpose.
+    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    if (rc && layout_join(path, dir, CHECKSUMS_NAME) &&
+        small_file_remove(log_dir_fs(log->dir), path, NULL) == 0)
+        l->checksums.written = CHECKSUM_UNKNOWN;
     return rc == ERR_NOSPACE ? 0 : rc;
 }

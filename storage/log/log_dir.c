@@ -437,6 +437,7 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
     if (atomic_load(&log->on_disk)) { // what the checkpoints have of one that failed must stay in them
         struct log_dir_saved *s = log_dir__obtain(&d->closed, name, strlen(log->topic), log->partition);
         s->manifest = good;
+        s->damaged = atomic_load(&log->damaged);
         s->changed |= log->changed;
         s->topic_id = log->topic_id;
         s->start = plog__load(&log->start);
@@ -489,8 +490,8 @@ static int sync_closed(struct log_dir *d, struct errmsg *msg)
     const struct hmap_slot *slot;
     while (rc == 0 && (slot = hmap_next(&d->closed, &at)) != NULL) {
         struct log_dir_saved *s = slot->value;
-        if (s->manifest)
-            s->recovery = s->end;
+        if (s->manifest) // a recovery point below the end makes plog_open load the log
+            s->recovery = s->end - s->damaged;
     }
     return rc;
 }

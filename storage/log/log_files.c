@@ -11,6 +11,7 @@
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
 #include "storage/log/segment.h"
+#include "storage/small_file.h"
 
 struct found {
     struct layout_name what; // parsed
@@ -19,7 +20,7 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
-    bool has_gap_limit, has_damage;
+    bool has_gap_limit, has_damage, unsettled;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
@@ -28,6 +29,7 @@ static int collect(void *data, const char *name, bool is_dir)
     struct layout_name what = layout_parse(name);
     l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
     l->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
+    l->unsettled |= strcmp(name, LOG_UNSETTLED_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
         return 0;
     if (l->count == l->cap) {
@@ -152,6 +154,26 @@ static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *ch
     return rc ? rc : finish_swaps(&at, l, changed, msg);
 }
 
+static int note_retired(struct vfs *fs, const char *dir, const struct listing *l, log_offset *retired,
+                        struct errmsg *msg)
+{
+    *retired = l->unsettled ? INT64_MAX : -1;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct layout_name *w = &l->list[i].what;
+        if (w->kind == LAYOUT_LOG && w->state == LAYOUT_DELETE && w->offset > *retired)
+            *retired = w->offset;
+        if (w->kind == LAYOUT_LOG && w->state == LAYOUT_SWAP)
+            *retired = INT64_MAX;
+    }
+    char path[LAYOUT_PATH_BYTES];
+    if (*retired < 0 || l->unsettled || !layout_join(path, dir, LOG_UNSETTLED_NAME))
+        return 0;
+    int rc = small_file_write(fs, path, SLICE_LIT(""), msg);
+    if (rc == ERR_NOSPACE && layout_join(path, dir, CHECKSUMS_NAME))
+        rc = small_file_remove(fs, path, msg);
+    return rc;
+}
+
 static int by_base(const void *a, const void *b)
 {
     const struct log_file_set *x = a, *y = b;
@@ -178,6 +200,8 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
     if (rc)
         rc = err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
     else
+        rc = note_retired(fs, dir, &l, &out->retired, msg);
+    if (rc == 0)
         rc = clear_up(fs, dir, &l, &out->changed, msg);
     out->has_gap_limit = l.has_gap_limit;
     out->has_damage = l.has_damage;

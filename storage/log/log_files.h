@@ -9,6 +9,9 @@
 
 #define LOG_GAP_LIMIT_NAME "gap-limit"   // see log_gaps.c
 #define LOG_DAMAGE_NAME "damaged-ranges" // see log_holes_file.c
+// Says that segments were being removed on purpose, from the moment a load clears their traces away until it
+// has rewritten the `checksums` file. Empty.
+#define LOG_UNSETTLED_NAME "checksums-outdated"
 
 struct log_file_set {
     log_offset base;        // of the segment
@@ -22,6 +25,8 @@ struct log_files {
     bool changed;       // something was removed or renamed: the directory is not synced
     bool has_gap_limit; // there is a LOG_GAP_LIMIT_NAME
     bool has_damage;    // there is a LOG_DAMAGE_NAME
+    log_offset retired; // highest segment that retention or compaction was just removing; -1 none.
+                        // If there is one, the caller removes LOG_UNSETTLED_NAME in the end
 };
 
 // Lists `dir`; removes .deleted, .cleaned and .tmp files, finishes a complete swap or drops an incomplete one

@@ -68,6 +68,7 @@ static void widen(struct batch_hole *hole, const struct batch_hole *other)
     hole->to = other->to > hole->to ? other->to : hole->to;
     if (other->undecided >= 0 && (hole->undecided < 0 || other->undecided < hole->undecided))
         hole->undecided = other->undecided;
+    hole->skipped = hole->skipped || other->skipped;
 }
 
 static void take_out(struct segment *s, unsigned k)
@@ -120,15 +121,27 @@ uint64_t plog__holes_cut(struct segment *s, uint64_t pos)
     return pos;
 }
 
-void plog__hole_skipped(struct partition_log *log, struct batch_hole *hole)
+bool plog__hole_passed(struct batch_hole *hole, struct producer_states *states, bool kept)
 {
-    struct producer_states *producers = log->loaded->producers;
-    hole->undecided = hole->undecided < 0 ? hole->from : hole->undecided;
-    for (unsigned i = 0; producers && i < producer_states_count(producers); i++) {
-        log_offset first = producer_states_at(producers, i)->txn_first_offset;
-        if (first >= 0 && first < hole->undecided)
-            hole->undecided = first;
-    }
+    log_offset open = states ? producer_states_first_open(states) : -1;
+    struct batch_hole was = *hole;
+    hole->undecided = open >= 0 && open < hole->from ? open : hole->from;
+    hole->skipped = kept;
+    widen(hole, &was);
+    return hole->undecided != was.undecided || hole->skipped != was.skipped;
+}
+
+void plog__holes_lost_markers(struct partition_log *log, unsigned i)
+{
+    const struct log_loaded *l = log->loaded;
+    const struct segment *s = l->segments[i];
+    const struct batch_hole *last = s->holes_count ? &s->holes[s->holes_count - 1] : NULL;
+    bool has_producers = l->producers && producer_states_count(l->producers) > 0;
+    for (unsigned k = 0; k < l->count; k++)
+        has_producers = has_producers || l->segments[k]->has_aborted;
+    if (has_producers && last && last->end == s->size && last->undecided < 0 && i + 1 < l->count &&
+        plog__rebuild_aborted(log, i, NULL) != 0)
+        s->holes[s->holes_count - 1].undecided = l->segments[0]->base;
 }
 
 int plog__check_decided(const struct partition_log *log, log_offset from, log_offset to, struct errmsg *msg)

@@ -18,9 +18,12 @@ void plog__hole_remove(struct partition_log *log, struct segment *s, const struc
 uint64_t plog__holes_cut(struct segment *s, uint64_t pos);
 // Call after segments or holes have left the log.
 void plog__holes_changed(struct partition_log *log);
-// Producer state is being built without the hole's batches, so the transactions that are open now may have
-// ended in it.
-void plog__hole_skipped(struct partition_log *log, struct batch_hole *hole);
+// A replay with these `states` has come to the hole, so the transactions that are open may have ended in it.
+// `kept`: the states outlive the replay. Returns whether the hole has changed.
+bool plog__hole_passed(struct batch_hole *hole, struct producer_states *states, bool kept);
+// A hole at the end of segment `i` may span segments whose transaction indexes are gone with them. Finds out
+// which transactions that leaves undecided. Slow.
+void plog__holes_lost_markers(struct partition_log *log, unsigned i);
 
 struct plog_damage plog__damage_of(const struct segment *s, const struct batch_hole *hole);
 // Describes the hole in `msg` and returns ERR_CORRUPT.

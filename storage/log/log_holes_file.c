@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds a log's holes again when it is loaded.
 //
-// LOG_DAMAGE_NAME has a line "FROM TO UNDECIDED" for each hole (struct batch_hole). It only says where to
-// look: the load reads each segment that it names and believes what it finds. The file may therefore be older
-// than a patch, a truncation or a copy that an operator has put back.
+// LOG_DAMAGE_NAME has a line "FROM TO UNDECIDED SKIPPED" for each hole (struct batch_hole). It only says
+// where to look: the load reads each segment that it names and believes what it finds. The file may therefore
+// be older than a patch, a truncation or a copy that an operator has put back.
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/text_scan.h"
@@ -27,8 +27,8 @@ static void format_holes(const struct partition_log *log, struct strbuf *text)
     for (unsigned i = 0; i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
         for (unsigned k = 0; k < s->holes_count; k++)
-            strbuf_printf(text, "%lld %lld %lld\n", (long long)s->holes[k].from, (long long)s->holes[k].to,
-                          (long long)s->holes[k].undecided);
+            strbuf_printf(text, "%lld %lld %lld %d\n", (long long)s->holes[k].from, (long long)s->holes[k].to,
+                          (long long)s->holes[k].undecided, s->holes[k].skipped);
     }
 }
 
@@ -118,10 +118,15 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
 static bool read_line(struct slice *text, struct batch_hole *hole)
 {
     struct slice line;
-    while (text_line(text, &line))
+    int64_t skipped;
+    while (text_line(text, &line)) {
         if (text_word_number(&line, &hole->from) && text_word_number(&line, &hole->to) &&
-            text_word_number(&line, &hole->undecided) && hole->from >= 0 && hole->from < hole->to)
+            text_word_number(&line, &hole->undecided) && text_word_number(&line, &skipped) &&
+            hole->from >= 0 && hole->from < hole->to) {
+            hole->skipped = skipped != 0;
             return true;
+        }
+    }
     return false;
 }
 
@@ -148,9 +153,12 @@ static log_offset restore_undecided(struct slice text, struct partition_log *log
         struct batch_hole *found = plog__hole_from(s, h.from);
         if (h.undecided < 0 || h.to <= s->base)
             continue;
-        if (found && found->from < h.to)
+        bool remains = found && found->from < h.to;
+        if (remains) {
             found->undecided = h.undecided < found->from ? h.undecided : found->from;
-        else if (outdated < 0)
+            found->skipped = h.skipped;
+        }
+        if (outdated < 0 && (!remains || found->from > h.from))
             outdated = h.from;
     }
     return outdated;
@@ -199,12 +207,39 @@ static int restore_front(struct partition_log *log, log_offset from, struct errm
     int rc = plog__new_segment(log, from, l->segments[0]->created, &s, msg);
     if (rc)
         return rc;
-    l->segments = mem_realloc(l->segments, (l->count + 1) * sizeof(struct segment *));
-    memmove(l->segments + 1, l->segments, l->count * sizeof(struct segment *));
-    l->segments[0] = s;
-    l->cap = ++l->count;
+    plog__segment_insert(log, 0, s);
     plog__note_first(log);
     return find_holes(log, 0, true, msg);
+}
+
+// Where the log began before its first segments were lost. The manifest has the exact log start. After a
+// crash the checkpoint may be older than a retention step, but the `checksums` file is not.
+static log_offset former_start(const struct partition_log *log, const struct log_files *files)
+{
+    const struct checksums *recorded = &log->loaded->checksums.recorded;
+    log_offset start = plog_start_offset(log), first = log->loaded->segments[0]->base;
+    if (plog_end_offset(log) > 0)
+        return start;
+    if (!checksums_find(recorded, first) || files->retired >= recorded->segments[0].base)
+        return first;
+    return start > recorded->segments[0].base ? start : recorded->segments[0].base;
+}
+
+// Whether the `checksums` file shows that a flushed segment was cut short, or that those behind it are gone.
+static bool lost_its_end(const struct partition_log *log, const struct log_files *files, unsigned i)
+{
+    const struct log_loaded *l = log->loaded;
+    const struct checksums *recorded = &l->checksums.recorded;
+    const struct segment *s = l->segments[i];
+    const struct checksums_segment *line = checksums_find(recorded, s->base);
+    log_offset end = l->segments[i + 1]->base;
+    if (!line || end > plog_recovery_point(log) || files->retired >= s->base)
+        return false;
+    log_offset known_to = recorded->segments[recorded->count - 1].end;
+    if (l->gap_limit > known_to || plog__load(&log->clean_offset) > known_to)
+        return false; // other software has compacted the log since
+    bool was_closed = line != &recorded->segments[recorded->count - 1];
+    return s->size < line->size || (s->size == line->size && line->end < end && was_closed);
 }
 
 int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
@@ -215,8 +250,10 @@ int plog__holes_load(struct partition_log *log, const struct log_files *files, l
     if (log->no_producers || l->count == 0)
         return 0;
     int rc = 0;
-    bool from_manifest = plog_end_offset(log) > 0; // only then is the log start exact
-    if (from_manifest && plog_start_offset(log) < l->segments[0]->base)
-        rc = restore_front(log, plog_start_offset(log), msg);
+    for (unsigned i = 0; i + 1 < l->count && rc == 0; i++)
+        if (lost_its_end(log, files, i))
+            rc = find_holes(log, i, true, msg);
+    if (rc == 0 && former_start(log, files) < l->segments[0]->base)
+        rc = restore_front(log, former_start(log, files), msg);
     return rc == 0 && files->has_damage ? find_stored(log, outdated, msg) : rc;
 }

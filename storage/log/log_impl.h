@@ -133,6 +133,7 @@ static inline struct segment *plog__active(const struct partition_log *log)
 unsigned plog__segment_index(const struct partition_log *log,
                              log_offset offset); // of the last one with base <= offset; 0 if none
 void plog__segment_add(struct partition_log *log, struct segment *s); // at the end
+void plog__segment_insert(struct partition_log *log, unsigned i, struct segment *s);
 void plog__note_first(
     struct partition_log *log); // the first segment is another one, and will be after a crash
 log_offset plog__segment_end(const struct partition_log *log,

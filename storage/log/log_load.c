@@ -4,6 +4,7 @@
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
+#include "storage/small_file.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
@@ -118,7 +119,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (rc == 0 && files.has_gap_limit)
         rc = plog__gap_limit_load(log, msg);
     struct log_loaded *l = log->loaded;
-    bool had_damage = files.has_damage;
+    bool had_damage = files.has_damage, unsettled = files.retired >= 0;
     log_offset outdated = -1;
     if (rc == 0)
         rc = plog__holes_load(log, &files, &outdated, msg);
@@ -179,11 +180,17 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         return rc;
     drop_stray_snapshots(log);
     plog__holes_changed(log);
+    for (unsigned i = 0; plog_is_damaged(log) && i < l->count; i++)
+        plog__holes_lost_markers(log, i);
     if (had_damage || plog_is_damaged(log)) // without the file, the damage is found again later
         (void)plog__holes_store(log, NULL);
     if (!clean)
         log->changed = true;
     if (plog__load(&log->recovery) < end)
         l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
-    return plog__checksums_settle(log, msg);
+    rc = plog__checksums_settle(log, msg);
+    char path[LAYOUT_PATH_BYTES];
+    if (rc == 0 && unsettled && layout_join(path, dir, LOG_UNSETTLED_NAME))
+        (void)small_file_remove(log_dir_fs(log->dir), path, NULL);
+    return rc;
 }

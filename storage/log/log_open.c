@@ -176,6 +176,8 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             log->size = saved.size;
             log->last_epoch = saved.last_epoch;
             log->metadata_written = true;
+            if (saved.recovery < saved.end) // it is damaged; an error comes again with its first use
+                (void)plog_load(log, NULL);
         } else {
             rc = check_metadata(log, args->clean, report, msg);
             if (rc == 0)

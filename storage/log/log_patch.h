@@ -32,8 +32,8 @@ log_offset plog_patch_next(const struct plog_patch *patch);
 //   other          the patch cannot be written, for example ERR_NOSPACE; abort it
 int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);
 // Swaps in what was added, even if that is only the first part of the range, and frees the patch.
-// ERR_CANCELED: the log was truncated, trimmed or removed meanwhile and nothing has changed. A patch can
-// change the producer state and so the last stable offset.
+// ERR_CANCELED: the log was truncated, trimmed or removed meanwhile, or has more damage; nothing was patched.
+// A patch can change the producer state and so the last stable offset.
 int plog_patch_commit(struct plog_patch *patch, struct errmsg *msg);
 void plog_patch_abort(struct plog_patch *patch); // frees it and removes its files
 

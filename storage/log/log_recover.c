@@ -112,7 +112,7 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
             w.next = hole.to = hole.to < 0 ? end : hole.to;
             if (!is_damage(r, s, &w, &hole))
                 break;
-            plog__hole_skipped(r->log, &hole);
+            (void)plog__hole_passed(&hole, r->log->loaded->producers, true);
             (void)plog__hole_add(r->log, &found, hole);
             rc = 0;
         }

@@ -123,12 +123,11 @@ static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_
 {
     for (; *next < s->holes_count && s->holes[*next].from < below; ++*next) {
         struct batch_hole *hole = &s->holes[*next];
-        log_offset open = producer_states_first_open(r->states);
-        log_offset undecided = open >= 0 && open < hole->from ? open : hole->from;
-        if (hole->to > r->from && (hole->undecided < 0 || undecided < hole->undecided)) {
-            hole->undecided = undecided;
+        bool kept =
+            r->states == r->log->loaded->producers || r->renew_snapshots ||
+            !plog__has_snapshot(r->log, plog__segment_end(r->log, plog__segment_index(r->log, s->base)));
+        if (hole->to > r->from && plog__hole_passed(hole, r->states, kept))
             r->holes_changed = true;
-        }
     }
 }
 

@@ -125,6 +125,15 @@ void plog__segment_add(struct partition_log *log, struct segment *s)
     l->segments[l->count++] = s;
 }
 
+void plog__segment_insert(struct partition_log *log, unsigned i, struct segment *s)
+{
+    struct log_loaded *l = log->loaded;
+    l->cap = ++l->count;
+    l->segments = mem_realloc(l->segments, l->cap * sizeof(struct segment *));
+    memmove(l->segments + i + 1, l->segments + i, (l->count - 1 - i) * sizeof(struct segment *));
+    l->segments[i] = s;
+}
+
 void plog__note_first(struct partition_log *log)
 {
     const struct log_loaded *l = log->loaded;

@@ -22,6 +22,7 @@ storage_sources += files(
   'log_keep.c',
   'log_load.c',
   'log_open.c',
+  'log_patch.c',
   'log_producers.c',
   'log_purge.c',
   'log_read.c',

@@ -692,6 +692,26 @@ int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uin
     return 0;
 }
 
+void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes)
+{
+    struct fdisk_node *parent;
+    const char *name;
+    struct fdisk_node *n = fdisk_find(&v->disk, path, &parent, &name);
+    if (slice_is_null(bytes)) {
+        fdisk_unlink(&v->disk, parent, name);
+    } else {
+        if (bytes.len > 0 && bytes.data != n->now.data)
+            fdisk_write(&v->disk, n, bytes.data, bytes.len, 0);
+        fdisk_truncate(&v->disk, n, bytes.len);
+    }
+    vfs_faulty_write_back(v);
+}
+
+void vfs_faulty_write_back(struct vfs_faulty *v)
+{
+    fdisk_sync_everything(&v->disk);
+}
+
 bool vfs_faulty_exists(const struct vfs_faulty *v, const char *path)
 {
     return fdisk_find((struct fdisk *)(uintptr_t)&v->disk, path, NULL, NULL) != NULL;

@@ -105,6 +105,10 @@ void vfs_faulty_restore(struct vfs_faulty *v, const struct vfs_image *image);
 // Flips bits of one byte,
 // durably. ERR_NOTFOUND, ERR_RANGE.
 int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uint8_t xor_mask);
+// Gives an existing file other contents, which may be a part of its own, or removes it (SLICE_NULL). Writes
+// everything back.
+void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes);
+void vfs_faulty_write_back(struct vfs_faulty *v); // as the kernel does by itself; no call is counted
 bool vfs_faulty_exists(const struct vfs_faulty *v, const char *path);
 // Whether bytes of this file have changed on the disk that nobody wrote.
 bool vfs_faulty_is_rotten(const struct vfs_faulty *v, const char *path);

@@ -5,6 +5,7 @@ foreach t : [
     'aside',
     'compaction',
     'compaction_pairs',
+    'damage',
     'epoch_cache',
     'formats',
     'kafka_dirs',

@@ -1,0 +1,484 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fills a hole by writing its segment anew, or by adding a segment where one is missing.
+//
+//   1. write the fetched batches into BASE.log.tmp, at the position of the hole
+//   2. copy the rest of the old segment around them, index the result and sync it
+//   3. store the log's holes: a load reads the segments that they name, so it needs none of their indexes
+//   4. rename the file over the old one, and exchange the segment in memory
+//   5. sync the indexes and the directory, and store the holes again
+//
+// A failure before step 4 leaves the log as it was; a later one takes the directory offline.
+#include "storage/log/log_patch.h"
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/log/log_check.h"
+#include "storage/log/log_holes.h"
+
+#define COPY_BYTES (1U << 20)
+#define UNSYNCED_BYTES_MAX (64U << 20) // bounds the writeback that other syncs wait behind
+
+struct plog_patch {
+    struct plog_owner owner;
+    struct log_dir *log_dir;
+    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES]; // of the partition; of the new file
+    log_offset segment;                                   // base offset of the one with the hole
+    uint64_t size;                                        // its bytes
+    struct batch_hole *holes;                             // a copy of its holes
+    unsigned holes_count, hole;                           // of them; index of the one to fill
+    struct vfs_file *old;                                 // its file; NULL if no byte of it is kept
+    bool separate;                                        // the batches become a segment behind it
+    bool sparse;                                          // the log is compacted, so offsets may be missing
+    int64_t segment_bytes, index_interval;                // of the log's configuration
+
+    struct vfs_file *file;        // the new one
+    log_offset base;              // of the new segment
+    uint64_t start, written;      // position of the fetched batches in it; their bytes
+    uint64_t unsynced;            // bytes
+    log_offset next;              // behind the last fetched batch
+    leader_epoch epoch, epoch_to; // of that batch; of the first one behind the hole
+    struct epoch_cache epochs;    // of the fetched batches
+    bool has_producers, has_markers;
+};
+
+// The segment, or NULL if the patch is outdated. Under `lock`.
+static struct segment *find_segment(const struct plog_patch *p)
+{
+    const struct partition_log *log = *p->owner.log;
+    if (!log || !log->loaded || log->loaded->count == 0 || log_dir_is_offline(log->dir))
+        return NULL;
+    struct segment *s = log->loaded->segments[plog__segment_index(log, p->segment)];
+    return s->patch == p ? s : NULL;
+}
+
+static void release(struct plog_patch *p)
+{
+    if (p->file)
+        vfs_file_unref(p->file);
+    if (p->old)
+        vfs_file_unref(p->old);
+    epoch_cache_fini(&p->epochs);
+    mem_free(p->holes);
+    mem_free(p);
+}
+
+void plog_patch_abort(struct plog_patch *p)
+{
+    mutex_lock(p->owner.io_lock);
+    mutex_lock(p->owner.lock);
+    struct segment *s = find_segment(p);
+    if (s)
+        s->patch = NULL;
+    mutex_unlock(p->owner.lock);
+    if (p->file) // if it stays, the next load removes it
+        (void)p->file->fs->ops->unlink(p->file->fs, p->path);
+    mutex_unlock(p->owner.io_lock);
+    release(p);
+}
+
+// ---- begin ------------------------------------------------------------------------------------------------
+static void describe(struct plog_patch *p, struct partition_log *log, const struct segment *s,
+                     const struct batch_hole *hole)
+{
+    const struct epoch_cache *epochs = &log->loaded->epochs;
+    p->log_dir = log->dir;
+    plog__dir(log, p->dir);
+    p->segment = s->base;
+    p->size = s->size;
+    p->holes = mem_calloc(s->holes_count, sizeof *p->holes);
+    memcpy(p->holes, s->holes, s->holes_count * sizeof *p->holes);
+    p->holes_count = s->holes_count;
+    p->hole = (unsigned)(hole - s->holes);
+    p->separate = hole->pos == s->size && s->size > 0;
+    p->sparse = plog__may_be_compacted(log);
+    p->segment_bytes = log->config->segment_bytes;
+    p->index_interval = log->config->index_interval_bytes;
+    p->base = p->separate ? hole->from : s->base;
+    p->start = p->separate ? 0 : hole->pos;
+    p->next = hole->from > plog_start_offset(log) ? hole->from : plog_start_offset(log);
+    p->epoch = epoch_cache_at(epochs, hole->from - 1);
+    p->epoch_to = hole->to < plog_end_offset(log) ? epoch_cache_at(epochs, hole->to) : -1;
+    if (p->epoch_to < 0)
+        p->epoch_to = INT32_MAX;
+}
+
+static int begin(struct plog_patch *p, log_offset offset, time_ms now, struct errmsg *msg)
+{
+    struct partition_log *log = *p->owner.log;
+    if (!log)
+        return err_set(msg, ERR_CANCELED, "the log is gone");
+    int rc = plog__need(log, msg);
+    if (rc)
+        return rc;
+    struct log_loaded *l = log->loaded;
+    struct segment *s = l->count ? l->segments[plog__segment_index(log, offset)] : NULL;
+    const struct batch_hole *hole = s ? plog__hole_from(s, offset) : NULL;
+    if (!hole || hole->from > offset || hole->to <= plog_start_offset(log))
+        return err_set(msg, ERR_NOTFOUND, "offset %lld is not damaged", (long long)offset);
+    if (l->compaction)
+        return err_set(msg, ERR_BUSY, "the log is being compacted");
+    rc = s == plog__active(log) ? plog_roll(log, now, msg) : 0;
+    if (rc)
+        return rc;
+    describe(p, log, s, hole);
+    if (!p->separate && (hole->pos > 0 || hole->end < s->size))
+        rc = plog__open(log, s, &p->old, msg);
+    if (rc == 0 && !layout_path(p->path, p->dir, p->base, LAYOUT_LOG, LAYOUT_TMP))
+        rc = err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", p->dir);
+    s->patch = p;
+    return rc;
+}
+
+int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms now, struct plog_patch **out,
+                     struct errmsg *msg)
+{
+    struct plog_patch *p = mem_zalloc(sizeof *p);
+    p->owner = *owner;
+    epoch_cache_init(&p->epochs);
+    mutex_lock(owner->io_lock);
+    mutex_lock(owner->lock);
+    int rc = begin(p, offset, now, msg);
+    mutex_unlock(owner->lock);
+    struct vfs *fs = rc ? NULL : log_dir_fs(p->log_dir);
+    struct vfs_file *file = NULL;
+    if (rc == 0)
+        rc = fs->ops->open(fs, p->path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
+    mutex_unlock(owner->io_lock);
+    if (rc)
+        plog_patch_abort(p);
+    else
+        p->file = file;
+    *out = rc ? NULL : p;
+    return rc;
+}
+
+// ---- the fetched batches ----------------------------------------------------------------------------------
+static int write_at(struct plog_patch *p, const uint8_t *bytes, size_t len, uint64_t pos, struct errmsg *msg)
+{
+    struct iovec iov = {(void *)(uintptr_t)bytes, len};
+    int rc =
+        log_dir__has_room(p->log_dir, len) ? p->file->fs->ops->pwritev(p->file, &iov, 1, pos) : ERR_NOSPACE;
+    p->unsynced += len;
+    if (rc == 0 && p->unsynced >= UNSYNCED_BYTES_MAX) {
+        rc = p->file->fs->ops->sync(p->file);
+        p->unsynced = 0;
+    }
+    return rc ? err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc)) : 0;
+}
+
+static bool is_complete(const struct plog_patch *p)
+{
+    return p->next >= p->holes[p->hole].to;
+}
+
+log_offset plog_patch_next(const struct plog_patch *p)
+{
+    // Missing segments come back one at a time, each of the usual size.
+    bool full = p->holes[p->hole].end == p->size && p->written >= (uint64_t)p->segment_bytes;
+    return is_complete(p) || full ? -1 : p->next;
+}
+
+static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errmsg *msg)
+{
+    const struct batch_hole *hole = &p->holes[p->hole];
+    log_offset base = batch_base_offset(b);
+    if (batch_check_crc(b, NULL) != 0)
+        return err_set(msg, ERR_MALFORMED, "the batch at offset %lld fails its checksum", (long long)p->next);
+    bool overlaps = base < (p->written ? p->next : hole->from);
+    if (overlaps || (base > p->next && !p->sparse) ||
+        (base < hole->to && (batch_next_offset(b) > hole->to || batch_next_offset(b) <= p->next)))
+        return err_set(msg, ERR_MALFORMED, "a batch at offset %lld does not fit at offset %lld",
+                       (long long)base, (long long)p->next);
+    if (base < hole->to && (batch_leader_epoch(b) < p->epoch || batch_leader_epoch(b) > p->epoch_to))
+        return err_set(msg, ERR_MALFORMED, "the batch at offset %lld has leader epoch %d, which does not fit",
+                       (long long)base, batch_leader_epoch(b));
+    uint64_t kept = p->separate ? 0 : p->size - (hole->end - hole->pos);
+    if (base < hole->to &&
+        (kept + p->written + batch_size(b) > INT32_MAX || batch_last_offset(b) - p->base > INT32_MAX))
+        return err_set(msg, ERR_TOO_LARGE, "%s would exceed 2 GiB or 2^31 offsets", p->path);
+    return 0;
+}
+
+static void accept_batch(struct plog_patch *p, const uint8_t *b)
+{
+    p->next = batch_next_offset(b);
+    p->epoch = batch_leader_epoch(b);
+    p->written += batch_size(b);
+    p->has_producers = p->has_producers || batch_has_producer(b);
+    p->has_markers = p->has_markers || batch_is_control(b);
+    if (p->epoch >= 0)
+        (void)epoch_cache_observe(&p->epochs, p->epoch, batch_base_offset(b));
+}
+
+int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *msg)
+{
+    uint64_t before = p->written;
+    log_offset asked = p->next;
+    struct batch_iter it = batch_iter_of(batches);
+    int rc = 0;
+    while (rc == 0 && plog_patch_next(p) >= 0 && batch_iter_next(&it)) {
+        rc = check_batch(p, it.batch, msg);
+        if (rc == 0 && batch_base_offset(it.batch) >= p->holes[p->hole].to)
+            p->next = p->holes[p->hole].to; // the source has compacted the rest away
+        else if (rc == 0)
+            accept_batch(p, it.batch);
+    }
+    if (rc == 0 && it.err != 0 && it.err != ERR_AGAIN)
+        rc =
+            err_set(msg, ERR_MALFORMED, "the batch at offset %lld has an invalid header", (long long)p->next);
+    int write_rc =
+        p->written > before ? write_at(p, batches.data, p->written - before, p->start + before, msg) : 0;
+    if (write_rc || rc)
+        return write_rc ? write_rc : rc;
+    return p->next > asked ? 0 : err_set(msg, ERR_AGAIN, "the response has no whole batch");
+}
+
+// ---- the rest of the segment ------------------------------------------------------------------------------
+// Copies the old bytes [from, to) to `pos`. Those of a hole need not be readable.
+static int copy_range(struct plog_patch *p, uint64_t from, uint64_t to, uint64_t pos, bool damaged,
+                      struct errmsg *msg)
+{
+    uint8_t *buf = from < to && p->old ? mem_alloc(COPY_BYTES) : NULL;
+    int rc = 0;
+    for (uint64_t at = from; buf && at < to && rc == 0; at += COPY_BYTES) {
+        size_t got = 0, len = to - at < COPY_BYTES ? (size_t)(to - at) : COPY_BYTES;
+        if (p->old->fs->ops->pread(p->old, buf, len, at, &got) == 0 && got == len)
+            rc = write_at(p, buf, len, pos + (at - from), msg);
+        else if (!damaged)
+            rc = err_set(msg, ERR_CORRUPT, "cannot read %s/%020lld.log at byte %llu", p->dir,
+                         (long long)p->segment, (unsigned long long)at);
+    }
+    mem_free(buf);
+    return rc;
+}
+
+// Completes the file, and gives `fresh` its size and holes. What is left of a hole in the middle keeps its
+// bad bytes, so that a load finds it.
+static int copy_around(struct plog_patch *p, struct segment *fresh, struct errmsg *msg)
+{
+    fresh->holes = mem_calloc(p->holes_count, sizeof *fresh->holes);
+    uint64_t from = p->separate ? p->size : 0;
+    int rc = 0;
+    for (unsigned k = p->separate ? p->hole : 0; k < p->holes_count && rc == 0; k++) {
+        struct batch_hole h = p->holes[k];
+        rc = copy_range(p, from, h.pos, fresh->size, false, msg);
+        fresh->size += h.pos - from + (k == p->hole ? p->written : 0);
+        from = h.end;
+        if (k == p->hole && is_complete(p))
+            continue;
+        if (k == p->hole && h.end == p->size)
+            h.end = h.pos;
+        if (rc == 0)
+            rc = copy_range(p, h.pos, h.end, fresh->size, true, msg);
+        h.end = fresh->size + (h.end - h.pos);
+        h.pos = fresh->size;
+        h.from = k == p->hole ? p->next : h.from;
+        fresh->size = h.end;
+        fresh->holes[fresh->holes_count++] = h;
+    }
+    if (rc == 0)
+        rc = copy_range(p, from, p->size, fresh->size, false, msg);
+    fresh->size += p->size - from;
+    return rc;
+}
+
+static int finish_file(struct plog_patch *p, struct segment *fresh, struct errmsg *msg)
+{
+    struct vfs *fs = p->file->fs;
+    int rc = copy_around(p, fresh, msg);
+    if (rc)
+        return rc;
+    rc = fs->ops->truncate(p->file, fresh->size);
+    if (rc == 0)
+        rc = fs->ops->sync(p->file);
+    if (rc)
+        return err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc));
+    fresh->synced = fresh->size;
+    struct segment_pin pin = {.file = p->file};
+    fresh->pin = &pin;
+    rc = segment_rebuild_index(fresh, &(struct segment_place){.dir = p->dir}, p->index_interval, msg);
+    fresh->pin = NULL;
+    return rc;
+}
+
+// The old segment has more damage than was known. Records it, so that the next patch can copy around it.
+static int check_segment(const struct plog_patch *p, struct errmsg *msg)
+{
+    struct plog_check_args args = {.from = p->segment, .bound = INT64_MAX, .max_bytes = p->size};
+    struct plog_check_result result = {.damaged = true};
+    while (result.damaged && plog_check(&p->owner, &args, &result, NULL) == 0 &&
+           result.damage.segment == p->segment)
+        args.from = result.next;
+    return err_set(msg, ERR_CANCELED, "%s/%020lld.log has more damage", p->dir, (long long)p->segment);
+}
+
+// ---- the exchange, under `io_lock` ------------------------------------------------------------------------
+// The source may be compacted less far than this log, or further. So the next pass must look at the patch,
+// and recovery must accept its gaps.
+static int prepare_compacted(struct plog_patch *p, struct partition_log *log, struct errmsg *msg)
+{
+    const struct batch_hole *hole = &p->holes[p->hole];
+    mutex_lock(p->owner.lock);
+    log_offset clean = plog__load(&log->clean_offset), limit = log->loaded->gap_limit;
+    limit = limit > hole->to ? limit : hole->to;
+    limit = limit > clean ? limit : clean;
+    mutex_unlock(p->owner.lock);
+    int rc = plog__gap_limit_write(log, limit, true, msg);
+    if (rc)
+        return rc;
+    mutex_lock(p->owner.lock);
+    log->loaded->gap_limit = limit;
+    plog__store(&log->clean_offset, clean < hole->from ? clean : hole->from);
+    mutex_unlock(p->owner.lock);
+    log_dir__touch(log->dir, false);
+    return log_dir_checkpoint_now(log->dir, msg);
+}
+
+// An epoch file that was rebuilt while the hole existed lacks the epochs that begin in it.
+static void correct_epochs(const struct plog_patch *p, struct epoch_cache *c)
+{
+    bool agree = true;
+    for (unsigned k = 0; k < p->epochs.count; k++)
+        agree = agree && epoch_cache_at(c, p->epochs.list[k].start) == p->epochs.list[k].epoch;
+    if (agree)
+        return;
+    struct epoch_cache merged;
+    epoch_cache_init(&merged);
+    unsigned k = 0;
+    for (; k < c->count && c->list[k].start < p->epochs.list[0].start; k++)
+        (void)epoch_cache_observe(&merged, c->list[k].epoch, c->list[k].start);
+    for (unsigned n = 0; n < p->epochs.count; n++)
+        (void)epoch_cache_observe(&merged, p->epochs.list[n].epoch, p->epochs.list[n].start);
+    for (; k < c->count; k++)
+        if (c->list[k].epoch > epoch_cache_last(&merged))
+            (void)epoch_cache_observe(&merged, c->list[k].epoch,
+                                      c->list[k].start > p->next ? c->list[k].start : p->next);
+    epoch_cache_fini(c);
+    *c = merged;
+    c->dirty = true;
+}
+
+// Returns the index of `fresh`. Under `lock`.
+static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct segment *fresh)
+{
+    struct log_loaded *l = log->loaded;
+    unsigned i = plog__segment_index(log, p->segment);
+    struct segment *old = l->segments[i];
+    fresh->created = old->created;
+    fresh->max_timestamp = fresh->index->max_timestamp;
+    log->size += fresh->size;
+    if (p->separate) {
+        plog__hole_remove(log, old, &old->holes[p->hole]);
+        plog__segment_insert(log, ++i, fresh);
+    } else {
+        fresh->has_aborted = old->has_aborted;
+        if (segment_checksum(old, LAYOUT_TXNINDEX) != CHECKSUM_UNKNOWN)
+            segment_set_checksum(fresh, LAYOUT_TXNINDEX, old->checksums[LAYOUT_TXNINDEX]);
+        log->size -= old->size;
+        segment_free(old, log_dir__files(log->dir));
+        l->segments[i] = fresh;
+    }
+    correct_epochs(p, &l->epochs);
+    plog__hints_clear(log);
+    plog__holes_changed(log);
+    l->generation++;
+    l->names_changed++;
+    log->changed = true;
+    return i;
+}
+
+static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i, bool skipped,
+                         struct errmsg *msg)
+{
+    const struct batch_hole *hole = &p->holes[p->hole];
+    if (skipped && p->has_producers)
+        return plog__rebuild_transactions(log, i, msg);
+    return p->has_markers && (hole->undecided >= 0 || hole->pos == hole->end)
+               ? plog__rebuild_aborted(log, i, msg)
+               : 0;
+}
+
+static int sync_side_files(struct plog_patch *p, const struct segment_place *at, struct errmsg *msg)
+{
+    for (int kind = LAYOUT_INDEX; kind <= LAYOUT_TXNINDEX; kind++) {
+        char path[LAYOUT_PATH_BYTES];
+        struct vfs_file *file;
+        int rc = layout_path(path, p->dir, p->base, (enum layout_kind)kind, LAYOUT_PLAIN)
+                     ? at->fs->ops->open(at->fs, path, VFS_WRITE, &file, msg)
+                     : ERR_TOO_LARGE;
+        if (rc == 0) {
+            rc = plog__sync(file);
+            vfs_file_unref(file);
+        }
+        if (rc && rc != ERR_NOTFOUND)
+            return err_set(msg, rc, "cannot sync %s: %s", path, err_text(rc));
+    }
+    return segment_sync_names(at, msg);
+}
+
+// Takes *fresh once the file has its name.
+static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
+{
+    struct partition_log *log = *p->owner.log;
+    struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
+    mutex_lock(p->owner.lock);
+    const struct segment *old = find_segment(p);
+    int rc = old ? segment_rename_file(p->base, &at, LAYOUT_LOG, LAYOUT_TMP, LAYOUT_PLAIN, msg)
+                 : err_set(msg, ERR_CANCELED, "the log has changed");
+    if (!old || rc) {
+        mutex_unlock(p->owner.lock);
+        return rc;
+    }
+    struct segment *s = *fresh;
+    *fresh = NULL;
+    bool skipped = old->holes[p->hole].skipped;
+    unsigned i = exchange(p, log, s);
+    rc = segment_write_indexes(s, &at, msg);
+    if (rc == 0)
+        rc = rebuild_state(p, log, i, skipped, msg);
+    if (rc == 0)
+        rc = plog__checksums_write(log, msg);
+    mutex_unlock(p->owner.lock);
+    if (rc == 0)
+        rc = sync_side_files(p, &at, msg);
+    if (rc == 0 && skipped) { // the stored holes say that the producer state on disk is outdated
+        mutex_lock(p->owner.lock);
+        rc = plog_flush_all(log, msg);
+        mutex_unlock(p->owner.lock);
+    }
+    if (rc)
+        return plog__failed(log, ERR_IO, msg, "cannot complete a repair");
+    (void)plog__holes_store_owned(&p->owner, NULL);
+    return 0;
+}
+
+int plog_patch_commit(struct plog_patch *p, struct errmsg *msg)
+{
+    if (p->written == 0 && !is_complete(p)) {
+        plog_patch_abort(p);
+        return 0;
+    }
+    struct segment *fresh = segment_new(p->base);
+    int rc = finish_file(p, fresh, msg);
+    if (rc == ERR_CORRUPT)
+        rc = check_segment(p, msg);
+    mutex_lock(p->owner.io_lock);
+    mutex_lock(p->owner.lock);
+    if (rc == 0 && !find_segment(p))
+        rc = err_set(msg, ERR_CANCELED, "the log has changed");
+    mutex_unlock(p->owner.lock);
+    if (rc == 0)
+        rc = plog__holes_store_owned(&p->owner, msg);
+    if (rc == 0 && p->sparse)
+        rc = prepare_compacted(p, *p->owner.log, msg);
+    if (rc == 0)
+        rc = install(p, &fresh, msg);
+    mutex_unlock(p->owner.io_lock);
+    if (!fresh) {
+        release(p);
+        return rc;
+    }
+    segment_free(fresh, log_dir__files(p->log_dir));
+    plog_patch_abort(p);
+    return rc;
+}

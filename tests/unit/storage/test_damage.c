@@ -1,0 +1,488 @@
+// SPDX-License-Identifier: Apache-2.0
+// Damaged ranges: how they are found, read around, remembered and patched from another replica.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/log/log_check.h"
+#include "storage/log/log_patch.h"
+#include "tests/unit/storage/compaction_fixture.h"
+#include "tests/unit/storage/fixture.h"
+
+#define BATCHES 40
+#define RECORDS 2 // of a batch
+#define PER_SEGMENT 8
+#define END (BATCHES * RECORDS)
+
+enum restart { RUNNING, STOPPED, KILLED, RESTARTS };
+
+// A log of five segments, and the batches that another replica has.
+struct replica {
+    struct store store;
+    struct log_owner locks;
+    struct plog_owner owner;
+    struct slice source;
+    size_t batch_bytes;
+};
+
+static void append_all(struct replica *r, const struct batch_spec *specs)
+{
+    for (int i = 0; i < BATCHES; i++) {
+        struct batch_spec spec =
+            specs ? specs[i] : (struct batch_spec){.count = RECORDS, .epoch = 2 + i / 11};
+        spec.base = plog_end_offset(r->locks.log);
+        if (i > 0 && i % PER_SEGMENT == 0)
+            assert_int_equal(plog_roll(r->locks.log, r->store.now, NULL), 0);
+        store_append_ok(&r->store, r->locks.log, &spec);
+    }
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    r->batch_bytes = batch_size(r->source.data);
+}
+
+static void replica_init(struct replica *r, const struct batch_spec *specs, bool flushed)
+{
+    store_init(&r->store, 1);
+    r->store.config.index_interval_bytes = 200;
+    owner_init(&r->locks, store_create(&r->store, "t"));
+    r->owner = (struct plog_owner){&r->locks.io_lock, &r->locks.lock, &r->locks.log};
+    append_all(r, specs);
+    if (flushed) {
+        assert_int_equal(plog_flush_all(r->locks.log, NULL), 0);
+        assert_int_equal(log_dir_checkpoint(r->store.dir, NULL), 0);
+    }
+}
+
+static void replica_fini(struct replica *r)
+{
+    plog_drop(r->locks.log);
+    mem_free((void *)(uintptr_t)r->source.data);
+    store_fini(&r->store);
+}
+
+static void go_down(struct replica *r, enum restart how)
+{
+    if (how == STOPPED) {
+        assert_int_equal(plog_close(r->locks.log, NULL), 0);
+        store_close_dir(&r->store);
+    } else if (how == KILLED) {
+        plog_drop(r->locks.log);
+        store_drop_dir(&r->store);
+        vfs_faulty_kill(r->store.disk);
+    }
+}
+
+static void come_up(struct replica *r, enum restart how)
+{
+    struct plog_recovery report;
+    if (how == RUNNING)
+        return;
+    store_open_dir(&r->store);
+    r->locks.log = store_reopen(&r->store, "t", how == STOPPED, &report);
+}
+
+static const char *segment_path(log_offset base, const char *suffix)
+{
+    static char path[80];
+    (void)snprintf(path, sizeof path, "/data/t-0/%020lld%s", (long long)base, suffix);
+    return path;
+}
+
+static void flip(struct replica *r, int batch, size_t byte, uint8_t mask)
+{
+    log_offset base = (log_offset)(batch / PER_SEGMENT) * PER_SEGMENT * RECORDS;
+    uint64_t pos = (uint64_t)(batch % PER_SEGMENT) * r->batch_bytes + byte;
+    assert_int_equal(vfs_faulty_corrupt(r->store.disk, segment_path(base, ".log"), pos, mask), 0);
+}
+
+static void remove_segment(struct replica *r, log_offset base)
+{
+    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
+        if (vfs_faulty_exists(r->store.disk, segment_path(base, suffixes[i])))
+            vfs_faulty_replace(r->store.disk, segment_path(base, suffixes[i]), SLICE_NULL);
+}
+
+// Checks the whole log in steps of this size and returns the digest.
+static uint64_t check_all(struct replica *r, uint64_t step_bytes)
+{
+    struct plog_check_args args = {.bound = INT64_MAX, .max_bytes = step_bytes};
+    uint64_t digest = 0;
+    assert_int_equal(plog_load(r->locks.log, NULL), 0);
+    while (args.from < plog_end_offset(r->locks.log)) {
+        struct plog_check_result result;
+        assert_int_equal(plog_check(&r->owner, &args, &result, NULL), 0);
+        assert_true(result.next > args.from);
+        args.from = result.next;
+        digest += result.digest;
+    }
+    return digest;
+}
+
+static struct plog_damage only_damage(struct replica *r)
+{
+    struct plog_damage damage;
+    assert_true(plog_is_damaged(r->locks.log));
+    assert_int_equal(plog_damage_list(r->locks.log, &damage, 1), 1);
+    return damage;
+}
+
+// At most `batches` of the source's batches from the one that holds `offset` on.
+static struct slice fetch(const struct replica *r, log_offset offset, int batches)
+{
+    struct slice run = SLICE_NULL;
+    for (struct batch_iter it = batch_iter_of(r->source); batches > 0 && batch_iter_next(&it);) {
+        if (batch_last_offset(it.batch) < offset)
+            continue;
+        run = slice_of(run.data ? run.data : it.batch, run.len + it.size);
+        batches--;
+    }
+    return run;
+}
+
+static int try_patch(struct replica *r, log_offset offset, int fetches)
+{
+    struct plog_patch *patch;
+    int rc = plog_patch_begin(&r->owner, offset, r->store.now, &patch, NULL);
+    if (rc)
+        return rc;
+    while (rc == 0 && fetches-- > 0 && plog_patch_next(patch) >= 0)
+        rc = plog_patch_add(patch, fetch(r, plog_patch_next(patch), 3), NULL);
+    if (rc)
+        plog_patch_abort(patch);
+    return rc ? rc : plog_patch_commit(patch, NULL);
+}
+
+static void patch_all(struct replica *r)
+{
+    struct plog_damage damage;
+    for (int left = 20; plog_damage_list(r->locks.log, &damage, 1) > 0; left--) {
+        assert_true(left > 0);
+        int rc = try_patch(r, damage.from, 100);
+        assert_true(rc == 0 || rc == ERR_CANCELED);
+    }
+}
+
+static void assert_whole(struct replica *r)
+{
+    size_t len;
+    uint8_t *bytes = store_read_all(r->locks.log, 0, &len);
+    assert_int_equal(len, r->source.len);
+    assert_memory_equal(bytes, r->source.data, len);
+    mem_free(bytes);
+    (void)check_all(r, UINT64_MAX);
+    assert_false(plog_is_damaged(r->locks.log));
+}
+
+static int read_at(struct replica *r, log_offset offset, log_offset *next)
+{
+    struct plog_read_args args = {offset, plog_end_offset(r->locks.log), 1 << 20, true, false};
+    struct plog_range range;
+    int rc = plog_read(r->locks.log, &args, &range, NULL);
+    *next = range.next_offset;
+    plog_range_release(&range);
+    return rc;
+}
+
+// ---- finding damage ---------------------------------------------------------------------------------------
+static void flip_and_repair(int batch, size_t byte, enum restart how)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    go_down(&r, how);
+    flip(&r, batch, byte % r.batch_bytes, (uint8_t)(1U << (byte + (size_t)batch) % 8));
+    come_up(&r, how);
+    (void)check_all(&r, 300);
+    struct plog_damage damage = only_damage(&r);
+    if (damage.from != batch * RECORDS || damage.to > (batch + 2) * RECORDS)
+        fail_msg("batch %d, byte %zu: [%lld, %lld)", batch, byte, (long long)damage.from,
+                 (long long)damage.to);
+    assert_int_equal(plog_end_offset(r.locks.log), END);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+// The batches are the first, an inner and the last of a segment, those around a new epoch, and one that is
+// active.
+static void a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched(void **state)
+{
+    static const int batches[] = {0, 3, 7, 8, 10, 11, 36};
+    for (size_t i = 0; i < sizeof batches / sizeof *batches; i++)
+        for (size_t byte = 0; byte < BATCH_HEADER_BYTES + 4; byte++)
+            flip_and_repair(batches[i], byte, (enum restart)((i + byte) % RESTARTS));
+}
+
+static void digests_do_not_depend_on_the_steps(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    uint64_t whole = check_all(&r, UINT64_MAX);
+    assert_int_equal(check_all(&r, 1), whole);
+    assert_int_equal(check_all(&r, 500), whole);
+    flip(&r, 5, 70, 1);
+    assert_int_not_equal(check_all(&r, 1), whole);
+    replica_fini(&r);
+}
+
+static void readers_stop_in_front_of_the_damage_and_can_go_on_behind_it(void **state)
+{
+    for (enum restart how = RUNNING; how < RESTARTS; how++) {
+        struct replica r;
+        log_offset next;
+        replica_init(&r, NULL, true);
+        flip(&r, 11, 10, 0x40);
+        (void)check_all(&r, UINT64_MAX);
+        go_down(&r, how);
+        come_up(&r, how);
+        assert_int_equal(only_damage(&r).to, 24);
+        assert_int_equal(read_at(&r, 16, &next), 0);
+        assert_int_equal(next, 22);
+        assert_int_equal(read_at(&r, 22, &next), ERR_CORRUPT);
+        assert_int_equal(read_at(&r, 23, &next), ERR_CORRUPT);
+        assert_int_equal(read_at(&r, 24, &next), 0);
+        assert_int_equal(next, 32);
+        replica_fini(&r);
+    }
+}
+
+// Above the recovery point, only a single flipped bit can be told from an unfinished write.
+static void recovery_keeps_unflushed_records_behind_a_flipped_bit(void **state)
+{
+    static const size_t bytes[] = {7, 11, 16, 18, 30, 70};
+    for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++) {
+        struct replica r;
+        replica_init(&r, NULL, false);
+        go_down(&r, KILLED);
+        flip(&r, 13, bytes[i], 4);
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), END);
+        assert_int_equal(only_damage(&r).from, 26);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
+static void missing_and_shortened_segments_are_damage_even_in_a_compacted_log(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        struct replica r;
+        enum restart how = i % 2 ? STOPPED : KILLED;
+        replica_init(&r, NULL, true);
+        r.store.config.cleanup_compact = i >= 2;
+        go_down(&r, how);
+        remove_segment(&r, 0);
+        remove_segment(&r, 32);
+        struct slice file = vfs_faulty_peek(r.store.disk, segment_path(48, ".log"), false);
+        vfs_faulty_replace(r.store.disk, segment_path(48, ".log"), slice_of(file.data, 3 * r.batch_bytes));
+        come_up(&r, how);
+        assert_int_equal(plog_load(r.locks.log, NULL), 0);
+        struct plog_damage found[3];
+        assert_int_equal(plog_damage_list(r.locks.log, found, 3), 3);
+        assert_true(found[0].from == 0 && found[0].to == 16 && found[0].missing);
+        assert_true(found[1].from == 32 && found[1].to == 48);
+        assert_true(found[2].from == 54 && found[2].to == 64);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
+static void a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed(void **state)
+{
+    struct replica r;
+    log_offset next;
+    replica_init(&r, NULL, true);
+    go_down(&r, STOPPED);
+    remove_segment(&r, 32);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    come_up(&r, STOPPED);
+    assert_int_equal(read_at(&r, 32, &next), ERR_CORRUPT);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).to, 48);
+    replica_fini(&r);
+}
+
+static void segments_that_retention_removed_are_not_missed_after_a_crash(void **state)
+{
+    struct replica r;
+    struct plog_doomed doomed;
+    replica_init(&r, NULL, true);
+    assert_int_equal(plog_advance_start(r.locks.log, 32, NULL), 0);
+    assert_int_equal(plog_drop_below_start(r.locks.log, &doomed, NULL), 0);
+    plog_doomed_remove(&doomed);
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    assert_false(plog_is_damaged(r.locks.log));
+    assert_int_equal(plog_start_offset(r.locks.log), 32);
+    replica_fini(&r);
+}
+
+static void damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    flip(&r, 2, 70, 1);
+    flip(&r, 20, 70, 1);
+    flip(&r, 29, 70, 1);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_truncate_to(r.locks.log, 60, NULL), 0);
+    assert_int_equal(plog_end_offset(r.locks.log), 58); // a log cannot end in a hole
+    assert_int_equal(plog_advance_start(r.locks.log, 6, NULL), 0);
+    assert_int_equal(only_damage(&r).from, 40);
+    flip(&r, 20, 70, 1);
+    (void)check_all(&r, 1);
+    assert_false(plog_is_damaged(r.locks.log));
+    replica_fini(&r);
+}
+
+// ---- patches ----------------------------------------------------------------------------------------------
+static void a_patch_refuses_batches_that_do_not_fit(void **state)
+{
+    static const struct batch_spec wrong[] = {{.base = 22, .count = 2, .epoch = 3},  // too early
+                                              {.base = 26, .count = 2, .epoch = 3},  // leaves a gap
+                                              {.base = 24, .count = 3, .epoch = 3},  // too long
+                                              {.base = 24, .count = 2, .epoch = 9}}; // of another history
+    struct replica r;
+    struct plog_patch *patch;
+    replica_init(&r, NULL, true);
+    flip(&r, 12, 70, 1);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, 0, 0, &patch, NULL), ERR_NOTFOUND);
+    assert_int_equal(plog_patch_begin(&r.owner, 24, 0, &patch, NULL), 0);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        struct slice batch = batch_make(&wrong[i]);
+        assert_int_equal(plog_patch_add(patch, batch, NULL), ERR_MALFORMED);
+        batch_free(batch);
+    }
+    assert_int_equal(plog_patch_add(patch, fetch(&r, 24, 5), NULL), 0);
+    assert_int_equal(plog_truncate_to(r.locks.log, 30, NULL), 0);
+    assert_int_equal(plog_patch_commit(patch, NULL), ERR_CANCELED);
+    assert_int_equal(only_damage(&r).from, 24);
+    replica_fini(&r);
+}
+
+static void a_partial_patch_keeps_the_rest_and_finds_further_damage(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    for (int batch = 8; batch < 13; batch++)
+        flip(&r, batch, 70, 1);
+    (void)check_all(&r, UINT64_MAX);
+    flip(&r, 14, 16, 1);
+    assert_int_equal(try_patch(&r, 16, 1), ERR_CANCELED);
+    assert_int_equal(try_patch(&r, 16, 1), 0);
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    struct plog_damage found[2];
+    assert_int_equal(plog_damage_list(r.locks.log, found, 2), 2);
+    assert_true(found[0].from == 22 && found[0].to == 26 && found[1].from == 28);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
+{
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        for (uint64_t seed = 0; seed < 8; seed++) {
+            struct replica r;
+            replica_init(&r, NULL, true);
+            go_down(&r, STOPPED);
+            if (seed % 2)
+                remove_segment(&r, 32);
+            else
+                flip(&r, 18, 70, 1);
+            come_up(&r, STOPPED);
+            (void)check_all(&r, UINT64_MAX);
+            vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+            (void)try_patch(&r, only_damage(&r).from, 100);
+            failed = vfs_faulty_failed(r.store.disk) > 0;
+            plog_drop(r.locks.log);
+            store_drop_dir(&r.store);
+            vfs_faulty_heal(r.store.disk);
+            vfs_faulty_crash(r.store.disk, seed + n);
+            come_up(&r, KILLED);
+            patch_all(&r);
+            assert_whole(&r);
+            replica_fini(&r);
+        }
+    }
+}
+
+// ---- transactions -----------------------------------------------------------------------------------------
+// One producer. Batch 17 aborts the transaction of the batches 14 to 16, and the last one commits the others.
+static void init_with_abort(struct replica *r, bool flushed)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0, sequence = 0; i < BATCHES; i++) {
+        specs[i] = (struct batch_spec){.count = RECORDS};
+        if (i == 17 || i == BATCHES - 1)
+            specs[i] =
+                (struct batch_spec){.producer = 8, .transactional = true, .marker = true, .commit = i != 17};
+        else if (i >= 14)
+            specs[i] = (struct batch_spec){
+                .count = RECORDS, .producer = 8, .transactional = true, .sequence = RECORDS * sequence++};
+    }
+    replica_init(r, specs, flushed);
+}
+
+static int aborted_in(struct replica *r, log_offset from, log_offset to)
+{
+    struct plog_aborted *list;
+    unsigned count;
+    int rc = plog_aborted_in(r->locks.log, from, to, &list, &count, NULL);
+    mem_free(list);
+    return rc ? -1 : (int)count;
+}
+
+static void a_lost_abort_marker_never_exposes_its_records(void **state)
+{
+    for (int missing = 0; missing < 2; missing++) {
+        struct replica r;
+        init_with_abort(&r, missing);
+        go_down(&r, KILLED);
+        if (missing)
+            remove_segment(&r, 32);
+        else
+            flip(&r, 17, 65, 1);
+        come_up(&r, KILLED);
+        for (int i = 0; i < 2; i++) {
+            assert_int_equal(aborted_in(&r, 0, 28), 0);
+            assert_int_equal(aborted_in(&r, 28, 32), -1);
+            go_down(&r, STOPPED);
+            come_up(&r, STOPPED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 28, 32), 1);
+        assert_int_equal(aborted_in(&r, 35, END), 0);
+        assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched),
+        cmocka_unit_test(digests_do_not_depend_on_the_steps),
+        cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
+        cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
+        cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
+        cmocka_unit_test(a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed),
+        cmocka_unit_test(segments_that_retention_removed_are_not_missed_after_a_crash),
+        cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
+        cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
+        cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
+        cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
+        cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
