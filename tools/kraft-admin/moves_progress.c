@@ -2,21 +2,15 @@
 // The status of the move plan, and the progress display of --wait (on standard error).
 //
 // The controller counts finished moves. Bytes of running moves come from the brokers that receive them.
-#include <sys/ioctl.h>
-#include <unistd.h>
-
-#include "core/base/strbuf.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "tools/kraft-admin/moves.h"
+#include "tools/kraft-admin/progress.h"
 #include "tools/kraft-admin/units.h"
 
 #define POLL_MS_MIN 50       // a short plan is seen to end at once
 #define POLL_MS_MAX 500      // a long one costs the controller little
-#define PLAIN_LINE_MS 5000   // between lines when there is no terminal
-#define RATE_WINDOW_MS 10000 // the rate is a moving average over about this long
 #define STALL_MS 15000       // a copy that gains nothing on its leader for this long is reported
-#define BAR_CELLS 20
 #define LOW_SPACE_BYTES (1 << 20)
 
 typedef struct kp_describe_move_plan_response plan_status;
@@ -30,12 +24,7 @@ struct copy {
 };
 
 struct display {
-    bool terminal;      // draw a bar in place
-    int64_t started_ms; // first sample
-    int64_t sampled_ms; // last sample
-    int64_t printed_ms; // last plain line
-    int64_t bytes;      // at the last sample
-    double rate;        // bytes per second
+    struct progress progress;
     json_t *partitions; // "TOPIC-PARTITION" -> {least bytes left so far, since when, last reason printed}
 };
 
@@ -162,12 +151,6 @@ void moves_print_status(json_t *status)
     view_print(&moves, json_object_get(status, "moves"), stdout);
 }
 
-static void clear_line(const struct display *d)
-{
-    if (d->terminal)
-        (void)fputs("\r\033[K", stderr);
-}
-
 // Prints why a move is stuck, once for each reason.
 static void report_stuck(struct admin *a, struct display *d, const json_t *move, bool throttled)
 {
@@ -180,69 +163,25 @@ static void report_stuck(struct admin *a, struct display *d, const json_t *move,
         json_object_set_new(d->partitions, name, seen = json_object());
     if (json_object_size(seen) == 0 || reason || left < number(seen, "left"))
         json_object_update_new(
-            seen, json_pack("{s:I, s:I}", "left", (json_int_t)left, "since", (json_int_t)d->sampled_ms));
-    if (d->sampled_ms - number(seen, "since") > STALL_MS)
+            seen, json_pack("{s:I, s:I}", "left", (json_int_t)left, "since", (json_int_t)d->progress.sampled_ms));
+    if (d->progress.sampled_ms - number(seen, "since") > STALL_MS)
         reason = throttled ? "the copy is not gaining on the leader; raise the limit with 'kraft-admin "
                              "rebalance --resume --throttle RATE'"
                            : "the copy is not gaining on the leader; see 'kraft-admin partitions explain'";
     if (!reason || slice_equal_str(slice_str(reason), json_string_value(json_object_get(seen, "reason"))))
         return;
     json_object_set_new(seen, "reason", json_string(reason));
-    clear_line(d);
+    progress_clear(&d->progress);
     (void)fprintf(stderr, "%s is stuck: %s\n", name, reason);
-}
-
-static void sample_rate(struct display *d, int64_t bytes)
-{
-    int64_t now = kclient_now_ms(), step = now - d->sampled_ms;
-    if (d->started_ms == 0) {
-        d->started_ms = now;
-    } else if (step > 0) {
-        int64_t past =
-            d->sampled_ms - d->started_ms < RATE_WINDOW_MS ? d->sampled_ms - d->started_ms : RATE_WINDOW_MS;
-        d->rate = (d->rate * (double)past + 1000.0 * (double)(bytes > d->bytes ? bytes - d->bytes : 0)) /
-                  (double)(past + step);
-    }
-    d->sampled_ms = now;
-    d->bytes = bytes > d->bytes ? bytes : d->bytes;
-}
-
-static void draw(struct display *d, const plan_status *plan, int64_t bytes)
-{
-    double share = plan->bytes_total > 0 ? (double)bytes / (double)plan->bytes_total
-                                         : (double)plan->moves_done / (double)plan->moves_total;
-    struct strbuf line = {0};
-    for (int cell = 0; d->terminal && cell < BAR_CELLS; cell++)
-        strbuf_printf(&line, "%s%c%s", cell == 0 ? "[" : "", cell + 1 <= share * BAR_CELLS ? '#' : '-',
-                      cell == BAR_CELLS - 1 ? "] " : "");
-    strbuf_printf(&line, "%3.0f%%  %s of %s  %s/s", 100 * share, units_bytes(bytes).text,
-                  units_bytes(plan->bytes_total).text, units_bytes((int64_t)d->rate).text);
-    if (plan->state == MOVE_PLAN_PAUSED)
-        strbuf_add_str(&line, "  paused");
-    else if (d->rate >= 1)
-        strbuf_printf(&line, "  %s left",
-                      units_duration((int64_t)(1000.0 * (double)(plan->bytes_total - bytes) / d->rate)).text);
-    strbuf_printf(&line, "  %lld/%lld partitions", (long long)plan->moves_done, (long long)plan->moves_total);
-    struct winsize size = {0};
-    clear_line(d);
-    if (d->terminal) {
-        (void)ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
-        (void)fprintf(stderr, "%.*s", size.ws_col - 1,
-                      strbuf_text(&line)); // a wrapped line could not be redrawn
-    } else if (d->printed_ms == 0 || d->sampled_ms - d->printed_ms >= PLAIN_LINE_MS) {
-        (void)fprintf(stderr, "%s\n", strbuf_text(&line));
-        d->printed_ms = d->sampled_ms;
-    }
-    strbuf_fini(&line);
 }
 
 static void show_progress(struct admin *a, struct display *d, const plan_status *plan)
 {
     json_t *status = status_json(a, plan), *moves = json_object_get(status, "moves");
-    sample_rate(d, number(status, "bytes_done"));
+    progress_sample(&d->progress, number(status, "bytes_done"));
     for (size_t i = 0; i < json_array_size(moves); i++)
         report_stuck(a, d, json_array_get(moves, i), plan->throttle > 0);
-    draw(d, plan, number(status, "bytes_done"));
+    progress_draw(&d->progress, (struct progress_counts){.bytes = number(status, "bytes_done"), .bytes_total = plan->bytes_total, .partitions = plan->moves_done, .partitions_total = plan->moves_total, .paused = plan->state == MOVE_PLAN_PAUSED});
     json_decref(status);
 }
 
@@ -250,7 +189,7 @@ static void show_progress(struct admin *a, struct display *d, const plan_status 
 // when two requests in a row could have timed out.
 static void await_end(struct admin *a)
 {
-    struct display d = {.terminal = isatty(STDERR_FILENO), .partitions = json_object()};
+    struct display d = {.progress = progress_begin(), .partitions = json_object()};
     struct kp_describe_move_plan_request q;
     kp_describe_move_plan_request_init(&q);
     struct arena kept = a->arena; // a wait of days must not collect responses
@@ -269,7 +208,7 @@ static void await_end(struct admin *a)
         arena_reset(&a->arena);
         sleep_ms(pause);
     }
-    clear_line(&d);
+    progress_clear(&d.progress);
     json_decref(d.partitions);
     arena_fini(&a->arena);
     a->arena = kept;
