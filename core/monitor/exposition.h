@@ -60,6 +60,7 @@ void exposition_timer(struct exposition *e, const char *name, const void *key, c
 void metrics_requests(struct exposition *e);
 void metrics_quorum(struct exposition *e);
 void metrics_replicas(struct exposition *e);
+void metrics_damage(struct exposition *e);
 void metrics_groups(struct exposition *e);
 
 #endif

@@ -7,11 +7,13 @@ enum problem {
     NO_CONTROLLER,
     PARTITIONS_OFFLINE,
     PARTITIONS_UNDER_MIN,
+    REPLICAS_UNREPAIRABLE,
     DISKS_OFFLINE,
     DISKS_FULL,
     BROKERS_DOWN,
     BROKERS_SILENT,
     VOTERS_BEHIND,
+    REPLICAS_DAMAGED,
     PARTITIONS_UNDER,
     DISKS_LOW,
     PROBLEMS
@@ -31,6 +33,9 @@ static const struct {
     [PARTITIONS_UNDER_MIN] = {"1 partition has too few in-sync replicas for acks=all",
                               "%lld partitions have too few in-sync replicas for acks=all", "partitions",
                               "kraft-admin topics describe --unhealthy"},
+    [REPLICAS_UNREPAIRABLE] = {"A replica on broker %lld is damaged and has no good copy",
+                               "%lld replicas are damaged and have no good copy", "brokers",
+                               "kraft-admin partitions verify"},
     [DISKS_OFFLINE] = {"A disk of broker %lld has failed", "%lld disks have failed", "disks",
                        "kraft-admin log-dirs"},
     [DISKS_FULL] = {"A disk of broker %lld is full", "%lld disks are full", "disks", "kraft-admin log-dirs"},
@@ -39,6 +44,9 @@ static const struct {
                         "kraft-admin brokers list"},
     [VOTERS_BEHIND] = {"Controller %lld is down or behind", "%lld controllers are down or behind", "quorum",
                        "kraft-admin quorum describe"},
+    [REPLICAS_DAMAGED] = {"A replica on broker %lld is damaged and awaits repair",
+                          "%lld replicas are damaged and await repair", "brokers",
+                          "kraft-admin partitions verify"},
     [PARTITIONS_UNDER] = {"1 partition is under-replicated", "%lld partitions are under-replicated",
                           "partitions", "kraft-admin topics describe --unhealthy"},
     [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
@@ -49,10 +57,10 @@ struct finding {
     long long count, node;
 };
 
-static void note(struct finding *f, bool applies, node_id node)
+static void note(struct finding *f, long long count, node_id node)
 {
-    if (applies)
-        *f = (struct finding){f->count + 1, node};
+    if (count > 0)
+        *f = (struct finding){f->count + count, node};
 }
 
 static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
@@ -68,6 +76,11 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
         const struct report *r = round_report(v->round, b->id);
         note(&found[BROKERS_DOWN], b->fenced, b->id);
         note(&found[BROKERS_SILENT], view_is_unreachable(v, b), b->id);
+        if (r) {
+            note(&found[REPLICAS_UNREPAIRABLE], r->stats.unrepairable_replicas, b->id);
+            note(&found[REPLICAS_DAMAGED],
+                 (long long)r->stats.damaged_replicas - r->stats.unrepairable_replicas, b->id);
+        }
         for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
             note(&found[DISKS_OFFLINE], r->stats.dirs[i].state == DISK_OFFLINE, b->id);
             note(&found[DISKS_FULL], r->stats.dirs[i].state == DISK_FULL, b->id);

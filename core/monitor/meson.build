@@ -11,6 +11,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'exposition.c',
     'health.c',
     'loop_watch.c',
+    'metrics_damage.c',
     'metrics_groups.c',
     'metrics_node.c',
     'metrics_quorum.c',

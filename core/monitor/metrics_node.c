@@ -193,6 +193,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         metrics_quorum(&e);
         metrics_replicas(&e);
         write_key_sets(&e);
+        metrics_damage(&e);
     }
     if (m->server && m->server->opts.tls)
         write_certificates(&e, m->server->opts.tls);

@@ -27,10 +27,11 @@ static json_t *traffic_since(const struct survey *s, time_ms since)
 
 static json_t *totals_of(const struct view *v)
 {
-    int64_t up = 0, size = UNKNOWN;
+    int64_t up = 0, size = UNKNOWN, repairs = UNKNOWN;
     for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
         const struct report *r = round_report(v->round, b->id);
         up += !b->fenced && !view_is_unreachable(v, b);
+        repairs = add_known(repairs, r && r->answered ? r->stats.repairs : UNKNOWN);
         for (int32_t i = 0; r && i < r->stats.dirs_count; i++)
             size = add_known(size, r->stats.dirs[i].used_bytes);
     }
@@ -44,6 +45,7 @@ static json_t *totals_of(const struct view *v)
     set_number(totals, "partitions", image_partition_count(v->image));
     set_number(totals, "groups", groups);
     set_number(totals, "size", size);
+    set_number(totals, "repairs", repairs);
     return totals;
 }
 

@@ -29,24 +29,31 @@ static void fill_brokers(struct table *t)
             if (d->free_bytes >= 0 && (least_free < 0 || d->free_bytes < least_free))
                 least_free = d->free_bytes;
         }
-        struct cell row[] = {cell_number(b->id),
-                             cell_text(state_of(v, b)),
-                             cell_text(monitor_address(b, t->arena)),
-                             cell_slice(b->rack),
-                             cell_number(image_set_count(v->image, IMAGE_SET_LEADER, b->id)),
-                             cell_number(image_set_count(v->image, IMAGE_SET_REPLICA, b->id)),
-                             cell_number(r ? r->rates.bytes_in : UNKNOWN),
-                             cell_number(r ? r->rates.bytes_out : UNKNOWN),
-                             cell_number(size),
-                             cell_number(least_free),
-                             cell_bool(!restart_check_estimate(v->monitor, b->id).blocked)};
+        bool scrubs = r && r->answered;
+        struct cell row[] = {
+            cell_number(b->id),
+            cell_text(state_of(v, b)),
+            cell_text(monitor_address(b, t->arena)),
+            cell_slice(b->rack),
+            cell_number(image_set_count(v->image, IMAGE_SET_LEADER, b->id)),
+            cell_number(image_set_count(v->image, IMAGE_SET_REPLICA, b->id)),
+            cell_number(r ? r->rates.bytes_in : UNKNOWN),
+            cell_number(r ? r->rates.bytes_out : UNKNOWN),
+            cell_number(size),
+            cell_number(least_free),
+            cell_bool(!restart_check_estimate(v->monitor, b->id).blocked),
+            cell_number(scrubs ? r->stats.damaged_replicas : UNKNOWN),
+            cell_number(scrubs ? r->stats.repairs : UNKNOWN),
+            cell_number(scrubs ? r->stats.scrub_percent : UNKNOWN),
+            cell_number(scrubs && r->stats.scrub_completed_ms > 0 ? r->stats.scrub_completed_ms : UNKNOWN)};
         TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
 
 const struct table_type table_brokers = {fill_brokers,
                                          {"id", "state", "address", "rack", "leaders", "replicas", "bytes_in",
-                                          "bytes_out", "size", "free", "can_restart"}};
+                                          "bytes_out", "size", "free", "can_restart", "damaged_replicas",
+                                          "repairs", "scrub_percent", "scrub_completed"}};
 
 static int64_t distance(int64_t from, int64_t to)
 {

@@ -119,6 +119,22 @@ groups:
           summary: 'A log directory of {{ $labels.instance }} has failed'
           runbook: Find it with `kraft-admin log-dirs`, then repair or replace the disk.
 
+      - alert: KraftReplicaDamaged
+        expr: kraft_damaged_replicas > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
+          runbook: The log of the broker names the partitions and offsets. Start their other replicas, then run `kraft-admin partitions verify`. Do not delete the damaged files.
+
+      - alert: KraftDamageFound
+        # The second half catches damage that was found before the first scrape.
+        expr: increase(kraft_damage_found_total[1h]) > 0 or (kraft_damage_found_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} found damage in a log'
+          runbook: Repair is automatic. Check the disk and memory of the machine, and run `kraft-admin partitions verify` to find any other damage.
+
       - alert: KraftDiskFull
         expr: kraft_disk_state == 2
         labels: {severity: critical}

@@ -35,6 +35,7 @@ storage_sources += files(
   'log_time.c',
   'log_truncate.c',
   'log_txn.c',
+  'log_visit.c',
   'segment.c',
   'segment_walk.c',
 )

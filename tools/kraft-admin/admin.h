@@ -40,6 +40,7 @@ extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs
     consume_verbs[]; // each ended by a row without a name
 extern const struct admin_verb txn_verbs[];
 extern const struct admin_verb users_verbs[];
+extern const struct admin_verb verify_verbs[];
 
 // Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
 int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

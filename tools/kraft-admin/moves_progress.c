@@ -8,9 +8,9 @@
 #include "tools/kraft-admin/progress.h"
 #include "tools/kraft-admin/units.h"
 
-#define POLL_MS_MIN 50       // a short plan is seen to end at once
-#define POLL_MS_MAX 500      // a long one costs the controller little
-#define STALL_MS 15000       // a copy that gains nothing on its leader for this long is reported
+#define POLL_MS_MIN 50  // a short plan is seen to end at once
+#define POLL_MS_MAX 500 // a long one costs the controller little
+#define STALL_MS 15000  // a copy that gains nothing on its leader for this long is reported
 #define LOW_SPACE_BYTES (1 << 20)
 
 typedef struct kp_describe_move_plan_response plan_status;
@@ -162,8 +162,8 @@ static void report_stuck(struct admin *a, struct display *d, const json_t *move,
     if (!seen)
         json_object_set_new(d->partitions, name, seen = json_object());
     if (json_object_size(seen) == 0 || reason || left < number(seen, "left"))
-        json_object_update_new(
-            seen, json_pack("{s:I, s:I}", "left", (json_int_t)left, "since", (json_int_t)d->progress.sampled_ms));
+        json_object_update_new(seen, json_pack("{s:I, s:I}", "left", (json_int_t)left, "since",
+                                               (json_int_t)d->progress.sampled_ms));
     if (d->progress.sampled_ms - number(seen, "since") > STALL_MS)
         reason = throttled ? "the copy is not gaining on the leader; raise the limit with 'kraft-admin "
                              "rebalance --resume --throttle RATE'"
@@ -181,7 +181,11 @@ static void show_progress(struct admin *a, struct display *d, const plan_status 
     progress_sample(&d->progress, number(status, "bytes_done"));
     for (size_t i = 0; i < json_array_size(moves); i++)
         report_stuck(a, d, json_array_get(moves, i), plan->throttle > 0);
-    progress_draw(&d->progress, (struct progress_counts){.bytes = number(status, "bytes_done"), .bytes_total = plan->bytes_total, .partitions = plan->moves_done, .partitions_total = plan->moves_total, .paused = plan->state == MOVE_PLAN_PAUSED});
+    progress_draw(&d->progress, (struct progress_counts){.bytes = number(status, "bytes_done"),
+                                                         .bytes_total = plan->bytes_total,
+                                                         .partitions = plan->moves_done,
+                                                         .partitions_total = plan->moves_total,
+                                                         .paused = plan->state == MOVE_PLAN_PAUSED});
     json_decref(status);
 }
 

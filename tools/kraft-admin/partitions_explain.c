@@ -6,6 +6,7 @@
 #include "core/protocol/gen/describe_followers_response.h"
 #include "tools/kraft-admin/inventory.h"
 #include "tools/kraft-admin/units.h"
+#include "tools/kraft-admin/verify.h"
 
 #define SILENT_MS 5000 // a healthy follower that is behind fetches far more often
 
@@ -139,6 +140,20 @@ static struct finding diagnose_partition(struct admin *a, const struct inventory
     return (struct finding){"healthy", "healthy", NULL};
 }
 
+// Adds "damage" to each replica, and returns whether any has some.
+static bool add_damage(struct admin *a, const struct inventory_partition *p, json_t *replicas)
+{
+    bool any = false, known = kclient_refresh(a->client, &a->err) == 0;
+    for (int32_t i = 0; i < p->info->replicas_count; i++) {
+        const char *damage =
+            known ? verify_known_damage(a, p->info->replicas[i], p->topic->topic_id, p->info->partition_index)
+                  : NULL;
+        json_object_set_new(json_array_get(replicas, (size_t)i), "damage", admin_text(slice_str(damage)));
+        any |= damage != NULL;
+    }
+    return any;
+}
+
 static void print_findings(json_t *replicas, const char *remedy)
 {
     static const struct view view = {.line = "\nreplica {broker}: {reason}\n  since: {since|not known}\n  to "
@@ -146,6 +161,10 @@ static void print_findings(json_t *replicas, const char *remedy)
     for (size_t i = 0; i < json_array_size(replicas); i++)
         if (json_is_false(json_object_get(json_array_get(replicas, i), "in_sync")))
             view_print(&view, json_array_get(replicas, i), stdout);
+    static const struct view damage = {.line = "\nreplica {broker}: damaged at offsets {damage}"};
+    for (size_t i = 0; i < json_array_size(replicas); i++)
+        if (json_is_string(json_object_get(json_array_get(replicas, i), "damage")))
+            view_print(&damage, json_array_get(replicas, i), stdout);
     if (remedy)
         printf("\npartition: %s\n", remedy);
 }
@@ -181,6 +200,10 @@ static int explain(struct admin *a)
             replicas,
             explain_replica(&a->arena, p->info, inventory_broker(&inv, p->info->replicas[i]), &leader));
     struct finding found = diagnose_partition(a, p);
+    if (add_damage(a, p, replicas) && strcmp(found.cause, "healthy") == 0)
+        found = (struct finding){
+            "damaged", "damaged",
+            "a replica repairs itself from one that has the range intact; if this lasts, look at its log"};
     status = admin_print(a,
                          json_pack("{s:s, s:i, s:s, s:s, s:s?, s:i, s:i, s:O}", "topic", topic, "partition",
                                    q.partition_index, "state", found.cause, "summary", found.reason, "remedy",

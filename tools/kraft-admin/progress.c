@@ -43,7 +43,7 @@ void progress_sample(struct progress *p, int64_t bytes)
 void progress_draw(struct progress *p, struct progress_counts counts)
 {
     double share = counts.bytes_total > 0 ? (double)counts.bytes / (double)counts.bytes_total
-                                         : (double)counts.partitions / (double)counts.partitions_total;
+                                          : (double)counts.partitions / (double)counts.partitions_total;
     struct strbuf line = {0};
     for (int cell = 0; p->terminal && cell < BAR_CELLS; cell++)
         strbuf_printf(&line, "%s%c%s", cell == 0 ? "[" : "", cell + 1 <= share * BAR_CELLS ? '#' : '-',
@@ -53,9 +53,11 @@ void progress_draw(struct progress *p, struct progress_counts counts)
     if (counts.paused)
         strbuf_add_str(&line, "  paused");
     else if (p->rate >= 1)
-        strbuf_printf(&line, "  %s left",
-                      units_duration((int64_t)(1000.0 * (double)(counts.bytes_total - counts.bytes) / p->rate)).text);
-    strbuf_printf(&line, "  %lld/%lld partitions", (long long)counts.partitions, (long long)counts.partitions_total);
+        strbuf_printf(
+            &line, "  %s left",
+            units_duration((int64_t)(1000.0 * (double)(counts.bytes_total - counts.bytes) / p->rate)).text);
+    strbuf_printf(&line, "  %lld/%lld partitions", (long long)counts.partitions,
+                  (long long)counts.partitions_total);
     struct winsize size = {0};
     progress_clear(p);
     if (p->terminal) {

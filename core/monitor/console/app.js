@@ -47,6 +47,7 @@ function duration(ms) {
   const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
   return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
 }
+const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
 const TONES = {
   good: ['up', 'healthy', 'online', 'Stable', 'leader'],
@@ -92,7 +93,9 @@ const TABLES = {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', String], STATE, ['Address', 'address', text], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Restart', 'can_restart', safe => safe ? span('soft', 'safe') : span('state busy', 'wait')]],
+      ['Restart', 'can_restart', safe => safe ? span('soft', 'safe') : span('state busy', 'wait')],
+      ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
+      ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent => `${percent}%`, false]],
   },
   quorum: {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
@@ -229,8 +232,9 @@ function showFailure(error) {
 function drawSummary() {
   const {problems, totals, quorum} = overview, [worst] = problems;
   const links = problems.map(problem => el('a', {href: `#${problem.table}`}, problem.message));
+  const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
   if (worst) showHealth(worst.severity, ...links, ...worst.command ? [command(worst.command)] : []);
-  else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.');
+  else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...repairs);
   const total = (label, value, className = '') => el('div', {class: className}, el('dt', {}, label), el('dd', {}, value));
   const share = (label, part, whole) => total(label, `${part} / ${whole}`, part < whole ? 'warning' : '');
   patch(byId('totals'), [

@@ -92,6 +92,7 @@ schema_files = files(
   'kraft/report_logs.schema',
   'kraft/retry_log_dirs.schema',
   'kraft/transfer_quorum_leader.schema',
+  'kraft/verify_replicas.schema',
   'leave_group.schema',
   'list_config_resources.schema',
   'list_groups.schema',

@@ -9,6 +9,7 @@
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
+#include "core/server/partition/scrubber.h"
 #include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
@@ -32,6 +33,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     }
     m->mover = log_mover_create(m);
     m->damage = damage_tracker_create(m);
+    m->scrubber = scrubber_create(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
         (void)replica_manager_close(m, -1, NULL);
@@ -153,6 +155,7 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
     cleaner_destroy(m->cleaner);
+    scrubber_destroy(m->scrubber);
     log_mover_destroy(m->mover);
     damage_tracker_destroy(m->damage);
     int first_error = 0;

@@ -13,6 +13,7 @@
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
+#include "core/server/partition/scrubber.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000  // how precisely file.delete.delay.ms is kept
@@ -248,6 +249,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
 {
     const struct broker_settings *s = &m->broker->settings;
     m->cleaner = cleaner_start(m);
+    scrubber_start(m->scrubber);
     // Recovery points and log starts are written together, as often as the more frequent of the two asks.
     int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
                                 ? s->log_start_checkpoint_ms
@@ -292,6 +294,7 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
     log_mover_stop(m->mover);
     damage_tracker_stop(m->damage);
     cleaner_stop(m->cleaner);
+    scrubber_stop(m->scrubber);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);
     }

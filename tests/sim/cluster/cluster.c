@@ -81,6 +81,7 @@ void cluster_write_properties(struct sim_node *n)
         add_groups(b, p);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
+    add_number(b, "kraft.log.scrub.interval.ms", 7000); // several passes in a run
     strbuf_add_str(b, "auto.create.topics.enable=false\nlog.index.interval.bytes=512\n"
                       "log.retention.check.interval.ms=5000\nlog.segment.delete.delay.ms=2000\n");
 }

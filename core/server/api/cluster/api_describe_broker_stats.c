@@ -8,8 +8,10 @@
 #include "core/server/api/api.h"
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/coordinator/coordinator.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_sample.h"
+#include "core/server/partition/scrubber.h"
 
 #define COLLECTIONS_MAX 64 // in progress
 #define LOW_DISK_PERCENT 10
@@ -88,6 +90,17 @@ static void list_backlogs(struct collection *c)
     }
 }
 
+static void describe_damage(struct collection *c)
+{
+    struct damage_stats damage = damage_stats(c->broker->replicas);
+    struct scrubber_stats scrub = scrubber_stats(scrubber_of(c->broker->replicas));
+    c->out.damaged_replicas = (int32_t)damage.damaged_replicas;
+    c->out.unrepairable_replicas = (int32_t)damage.unrepairable;
+    c->out.repairs = (int64_t)damage.repairs;
+    c->out.scrub_completed_ms = scrub.completed;
+    c->out.scrub_percent = (int8_t)(scrub.progress < 1 ? scrub.progress * 100 : -1);
+}
+
 static void read_replicas(struct node_job *j)
 {
     struct collection *c = LIST_ENTRY(j, struct collection, job);
@@ -103,6 +116,7 @@ static void read_replicas(struct node_job *j)
         list_dirs(c, sample);
     list_replicas(c, sample);
     list_backlogs(c);
+    describe_damage(c);
     if (kp_describe_broker_stats_response_encode(&c->out, &c->body, 0) != 0)
         rope_clear(&c->body);
     arena_fini(&c->arena);

@@ -34,5 +34,6 @@ server_sources += files(
   'api_unregister_controller.c',
   'api_update_features.c',
   'api_update_raft_voter.c',
+  'api_verify_replicas.c',
   'loopback_warning.c',
 )

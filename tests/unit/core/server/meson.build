@@ -5,6 +5,8 @@ foreach name : ['broker', 'broker_aside', 'broker_dir_reports', 'broker_disk', '
   test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'broker_fixture.c',
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
+test('server_scrubber', executable('test_server_scrubber', 'test_scrubber.c', 'broker_fixture.c',
+    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_failover', executable('test_server_failover', 'test_failover.c', 'node_fixture.c',

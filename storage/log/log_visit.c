@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// Temporary loading of idle logs.
+#include "storage/log/log_visit.h"
+
+#include "core/base/assert.h"
+#include "storage/log/log_damage.h"
+#include "storage/log/log_impl.h"
+
+int plog_visit_begin(struct partition_log *log, struct plog_visit *visit, struct errmsg *msg)
+{
+    MUST(!log->loaded);
+    struct plog_visit before = {.log = log,
+                                .start = plog_start_offset(log),
+                                .end = plog_end_offset(log),
+                                .epoch_due = log->epoch_due,
+                                .changed = log->changed};
+    int rc = plog__need(log, msg);
+    if (rc)
+        return rc;
+    *visit = before;
+    visit->last_epoch = epoch_cache_last(&log->loaded->epochs);
+    visit->generation = log->loaded->generation;
+    return 0;
+}
+
+static bool is_unchanged(const struct partition_log *log, const struct plog_visit *visit)
+{
+    const struct log_loaded *l = log->loaded;
+    return plog_start_offset(log) == visit->start && plog_end_offset(log) == visit->end &&
+           l->generation == visit->generation && epoch_cache_last(&l->epochs) == visit->last_epoch &&
+           l->names_changed == l->names_synced && !l->compaction && !plog_is_damaged(log);
+}
+
+bool plog_visit_end(struct partition_log *log, const struct plog_visit *visit)
+{
+    if (log != visit->log || !log->loaded || !is_unchanged(log, visit))
+        return false;
+    if (visit->epoch_due < 0)
+        log->last_epoch = visit->last_epoch;
+    log->epoch_due = visit->epoch_due;
+    log->changed = visit->changed;
+    plog__unload(log);
+    return true;
+}
+
+bool plog_may_be_compacted(const struct partition_log *log)
+{
+    return log->config->cleanup_compact || plog__load(&log->clean_offset) > 0 ||
+           (log->loaded && log->loaded->gap_limit >= 0);
+}

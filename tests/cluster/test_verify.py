@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The scrubber and `kraft-admin partitions verify` with real brokers. The scrubber's schedule is in tests/unit."""
+import json
+import os
+import pty
+import subprocess
+import termios
+from pathlib import Path
+
+import guarded
+import kraft
+import monitoring
+import pytest
+import replicated
+import wire
+from monitoring import Metrics, problems, rows, until
+from test_upgrade import SECOND_RELEASE, release_tools
+
+BATCHES, BROKER = 12, 4
+SMALL_SEGMENTS = {'internal.segment.bytes': 1024}
+CLUSTER_AUTHORIZATION_FAILED = 31
+
+
+def batch(i, fill=b'v'):
+    return wire.batch([b'%03d' % i + fill * 200])
+
+
+def fill(brokers, topic, replicas, configs=SMALL_SEGMENTS):
+    brokers.create_topic(topic, [replicas], configs)
+    for i in range(BATCHES):
+        brokers.produce(topic, batch(i))
+    return brokers.wait_equal(topic, replicas)
+
+
+def segments(node, topic):
+    return sorted(Path(node.data, f'{topic}-0').glob('*.log'))
+
+
+def overwrite(path, position, data):
+    with open(path, 'r+b') as f:
+        f.seek(position)
+        f.write(data)
+
+
+def flip(path):
+    overwrite(path, 100, bytes([path.read_bytes()[100] ^ 1]))
+
+
+def verify(node, *args):
+    return kraft.admin(node.address, 'partitions', 'verify', *args, check=False)
+
+
+def verify_json(node, *args):
+    done = verify(node, *args, '--output', 'json')
+    answer = json.loads(done.stdout)
+    assert done.returncode == (0 if answer['intact'] else 1)
+    return answer
+
+
+def partition(node, topic, *args):
+    found, = verify_json(node, '--topic', topic, *args)['partitions']
+    return found
+
+
+def committed_everywhere(node, topic):
+    return until('the high watermarks', lambda: (found := partition(node, topic))['end_offset'] == BATCHES and found)
+
+
+@pytest.fixture(scope='module')
+def brokers():
+    with kraft.Cluster() as cluster:
+        yield monitoring.trio(cluster)
+
+
+def test_intact_replicas_are_compared_unless_compacted(brokers):
+    stored = fill(brokers, 'plain', [1, 2, 3])
+    with wire.Client(brokers[1].port) as client:
+        client.delete_records('plain', 5)
+    found = committed_everywhere(brokers[1], 'plain')
+    assert (found['state'], found['comparison'], found['start_offset']) == ('intact', 'equal', 5)
+    assert [r['bytes'] >= len(stored) // BATCHES * (BATCHES - 5) for r in found['replicas']] == [True] * 3
+
+    brokers.create_topic('table', [[1, 2], [2, 3]], {'cleanup.policy': 'compact'})
+    brokers.produce('table', wire.batch(records=wire.record(0, b'v', b'k'), count=1), 1)
+    found = partition(brokers[1], 'table', '--partition', '1')
+    assert (found['partition'], found['state'], found['comparison']) == (1, 'intact', 'compacted') and found['bytes'] > 0
+    assert 'Did not compare 2: compacted' in verify(brokers[1]).stdout
+
+
+def test_a_replica_with_other_valid_records_is_different(brokers):
+    fill(brokers, 'odd', [1, 2, 3])
+    committed_everywhere(brokers[1], 'odd')
+    path = segments(brokers[3], 'odd')[0]
+    original = path.read_bytes()
+    overwrite(path, 16, batch(0, b'w')[16:])  # keeps the offset and the leader epoch
+    found = partition(brokers[1], 'odd')
+    overwrite(path, 0, original)
+    one, two, three = (r['digest'] for r in found['replicas'])
+    assert found['state'] == 'different' and one == two != three
+
+
+def test_a_terminal_gets_a_progress_bar(brokers):
+    fill(brokers, 'shown', [1])
+    ours, theirs = pty.openpty()
+    termios.tcsetwinsize(theirs, (24, 100))
+    subprocess.run([kraft.tool('kraft-admin'), 'partitions', 'verify', '--topic', 'shown', '--throttle', '6KB',
+                    '--bootstrap-server', brokers[1].address], stderr=theirs, stdout=subprocess.DEVNULL, check=True, timeout=60)
+    os.close(theirs)
+    with open(ours, 'rb', buffering=0) as terminal:
+        drawn = terminal.read(4096)
+    assert b'#-' in drawn and b'[' + b'#' * 20 + b'] 100%' in drawn
+
+
+@pytest.mark.parametrize('args, status, message', [
+    ('--partition 0', 2, 'needs --topic'), ('--throttle fast', 2, 'takes a rate'), ('--topic none', 1, 'UNKNOWN_TOPIC')])
+def test_bad_requests_are_explained(brokers, args, status, message):
+    done = verify(brokers[1], *args.split())
+    assert done.returncode == status and message in done.stderr
+
+
+def test_damage_without_a_copy_and_a_stopped_broker_fail_the_command(cluster):
+    one = monitoring.single(cluster, replicated.SETTINGS)
+    two = cluster.add(2, roles='broker', bootstrap=one.bootstrap, extra=replicated.SETTINGS)
+    two.format(cluster.cluster_id, '--no-initial-controllers')
+    pair = replicated.Brokers([one, two.start()])
+    fill(pair, 'alone', [1])
+    fill(pair, 'both', [1, 2])
+    two.stop()
+    flip(segments(one, 'alone')[0])
+    answer = verify_json(one)
+    assert [(p['topic'], p['state']) for p in answer['partitions']] == [('alone', 'damaged'), ('both', 'unchecked')]
+    assert [b['broker'] for b in answer['unchecked_brokers']] == [2]
+    assert 'has the partitions 0 to 0' in verify(one, '--topic', 'alone', '--partition', '1').stderr
+    assert Metrics(one).values('kraft_damaged_replicas') == [1]
+    until('the console', lambda: any(p.startswith('A replica on broker 1 is damaged') for p in problems(one)))
+    explained = kraft.admin(one.address, 'partitions', 'explain', '--topic', 'alone', '--partition', '0').stdout
+    assert 'alone-0 is damaged' in explained and 'replica 1: damaged at offsets 0-0' in explained
+
+
+def test_describing_needs_describe_and_reading_needs_alter(cluster):
+    node = guarded.Node(cluster, ['watcher'])
+    ranges = [{'topicId': node.create_topic('t'), 'endOffset': 1}]
+
+    def errors():
+        with node.connect('watcher') as connection:
+            return [connection.ask('VerifyReplicas', 0, {'maxBytes': n, 'ranges': ranges})['errorCode'] for n in (0, 1)]
+    node.allow('watcher', 'describe', '--cluster')
+    assert errors() == [wire.NONE, CLUSTER_AUTHORIZATION_FAILED]
+    node.allow('watcher', 'alter', '--cluster')
+    assert errors() == [wire.NONE, wire.NONE]
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(900)
+def test_a_broker_of_an_older_release_is_named(cluster):
+    new = monitoring.single(cluster, replicated.SETTINGS)
+    old = cluster.add(2, roles='broker', bootstrap=new.bootstrap, extra=replicated.SETTINGS)
+    old.format(cluster.cluster_id, '--no-initial-controllers')
+    old.program = release_tools(SECOND_RELEASE, 'KRAFT_PREVIOUS_TOOLS') / 'kraft-server'
+    pair = replicated.Brokers([new, old.start()])
+    pair.create_topic('t', [[1], [2]])
+    done = verify(new)
+    assert done.returncode == 1 and '1 intact, 1 unchecked' in done.stdout
+    assert 'broker 2 was not checked: it is Apache Kafka or a Kraft older than 0.2.0' in done.stdout
+    until('its report', lambda: [(row['size'], row['damaged_replicas']) for row in rows(new, 'brokers', sort='id')] == [(0, 0), (0, None)])
