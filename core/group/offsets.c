@@ -9,14 +9,6 @@
 #define RECORD_VERSION_WITH_EXPIRY 1 // the only one that has the field
 #define PENDING_BYTES 512            // of an open transaction with its tables, without offsets
 
-// The offsets that one open transaction has sent for one group.
-struct pending_offsets {
-    struct list_node of_group, of_producer;
-    struct group *group;
-    int64_t producer_id;
-    struct hmap topics; // topic name -> struct topic_offsets
-};
-
 static struct pending_offsets *pending_at(struct list_node *of_group)
 {
     return LIST_ENTRY(of_group, struct pending_offsets, of_group);

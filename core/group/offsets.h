@@ -24,6 +24,14 @@ struct topic_offsets {
     int32_t count, cap;
 };
 
+// The offsets that one open transaction has sent for one group.
+struct pending_offsets {
+    struct list_node of_group, of_producer;
+    struct group *group;
+    int64_t producer_id;
+    struct hmap topics; // topic name -> struct topic_offsets
+};
+
 const struct committed_offset *offsets_find(const struct topic_offsets *t,
                                             partition_id partition); // `t` may be NULL
 // Sets an offset, or removes it if `value` is NULL. offsets_write also adds the record to the journal.

@@ -28,6 +28,7 @@ PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
 REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
+GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 
 STATE = 'core/replica/partition_state.c'
 
@@ -114,6 +115,8 @@ BUGS = [
     Bug('commit-of-former-member', 'core/group/offset_requests.c',
         'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
+    Bug('assignment-outlives-its-member', 'core/group/consumer_records.c', 'put(m->group, RECORD_ASSIGNMENT, m->base.id, NULL);', '', GROUPS),
+    Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 
@@ -121,6 +124,7 @@ BUGS = [
     Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
     Bug('aborted-list-ends-early', 'storage/log/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
     Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
+    Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 ]
 

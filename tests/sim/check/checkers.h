@@ -32,6 +32,7 @@ extern const struct sim_checker check_committed_is_replicated;
 extern const struct sim_checker check_replicas_are_equal;
 extern const struct sim_checker check_commits_are_durable;
 extern const struct sim_checker check_one_owner;
+extern const struct sim_checker check_coordinators_match_their_logs;
 extern const struct sim_checker check_move_plans;
 extern const struct sim_checker check_committed_reads;
 extern const struct sim_checker check_transactions_are_atomic;

@@ -32,6 +32,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_committed_reads,
     &check_transactions_are_atomic,
     &check_stable_offset,
+    &check_coordinators_match_their_logs,
     // all of them
     &check_committed_is_durable,
     &check_logs,

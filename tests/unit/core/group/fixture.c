@@ -5,8 +5,18 @@
 #include "core/base/mem.h"
 #include "core/group/embedded.h"
 #include "core/metadata/delta.h"
+#include "tests/sim/check/shard_model.h"
 
 // ---- the driver
+
+static void check_against_replay(struct fixture *f, struct slice written)
+{
+    struct errmsg why;
+    for (struct batch_iter b = batch_iter_of(written); batch_iter_next(&b);)
+        assert_int_equal(shard_twin_replay(f->replayed, b.batch, &why), 0);
+    if (shard_twin_check(f->replayed, f->shard, &why) != 0)
+        fail_msg("%s", why.text);
+}
 
 static int16_t settle(struct fixture *f, int16_t result)
 {
@@ -21,6 +31,8 @@ static int16_t settle(struct fixture *f, int16_t result)
     struct slice batches = journal_batches(&s->journal);
     assert_false(s->journal.failed);
     strbuf_add_slice(&f->log, batches);
+    if (!f->unchecked)
+        check_against_replay(f, batches);
     journal_consume(&s->journal, batches.len);
     while (list_pop(&s->answered))
         continue;
@@ -116,6 +128,7 @@ int fixture_setup(void **state)
     history_init(&f->metadata, 1);
     config_values_init(&f->config);
     f->shard = group_shard_type.create();
+    f->replayed = shard_twin_create(&group_model);
     f->shard->wall = 1700000000000;
     configure(f, "group.initial.rebalance.delay.ms", "0");
     configure(f, "group.consumer.assignment.interval.ms", "0");
@@ -127,6 +140,7 @@ int fixture_teardown(void **state)
 {
     struct fixture *f = *state;
     group_shard_type.destroy(f->shard);
+    shard_twin_free(f->replayed);
     image_unref(f->image);
     history_fini(&f->metadata);
     config_values_fini(&f->config);

@@ -5,6 +5,7 @@
 #include "tests/unit/core/group/fixture.h"
 
 #define SEEDS 400
+#define CHECKED_SEEDS 20 // compared with a replay after every step
 #define STEPS 250
 #define CLIENTS 4
 
@@ -89,6 +90,7 @@ static void run_history(struct fixture *f, uint64_t seed)
     struct history *h = &f->metadata;
     struct actor actors[CLIENTS] = {0};
     h->seed = seed;
+    f->unchecked = seed > CHECKED_SEEDS;
     configure(f, "group.consumer.assignment.interval.ms", seed % 2 ? "0" : "1000");
     configure(f, "group.consumer.assignors", seed % 3 ? "uniform" : "range");
     for (uint64_t step = 0; step < STEPS; step++) {

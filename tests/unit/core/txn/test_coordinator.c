@@ -9,6 +9,7 @@
 
 #include "core/base/mem.h"
 #include "core/txn/txn.h"
+#include "tests/sim/check/shard_model.h"
 #include "tests/unit/core/metadata/history.h"
 
 #define PARTITIONS 3
@@ -21,18 +22,31 @@
 struct fixture {
     struct history metadata;
     struct shard *shard;
-    struct strbuf log; // batches of earlier coordinators
+    struct shard_twin *replayed; // has every record, and must equal `shard` after each step
+    struct strbuf log; // batches written so far
     struct request_context ctx;
     struct shard_call call;   // the last one
     struct txn_marker marker; // the last one
     int64_t last_id;
 };
 
+static void check_against_replay(struct fixture *f)
+{
+    struct slice written = journal_batches(&f->shard->journal);
+    assert_false(f->shard->journal.failed);
+    strbuf_add_slice(&f->log, written);
+    for (struct batch_iter b = batch_iter_of(written); batch_iter_next(&b);)
+        assert_int_equal(shard_twin_replay(f->replayed, b.batch, NULL), 0);
+    journal_consume(&f->shard->journal, written.len);
+    struct errmsg why;
+    if (shard_twin_check(f->replayed, f->shard, &why) != 0)
+        fail_msg("%s", why.text);
+}
+
 static void reload(struct fixture *f)
 {
     struct shard *s = txn_shard_type.create();
-    assert_false(f->shard->journal.failed);
-    strbuf_add_slice(&f->log, journal_batches(&f->shard->journal));
+    check_against_replay(f);
     for (struct batch_iter b = batch_iter_of(strbuf_slice(&f->log)); batch_iter_next(&b);) {
         struct record_iter it;
         record_iter_init(&it, b.batch, NULL, NULL);
@@ -57,6 +71,7 @@ static int setup(void **state)
     for (partition_id p = 0; p < PARTITIONS; p++)
         assert_int_equal(history_partition(&f->metadata, 1, p, (int32_t[]){1}, 1), 0);
     f->shard = txn_shard_type.create();
+    f->replayed = shard_twin_create(&txn_model);
     f->shard->wall = 1700000000000;
     reload(f);
     return 0;
@@ -66,6 +81,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     txn_shard_type.destroy(f->shard);
+    shard_twin_free(f->replayed);
     history_fini(&f->metadata);
     strbuf_fini(&f->log);
     mem_free(f);
@@ -78,6 +94,7 @@ static void advance(struct fixture *f, int64_t ms)
     f->shard->wall += ms;
     while (shard_fire_timer(f->shard))
         continue;
+    check_against_replay(f);
 }
 
 static struct txn_action *next_action(struct fixture *f)
@@ -108,6 +125,7 @@ static unsigned write_markers(struct fixture *f, unsigned failing)
     f->marker = a->marker;
     list_remove(&a->base.link);
     a->base.finish(f->shard, &a->base);
+    check_against_replay(f);
     return tried;
 }
 
@@ -121,6 +139,7 @@ static struct shard_call *new_call(struct fixture *f)
 static int outcome(struct fixture *f, int16_t error)
 {
     shard_end_step(f->shard);
+    check_against_replay(f);
     return f->call.awaits ? DEFERRED : error;
 }
 
