@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // coordinators-match-their-logs: the checks of shard_model.h, on every running shard.
 //
-// Each shard has a twin that replays the files on the broker's disk. The twin starts over whenever the log has
-// shrunk, so compaction is covered too. Nothing is checked while those files are damaged or being swapped.
+// Each shard has a twin that replays the files on the broker's disk. The twin starts over whenever the log
+// has shrunk, so compaction is covered too. Nothing is checked while those files are damaged or being
+// swapped.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,17 +16,17 @@
 #include "tests/sim/cluster/replica.h"
 
 #define NAME "coordinators-match-their-logs"
-#define SHARDS_MAX 4      // partitions of a coordinator's topic
+#define SHARDS_MAX 4       // partitions of a coordinator's topic
 #define IDLE_LOOK_US 50000 // a shard that writes nothing is checked this often
 
 struct twin {
     struct shard_twin *shard; // NULL: must start over
-    uint64_t life;       // of the node
-    unsigned term;       // of the host
-    log_offset next;     // the first offset that it lacks
-    log_offset seen_end; // of the log at the last look
-    uint64_t seen_size;  // of the log then
-    mono_us seen_us;     // when that was
+    uint64_t life;            // of the node
+    unsigned term;            // of the host
+    log_offset next;          // the first offset that it lacks
+    log_offset seen_end;      // of the log at the last look
+    uint64_t seen_size;       // of the log then
+    mono_us seen_us;          // when that was
 };
 
 struct twins {
@@ -49,13 +50,15 @@ static bool replay_segment(struct sim *sim, const struct shard_model *m, struct 
             return false;
         struct errmsg why = {""};
         if (shard_twin_replay(t->shard, it.batch, &why) != 0)
-            sim_fail(sim, NAME, "%s offset %lld cannot be replayed: %s", m->type->topic, (long long)batch_base_offset(it.batch), why.text);
+            sim_fail(sim, NAME, "%s offset %lld cannot be replayed: %s", m->type->topic,
+                     (long long)batch_base_offset(it.batch), why.text);
         t->next = batch_next_offset(it.batch);
     }
     return it.rest.len == 0;
 }
 
-static bool catch_up(struct sim *sim, const struct sim_node *n, const struct shard_model *m, struct twin *t, const struct partition_log *log)
+static bool catch_up(struct sim *sim, const struct sim_node *n, const struct shard_model *m, struct twin *t,
+                     const struct partition_log *log)
 {
     const struct vfs_faulty *disk = world_host_disk(n->host);
     const struct log_loaded *l = log->loaded;
@@ -72,13 +75,16 @@ static bool catch_up(struct sim *sim, const struct sim_node *n, const struct sha
         if (s->pin || file.len < s->size || !replay_segment(sim, m, t, slice_of(file.data, s->size)))
             return false;
     }
-    return t->next == plog_end_offset(log) || (l && t->next < plog_end_offset(log) && l->count > 0 && l->segments[l->count - 1]->size == 0);
+    return t->next == plog_end_offset(log) ||
+           (l && t->next < plog_end_offset(log) && l->count > 0 && l->segments[l->count - 1]->size == 0);
 }
 
-static void look(struct sim *sim, const struct sim_node *n, const struct shard_model *m, struct twin *t, const struct host *h)
+static void look(struct sim *sim, const struct sim_node *n, const struct shard_model *m, struct twin *t,
+                 const struct host *h)
 {
     const struct partition *p = h->partition;
-    if (!h->shard || !journal_is_empty(&h->shard->journal) || !p->log || p->state.epoch != h->epoch || plog_end_offset(p->log) != h->log_end)
+    if (!h->shard || !journal_is_empty(&h->shard->journal) || !p->log || p->state.epoch != h->epoch ||
+        plog_end_offset(p->log) != h->log_end)
         return;
     bool same_shard = t->life == n->life && t->term == h->term;
     mono_us now = world_now(sim->world);
@@ -87,16 +93,22 @@ static void look(struct sim *sim, const struct sim_node *n, const struct shard_m
     if (!same_shard || p->log->size < t->seen_size)
         discard(t);
     *t = (struct twin){.shard = t->shard ? t->shard : shard_twin_create(m),
-                       .life = n->life, .term = h->term, .next = t->shard ? t->next : 0,
-                       .seen_end = h->log_end, .seen_size = p->log->size, .seen_us = now};
+                       .life = n->life,
+                       .term = h->term,
+                       .next = t->shard ? t->next : 0,
+                       .seen_end = h->log_end,
+                       .seen_size = p->log->size,
+                       .seen_us = now};
     struct errmsg why;
     if (!catch_up(sim, n, m, t, p->log))
         discard(t);
     else if (shard_twin_check(t->shard, h->shard, &why) != 0)
-        sim_fail(sim, NAME, "n%u %s-%d at offset %lld: %s", n->index, m->type->topic, h->index, (long long)h->log_end, why.text);
+        sim_fail(sim, NAME, "n%u %s-%d at offset %lld: %s", n->index, m->type->topic, h->index,
+                 (long long)h->log_end, why.text);
 }
 
-static void look_at_all(struct sim *sim, const struct sim_node *n, const struct coordinator *c, const struct shard_model *m, struct twin *twins)
+static void look_at_all(struct sim *sim, const struct sim_node *n, const struct coordinator *c,
+                        const struct shard_model *m, struct twin *twins)
 {
     for (unsigned i = 0; c && i < c->broker->loops_count; i++) {
         size_t at = 0;

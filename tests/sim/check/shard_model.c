@@ -46,7 +46,8 @@ void shard_twin_free(struct shard_twin *t)
     mem_free(t);
 }
 
-static int apply(const struct shard_type *type, struct shard *s, const struct kept_record *k, struct errmsg *why)
+static int apply(const struct shard_type *type, struct shard *s, const struct kept_record *k,
+                 struct errmsg *why)
 {
     int err = 0;
     if (k->marker)
@@ -76,10 +77,13 @@ int shard_twin_replay(struct shard_twin *t, const uint8_t *batch, struct errmsg 
             t->records = mem_realloc(t->records, t->cap * sizeof *t->records);
         }
         struct kept_record *k = &t->records[t->count++];
-        *k = (struct kept_record){
-            .record = {.offset = r.offset, .timestamp = r.timestamp, .key = copy_of(r.key), .value = copy_of(r.value)},
-            .producer_id = batch_is_transactional(batch) ? batch_producer_id(batch) : -1,
-            .marker = batch_is_control(batch)};
+        *k =
+            (struct kept_record){.record = {.offset = r.offset,
+                                            .timestamp = r.timestamp,
+                                            .key = copy_of(r.key),
+                                            .value = copy_of(r.value)},
+                                 .producer_id = batch_is_transactional(batch) ? batch_producer_id(batch) : -1,
+                                 .marker = batch_is_control(batch)};
         t->has_tombstone |= slice_is_null(r.value);
         err = apply(t->model->type, t->shard, k, why);
     }
@@ -98,7 +102,8 @@ static void compact(struct shard_twin *t)
         struct kept_record *k = &t->records[i];
         if (slice_is_null(k->record.value))
             hmap_put(&deleted, k->record.key, k);
-        stays[i] = k->marker || (!hmap_get(&deleted, k->record.key) && (k->producer_id >= 0 || !hmap_put(&replaced, k->record.key, k)));
+        stays[i] = k->marker || (!hmap_get(&deleted, k->record.key) &&
+                                 (k->producer_id >= 0 || !hmap_put(&replaced, k->record.key, k)));
     }
     hmap_fini(&replaced);
     hmap_fini(&deleted);
@@ -156,7 +161,8 @@ static void description_fini(struct description *d)
     mem_free(d->lines);
 }
 
-static int compare(const struct shard_model *m, struct shard *live, struct shard *replayed, struct errmsg *why)
+static int compare(const struct shard_model *m, struct shard *live, struct shard *replayed,
+                   struct errmsg *why)
 {
     struct description a = describe(m, live, live), b = describe(m, replayed, live);
     size_t i = 0;

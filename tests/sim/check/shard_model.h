@@ -8,8 +8,8 @@
 
 struct shard_model {
     const struct shard_type *type;
-    // Appends a line, in any order, for each part of `s` that records store. `live` is the running shard, which
-    // may be `s`; it decides what to leave out because it is not stored at the moment.
+    // Appends a line, in any order, for each part of `s` that records store. `live` is the running shard,
+    // which may be `s`; it decides what to leave out because it is not stored at the moment.
     void (*describe)(struct shard *s, struct shard *live, struct strbuf *out);
     // The first invariant that `live` breaks, by itself or against `replayed`; NULL: none.
     const char *(*broken_invariant)(struct shard *live, struct shard *replayed);

@@ -18,7 +18,8 @@ static void begin_line(struct strbuf *out, const struct group *g, const char *wh
     shard_model_add_text(out, what, name);
 }
 
-static void describe_offsets(const struct group *g, const struct hmap *topics, int64_t producer_id, struct strbuf *out)
+static void describe_offsets(const struct group *g, const struct hmap *topics, int64_t producer_id,
+                             struct strbuf *out)
 {
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(topics, &at));) {
@@ -30,7 +31,8 @@ static void describe_offsets(const struct group *g, const struct hmap *topics, i
             if (o->expires_at == -1)
                 strbuf_printf(out, " epoch=%d id=%llx", o->epoch, (unsigned long long)uuid_hash(o->topic_id));
             strbuf_printf(out, " partition=%d producer=%lld offset=%lld at=%lld expires=%lld\n", o->partition,
-                          (long long)producer_id, (long long)o->offset, (long long)o->committed_at, (long long)o->expires_at);
+                          (long long)producer_id, (long long)o->offset, (long long)o->committed_at,
+                          (long long)o->expires_at);
         }
     }
 }
@@ -41,7 +43,8 @@ static void add_member(struct strbuf *out, const struct group *g, const char *wh
     shard_model_add_text(out, "instance", m->instance_id);
     shard_model_add_text(out, "client", m->client_id);
     shard_model_add_text(out, "host", m->client_host);
-    strbuf_printf(out, " rebalance_ms=%d session_ms=%d", m->rebalance_timeout_ms, m->protocols_count > 0 ? m->session_timeout_ms : 0);
+    strbuf_printf(out, " rebalance_ms=%d session_ms=%d", m->rebalance_timeout_ms,
+                  m->protocols_count > 0 ? m->session_timeout_ms : 0);
 }
 
 static void describe_classic(struct classic_group *c, struct strbuf *out)
@@ -51,7 +54,8 @@ static void describe_classic(struct classic_group *c, struct strbuf *out)
     begin_line(out, c->group, "classic", or_empty(c->protocol_type));
     shard_model_add_text(out, "protocol", c->protocol);
     shard_model_add_text(out, "leader", c->leader ? c->leader->base.id : SLICE_NULL);
-    strbuf_printf(out, " state=%d generation=%d since=%lld\n", c->state, c->generation, (long long)c->group->changed_at);
+    strbuf_printf(out, " state=%d generation=%d since=%lld\n", c->state, c->generation,
+                  (long long)c->group->changed_at);
     LIST_FOR_EACH(it, &c->roster.members)
     {
         const struct classic_member *m = classic_member_at(it);
@@ -89,7 +93,8 @@ static void describe_consumer_member(const struct consumer_member *m, struct str
     }
     strbuf_add_char(out, '\n');
     begin_line(out, g, "assignment_of", m->base.id);
-    strbuf_printf(out, " state=%d epoch=%d previous=%d", m->current.state, m->current.epoch, m->current.previous_epoch);
+    strbuf_printf(out, " state=%d epoch=%d previous=%d", m->current.state, m->current.epoch,
+                  m->current.previous_epoch);
     add_partitions(out, "assigned", &m->current.assigned, true);
     add_partitions(out, "revoking", &m->current.revoking, true);
     if (m->has_target)
@@ -100,8 +105,8 @@ static void describe_consumer_member(const struct consumer_member *m, struct str
 static void describe_consumer(struct consumer_group *c, struct strbuf *out)
 {
     begin_line(out, c->group, "consumer", SLICE_LIT(""));
-    strbuf_printf(out, " epoch=%d hash=%llx target_epoch=%d target_time=%lld\n", c->epoch, (unsigned long long)c->topics_hash,
-                  c->target_epoch, (long long)c->target_time);
+    strbuf_printf(out, " epoch=%d hash=%llx target_epoch=%d target_time=%lld\n", c->epoch,
+                  (unsigned long long)c->topics_hash, c->target_epoch, (long long)c->target_time);
     LIST_FOR_EACH(it, &c->roster.members)
     {
         describe_consumer_member(consumer_member_at(it), out);
@@ -118,7 +123,8 @@ static void describe_consumer(struct consumer_group *c, struct strbuf *out)
 // A classic group is stored only when a rebalance ends.
 static bool is_rebalancing(const struct group *g)
 {
-    return g && g->classic && (g->classic->state == CLASSIC_PREPARING || g->classic->state == CLASSIC_COMPLETING);
+    return g && g->classic &&
+           (g->classic->state == CLASSIC_PREPARING || g->classic->state == CLASSIC_COMPLETING);
 }
 
 static void describe(struct shard *s, struct shard *live, struct strbuf *out)
@@ -155,7 +161,8 @@ static const char *check_classic(struct classic_group *c, const struct group *re
     }
     if (joined != c->joined_count)
         return "the count of joined members is wrong";
-    if ((c->leader != NULL) != (members > 0) || (c->leader && roster_find(&c->roster, c->leader->base.id) != &c->leader->base))
+    if ((c->leader != NULL) != (members > 0) ||
+        (c->leader && roster_find(&c->roster, c->leader->base.id) != &c->leader->base))
         return "a classic group's leader is not one of its members";
     if (c->state != CLASSIC_PREPARING && (c->state == CLASSIC_EMPTY) != (members == 0))
         return "a classic group's state contradicts its number of members";
@@ -220,7 +227,8 @@ static const char *check_consumer(struct consumer_group *c)
         for (struct list_node *n = it->next; !broken && n != &c->roster.members.head; n = n->next)
             broken = check_pair(m, consumer_member_at(n));
     }
-    return broken || owned == hmap_count(&c->owners) ? broken : "a partition that nobody owns counts as taken";
+    return broken || owned == hmap_count(&c->owners) ? broken
+                                                     : "a partition that nobody owns counts as taken";
 }
 
 static const char *broken_invariant(struct shard *live, struct shard *replayed)

@@ -9,9 +9,10 @@ static void describe(struct shard *s, struct shard *live, struct strbuf *out)
     for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));) {
         const struct txn *t = slot->value;
         shard_model_add_text(out, "id", txn_id(t));
-        strbuf_printf(out, " state=%d producer=%lld epoch=%d next=%lld bumps=%d timeout=%d started=%lld updated=%lld", t->state,
-                      (long long)t->producer_id, t->epoch, (long long)t->next_id, t->bumps_epoch, t->timeout_ms,
-                      (long long)t->started_at, (long long)t->updated_at);
+        strbuf_printf(
+            out, " state=%d producer=%lld epoch=%d next=%lld bumps=%d timeout=%d started=%lld updated=%lld",
+            t->state, (long long)t->producer_id, t->epoch, (long long)t->next_id, t->bumps_epoch,
+            t->timeout_ms, (long long)t->started_at, (long long)t->updated_at);
         // An ending transaction forgets the partitions that have their marker; check_txn compares those.
         for (int32_t i = 0; !txn_is_ending(t) && i < t->partitions.count; i++) {
             const txn_topic *topic = &t->partitions.topics[i];
@@ -62,7 +63,8 @@ static const char *broken_invariant(struct shard *live, struct shard *replayed)
     for (const struct hmap_slot *slot; !broken && (slot = hmap_next(&ts->txns, &at));) {
         struct txn *t = slot->value;
         broken = check_txn(t, hmap_get(&txn_shard_of(replayed)->txns, txn_id(t)));
-        if (!broken && (hmap_put_u64(&producers, (uint64_t)t->producer_id, t) || t->producer_id == ts->spare_id))
+        if (!broken &&
+            (hmap_put_u64(&producers, (uint64_t)t->producer_id, t) || t->producer_id == ts->spare_id))
             broken = "a producer id is used twice";
     }
     hmap_fini(&producers);

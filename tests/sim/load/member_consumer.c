@@ -31,7 +31,8 @@ static void send_heartbeat(struct member *m, int32_t epoch)
         if (m->owned & (1u << i))
             partitions[owned.partitions_count++] = i;
     struct slice topic = slice_str(PLAN_GROUP_TOPIC_NAME);
-    // Until the faults end, every other member id names a pattern and no assignor, which leaves the epoch alone.
+    // Until the faults end, every other member id names a pattern and no assignor, which leaves the epoch
+    // alone.
     bool by_pattern = !m->client->load->sim->calm && m->id[1] % 2 == 1;
     struct kp_consumer_group_heartbeat_request q = {
         .group_id = slice_str(MEMBER_GROUP),
@@ -40,7 +41,7 @@ static void send_heartbeat(struct member *m, int32_t epoch)
         .rebalance_timeout_ms = SIM_GROUP_SESSION_MS,
         .subscribed_topic_names = &topic,
         .subscribed_topic_names_count = by_pattern ? 0 : 1,
-.subscribed_topic_regex = by_pattern ? topic : slice_str(""),
+        .subscribed_topic_regex = by_pattern ? topic : slice_str(""),
         .server_assignor = by_pattern ? SLICE_NULL : slice_str(m->client->number % 2 ? "range" : "uniform"),
         .topic_partitions = &owned,
         .topic_partitions_count = m->owned ? 1 : 0};

@@ -28,9 +28,9 @@ struct fixture {
     struct config_values config;
     struct shard *shard;
     struct shard_twin *replayed; // has every record, and must equal `shard` after each step
-    bool unchecked; // skips that comparison, which is slow
-    struct image *image; // the shard's
-    struct strbuf log;   // batches written so far
+    bool unchecked;              // skips that comparison, which is slow
+    struct image *image;         // the shard's
+    struct strbuf log;           // batches written so far
     struct request_context ctx;
 };
 

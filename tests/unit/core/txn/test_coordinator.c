@@ -23,7 +23,7 @@ struct fixture {
     struct history metadata;
     struct shard *shard;
     struct shard_twin *replayed; // has every record, and must equal `shard` after each step
-    struct strbuf log; // batches written so far
+    struct strbuf log;           // batches written so far
     struct request_context ctx;
     struct shard_call call;   // the last one
     struct txn_marker marker; // the last one
