@@ -258,7 +258,11 @@ const char *best_log_waits_for(const struct partition_change *b)
     struct tally t = tally_of(b, survey);
     const char *silent = name_brokers(c->arena, t.silent);
     mono_us until = waits_until(&t);
-    if (c->now < until && t.silent.count > 0)
+    // The end of the wait brings a leader only if the last one has answered, or in an unclean election.
+    const struct log_answer *last = current_answer(&t, t.last_leader);
+    bool ends = b->election == ELECTION_UNCLEAN ||
+                (last && !last->unreadable && (!is_lost(b, t.last_leader) || makes_up_for_loss(&t)));
+    if (c->now < until && t.silent.count > 0 && ends)
         return arena_printf(c->arena,
                             "the controller compares the replicas' logs and waits up to %llu s more for %s",
                             (unsigned long long)(until - c->now + 999999) / 1000000, silent);
@@ -269,5 +273,5 @@ const char *best_log_waits_for(const struct partition_change *b)
         return "it waits for the replica with the best log to become available";
     if (broker_list_has(t.silent, t.last_leader) && !is_lost(b, t.last_leader))
         return arena_printf(c->arena, "it waits for its last leader, broker %d", t.last_leader);
-    return arena_printf(c->arena, "no log is known to have every record, so it waits for %s", silent);
+    return arena_printf(c->arena, "no replica is known to have every record, so it waits for %s", silent);
 }

@@ -83,7 +83,7 @@ def test_the_partition_waits_for_the_intact_replica(cluster, tmp_path, lose):
     brokers[11].stop()
     lose(brokers, tmp_path / 'copy')
     brokers[11].start()
-    kraft.wait_for('explanation', lambda: 's more for broker 12' in explanation(brokers[11]))
+    kraft.wait_for('explanation', lambda: 'for broker 12. To continue' in explanation(brokers[11]))
     brokers[12].start()
     assert brokers.wait_leader('t').id == 12
     brokers.wait_isr('t', [11, 12])
