@@ -454,6 +454,7 @@ void server_free(struct server *s)
 {
     txn_service_free(&s->broker);
     coordinator_free(s->broker.groups);
+    replica_fetchers_free(s->fetchers);
     // After a registration that may have succeeded, the old epoch would pass for an old copy of the disk.
     if (s->broker_ready && s->registration_in_doubt)
         atomic_store(&s->broker.epoch, -1);
@@ -474,7 +475,6 @@ void server_free(struct server *s)
     controller_channel_free(s->isr_changes);
     isr_proposals_free(s->proposals);
     log_reports_free(s->log_reports);
-    replica_fetchers_free(s->fetchers);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
     if (s->producer_ids)

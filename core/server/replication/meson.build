@@ -6,5 +6,7 @@ server_sources += files(
   'fetcher_partition.c',
   'fetcher_session.c',
   'isr_proposals.c',
+  'repair.c',
+  'repair_attempt.c',
   'replica_fetchers.c',
 )

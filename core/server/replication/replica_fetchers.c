@@ -7,9 +7,11 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/replication/fetcher.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_observer.h"
+#include "core/server/replication/repair.h"
 
 struct change {
     struct partition_key key;    // which partition
@@ -29,6 +31,7 @@ struct update {
 
 struct loop_fetchers {
     struct broker_loop *home;   // the loop
+    struct repairer *repairer;  // on the first loop only
     struct hmap fetchers;       // fetcher id -> fetcher; on the loop
     bool stopped;               // on the loop
     struct node_task stop_task; // sets `stopped`
@@ -45,6 +48,12 @@ struct replica_fetchers {
 static uint64_t lanes(const struct broker *b)
 {
     return (uint64_t)b->config->replica_fetchers;
+}
+
+static uint64_t fetcher_id_of(const struct broker *b, broker_id leader, const struct partition_key *key)
+{
+    uint64_t spread = hash_bytes_seeded(&key->topic_id, sizeof key->topic_id, (uint64_t)key->index);
+    return (uint64_t)leader * lanes(b) + spread % lanes(b);
 }
 
 // ---- on a data loop -------------------------------------------------------------------------------------
@@ -95,6 +104,8 @@ static void stop_cb(struct node_task *t)
         fetcher_destroy(slot->value);
     hmap_clear(&l->fetchers);
     l->stopped = true;
+    if (l->repairer)
+        repairer_stop(l->repairer);
 }
 
 // ---- on the thread that applies images ------------------------------------------------------------------
@@ -110,9 +121,7 @@ static struct update *draft_for(struct loop_fetchers *l)
 
 static void add_change(struct replica_fetchers *all, broker_id leader, struct change c)
 {
-    uint64_t n = lanes(all->broker);
-    uint64_t spread = hash_bytes_seeded(&c.key.topic_id, sizeof c.key.topic_id, (uint64_t)c.key.index);
-    c.fetcher_id = (uint64_t)leader * n + spread % n;
+    c.fetcher_id = fetcher_id_of(all->broker, leader, &c.key);
     struct update *u = draft_for(&all->loops[c.fetcher_id % all->loops_count]);
     if (u->count == u->capacity) {
         u->capacity = u->capacity ? 2 * u->capacity : 16;
@@ -156,6 +165,53 @@ static void applied_cb(struct replica_observer *o, const struct image *image, co
     }
 }
 
+// ---- cuts for the repairer ------------------------------------------------------------------------------
+
+struct cut {
+    struct node_task task;         // to the fetcher's loop
+    struct loop_fetchers *target;  // that loop
+    struct change where;           // the partition, its fetcher and the epoch
+    struct follower_action action; // what to do
+};
+
+// A fetcher that is busy with the disk ignores the cut, and the next attempt to repair asks again.
+static void cut_cb(struct node_task *t)
+{
+    struct cut *c = LIST_ENTRY(t, struct cut, task);
+    struct partition *p = c->where.partition;
+    struct fetcher *f = hmap_get_u64(&c->target->fetchers, c->where.fetcher_id);
+    struct followed *e = f ? fetcher__find(f, p->topic_id, p->index) : NULL;
+    bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
+               (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED);
+    if (due && c->action.step == FOLLOWER_TRUNCATE) { // starting over reports the loss by itself
+        mutex_lock(&p->lock);
+        due = partition_check_locked(p, c->where.epoch, false) == KE_NONE &&
+              p->state.high_watermark <= c->action.offset;
+        if (due)
+            partition_report_loss_locked(p, p->state.log_end);
+        mutex_unlock(&p->lock);
+    }
+    if (due) {
+        followed__act(e, &c->action, &(struct errmsg){""});
+        fetcher_advance(f);
+    }
+    partition_unref(p);
+    mem_free(c);
+}
+
+void replica_fetchers_cut(struct replica_fetchers *all, struct partition *p, broker_id leader,
+                          leader_epoch epoch, const struct follower_action *cut)
+{
+    struct partition_key key = {p->topic_id, p->index};
+    uint64_t id = fetcher_id_of(all->broker, leader, &key);
+    struct cut *c = mem_alloc(sizeof *c);
+    *c = (struct cut){.task.run = cut_cb,
+                      .target = &all->loops[id % all->loops_count],
+                      .where = {.key = key, .fetcher_id = id, .partition = partition_ref(p), .epoch = epoch},
+                      .action = *cut};
+    node_loop_post(c->target->home->requests.loop, &c->task);
+}
+
 // ---- life -----------------------------------------------------------------------------------------------
 
 struct replica_fetchers *replica_fetchers_start(struct broker *b)
@@ -169,6 +225,7 @@ struct replica_fetchers *replica_fetchers_start(struct broker *b)
         all->loops[i].stop_task.run = stop_cb;
         hmap_init(&all->loops[i].fetchers, HMAP_U64);
     }
+    all->loops[0].repairer = repairer_create(b, all);
     replica_manager_observe(b->replicas, &all->observer);
     return all;
 }
@@ -181,6 +238,8 @@ void replica_fetchers_stop(struct replica_fetchers *all)
 
 void replica_fetchers_free(struct replica_fetchers *all)
 {
+    if (all)
+        repairer_free(all->loops[0].repairer);
     for (unsigned i = 0; all && i < all->loops_count; i++)
         hmap_fini(&all->loops[i].fetchers);
     mem_free(all);

@@ -1,0 +1,376 @@
+// SPDX-License-Identifier: Apache-2.0
+// Schedules repair attempts and carries their fetches.
+//
+// Everything runs on the first data loop, except the steps of an attempt, which run on a pool:
+//
+//   queued --free slot--> step --FETCH--> dialing, fetching --response or failure--> step
+//   step --WAIT or CUT--> paused --timer or new damage--> queued          step --DONE--> freed
+//
+// A repair fetch is a consumer's fetch: any replica answers it, of any release, with committed records only,
+// and the leader does not take it for the follower's position. KP_TAG_REPAIR asks a Kraft broker to authorize
+// it as a follower's and to describe its log.
+#include "core/server/replication/repair.h"
+
+#include <stdio.h>
+
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/server/link/broker_endpoint.h"
+#include "core/server/link/outbound.h"
+#include "core/server/link/peer_line.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/replication/repair_attempt.h"
+#include "core/server/replication/replica_fetchers.h"
+
+#define ATTEMPTS_MAX 4       // at a time; each holds one connection and one response
+#define FETCH_VERSION_MIN 13 // topic ids
+#define FETCH_WAIT_MS 500    // lets the source verify a range before it sends it
+#define CONNECT_TIMEOUT_MS 5000
+#define RESPONSE_TIMEOUT_MS 15000
+#define HEADERS_BYTES_MAX (1U << 20) // of a response without its batches
+
+// An attempt that is under way.
+struct running {
+    struct repair *repair;           // whose
+    struct repair_attempt *attempt;  // its state
+    struct node_job job;             // a step
+    struct repair_command command;   // of the last step
+    struct peer_line line;           // to `peer`
+    broker_id peer;                  // -1 none
+    int16_t version;                 // of the fetch in flight; -1 none
+    bool answered;                   // `response` is for the next step
+    struct repair_response response; // its records are in `records`
+    uint8_t *records;                // a copy, since the frame is gone after the turn
+};
+
+// A damaged replica.
+struct repair {
+    struct repairer *owner;        // whose
+    struct partition *partition;   // one reference
+    struct list_node all_link;     // in owner->repairs
+    struct node_task arrival;      // brings it to the loop
+    struct list_node link;         // in owner->queue
+    struct node_timer pause;       // before the next attempt
+    struct repair_history history; // belongs to the attempt while there is one
+    struct running *running;       // NULL none
+    bool again;                    // damage was found during the attempt
+};
+
+struct repairer {
+    struct damage_listener listener;   // of the replica manager
+    struct broker *broker;             // whose
+    struct replica_fetchers *fetchers; // cut logs
+    struct node_loop *loop;            // the first data loop
+    struct node_pool *pool;            // NULL until it is needed
+    char client_id[32];                // for request headers
+    struct list repairs;               // one for each damaged replica
+    struct list queue;                 // repairs that wait for a slot
+    unsigned running;                  // attempts under way
+    bool stopped;                      // nothing is started any more
+};
+
+static void dispatch(struct repairer *r);
+
+static void run_step(struct running *run)
+{
+    run->version = -1;
+    node_pool_run(run->repair->owner->pool, &run->job);
+}
+
+// ---- fetching -------------------------------------------------------------------------------------------
+
+static void send_fetch(struct peer_line *line)
+{
+    struct running *run = LIST_ENTRY(line, struct running, line);
+    const struct repair_command *c = &run->command;
+    run->version = peer_line_version(line, KP_API_FETCH, FETCH_VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
+    if (run->version < 0) {
+        peer_line_close(line);
+        run_step(run);
+        return;
+    }
+    struct kp_fetch_request_fetch_partition partition;
+    kp_fetch_request_fetch_partition_init(&partition);
+    partition.partition = run->repair->partition->index;
+    partition.current_leader_epoch = c->epoch;
+    partition.fetch_offset = c->offset;
+    partition.last_fetched_epoch = c->last_epoch;
+    partition.partition_max_bytes = c->max_bytes;
+    struct kp_fetch_request_fetch_topic topic = {
+        .topic_id = run->repair->partition->topic_id, .partitions = &partition, .partitions_count = 1};
+    struct kp_unknown_tag tag = {.tag = KP_TAG_REPAIR, .bytes = SLICE_LIT("\1")};
+    struct kp_fetch_request request;
+    kp_fetch_request_init(&request);
+    request.max_wait_ms = FETCH_WAIT_MS;
+    request.min_bytes = 1;
+    request.max_bytes = c->max_bytes;
+    request.topics = &topic;
+    request.topics_count = 1;
+    request.unknown_tags.first = &tag;
+    struct rope body;
+    rope_init(&body);
+    int err = kp_fetch_request_encode(&request, &body, run->version);
+    MUST(err == 0);
+    (void)peer_line_send(line, KP_API_FETCH, run->version, &body);
+    peer_line_expect(line, RESPONSE_TIMEOUT_MS);
+}
+
+static void keep_response(struct running *run, const struct kp_fetch_response *in)
+{
+    struct repair_response *out = &run->response;
+    *out = (struct repair_response){.error = in->error_code,
+                                    .high_watermark = -1,
+                                    .log_start = -1,
+                                    .state = repair_source_state_decode(SLICE_NULL)};
+    run->answered = true;
+    if (in->error_code != KE_NONE || in->responses_count != 1 || in->responses[0].partitions_count != 1)
+        return;
+    const struct kp_fetch_response_partition_data *p = in->responses[0].partitions;
+    out->error = p->error_code;
+    out->diverged = p->diverging_epoch.epoch >= 0;
+    out->high_watermark = p->high_watermark;
+    out->log_start = p->log_start_offset;
+    out->state = repair_source_state_decode(kp_tag_get(&p->unknown_tags, KP_TAG_REPAIR));
+    if (p->records.bytes.len > 0) {
+        run->records = mem_alloc(p->records.bytes.len);
+        memcpy(run->records, p->records.bytes.data, p->records.bytes.len);
+        out->records = slice_of(run->records, p->records.bytes.len);
+    }
+}
+
+static int line_answer(struct peer_line *line, int32_t correlation, struct slice frame)
+{
+    struct running *run = LIST_ENTRY(line, struct running, line);
+    struct slice body;
+    if (run->version < 0 || correlation != line->correlation ||
+        outbound_response_body(frame, KP_API_FETCH, run->version, &body) != 0)
+        return ERR_MALFORMED;
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_fetch_response response;
+    arena_init(&arena);
+    arena.limit = HEADERS_BYTES_MAX;
+    kp_reader_init(&reader, body, &arena, NULL);
+    kp_fetch_response_init(&response);
+    int err = kp_fetch_response_decode(&response, &reader, run->version) == 0 ? 0 : ERR_MALFORMED;
+    if (err == 0) {
+        keep_response(run, &response);
+        run_step(run);
+    }
+    arena_fini(&arena);
+    return err;
+}
+
+// A connection that is lost while a step runs is dialed again for the next fetch.
+static void line_lost(struct peer_line *line, int err, bool was_ready)
+{
+    struct running *run = LIST_ENTRY(line, struct running, line);
+    if (!was_ready || run->version >= 0)
+        run_step(run);
+}
+
+static const struct peer_line_ops line_ops = {.ready = send_fetch, .answer = line_answer, .lost = line_lost};
+
+static bool dial(struct running *run)
+{
+    struct broker *b = run->repair->owner->broker;
+    const struct image_broker *peer = image_broker(b->loops[0].image, run->peer);
+    const struct image_endpoint *endpoint =
+        peer != NULL && !peer->fenced ? broker_endpoint(peer, b->peer_security, ENDPOINT_FOR_REQUESTS, NULL)
+                                      : NULL;
+    if (endpoint != NULL)
+        broker_endpoint_dial(&run->line, endpoint);
+    return endpoint != NULL;
+}
+
+static void fetch(struct running *run)
+{
+    if (run->peer == run->command.source && run->line.state == PEER_LINE_READY) {
+        send_fetch(&run->line);
+        return;
+    }
+    peer_line_close(&run->line);
+    run->peer = run->command.source;
+    if (!dial(run))
+        run_step(run);
+}
+
+// ---- attempts -------------------------------------------------------------------------------------------
+
+static void running_free(struct running *run)
+{
+    run->repair->running = NULL;
+    run->repair->owner->running--;
+    repair_attempt_free(run->attempt);
+    mem_free(run->records);
+    mem_free(run);
+}
+
+static void repair_free(struct repair *repair)
+{
+    partition_unref(repair->partition);
+    mem_free(repair);
+}
+
+static void enqueue(struct repair *repair)
+{
+    node_timer_stop(repair->owner->loop, &repair->pause);
+    repair->again = false;
+    if (!list_is_linked(&repair->link))
+        list_add_tail(&repair->owner->queue, &repair->link);
+}
+
+static void pause_cb(struct node_timer *timer)
+{
+    struct repair *repair = LIST_ENTRY(timer, struct repair, pause);
+    enqueue(repair);
+    dispatch(repair->owner);
+}
+
+static void end_attempt(struct running *run)
+{
+    struct repair *repair = run->repair;
+    struct repairer *r = repair->owner;
+    struct repair_command c = run->command;
+    peer_line_close(&run->line);
+    running_free(run);
+    if (c.kind == REPAIR_CUT)
+        replica_fetchers_cut(r->fetchers, repair->partition, c.source, c.epoch, &c.cut);
+    if (c.kind != REPAIR_CUT && repair->again) {
+        enqueue(repair);
+    } else if (c.kind == REPAIR_DONE) {
+        list_remove(&repair->all_link);
+        repair->partition->damage.repair = NULL;
+        repair_free(repair);
+    } else {
+        node_timer_start(r->loop, &repair->pause,
+                         repair_backoff_ms(c.kind == REPAIR_CUT ? 1 : repair->history.failures));
+    }
+    dispatch(r);
+}
+
+static void step_work(struct node_job *job)
+{
+    struct running *run = LIST_ENTRY(job, struct running, job);
+    run->command = repair_attempt_step(run->attempt, run->answered ? &run->response : NULL);
+}
+
+static void step_done(struct node_job *job)
+{
+    struct running *run = LIST_ENTRY(job, struct running, job);
+    run->answered = false;
+    mem_free(run->records);
+    run->records = NULL;
+    if (run->repair->owner->stopped)
+        return;
+    if (run->command.kind == REPAIR_FETCH)
+        fetch(run);
+    else
+        end_attempt(run);
+}
+
+static void begin_attempt(struct repair *repair)
+{
+    struct repairer *r = repair->owner;
+    struct running *run = mem_alloc(sizeof *run);
+    *run = (struct running){.repair = repair,
+                            .attempt = repair_attempt_new(repair->partition, &repair->history),
+                            .job = {.work = step_work, .done = step_done, .loop = r->loop},
+                            .peer = -1};
+    uint64_t frame_bytes =
+        (uint64_t)r->broker->config->request_bytes_max + REPAIR_FETCH_BYTES_MAX + HEADERS_BYTES_MAX;
+    struct peer_line_opts opts = {.loop = r->loop,
+                                  .ops = &line_ops,
+                                  .security = r->broker->peer_security,
+                                  .client_id = r->client_id,
+                                  .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                  .versions_timeout_ms = CONNECT_TIMEOUT_MS,
+                                  .frame_bytes_max =
+                                      frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
+    peer_line_init(&run->line, &opts);
+    if (r->pool == NULL)
+        r->pool = node_pool_create(r->broker->node, "repair", ATTEMPTS_MAX);
+    repair->running = run;
+    r->running++;
+    run_step(run);
+}
+
+static void dispatch(struct repairer *r)
+{
+    while (!r->stopped && r->running < ATTEMPTS_MAX && !list_is_empty(&r->queue))
+        begin_attempt(LIST_ENTRY(list_pop(&r->queue), struct repair, link));
+}
+
+// ---- new damage -----------------------------------------------------------------------------------------
+
+static void arrive_cb(struct node_task *task)
+{
+    struct repair *fresh = LIST_ENTRY(task, struct repair, arrival);
+    struct repairer *r = fresh->owner;
+    struct repair *repair = fresh->partition->damage.repair;
+    if (repair != NULL) {
+        repair_free(fresh);
+    } else {
+        repair = fresh->partition->damage.repair = fresh;
+        list_add_tail(&r->repairs, &repair->all_link);
+    }
+    if (repair->running != NULL)
+        repair->again = true;
+    else
+        enqueue(repair);
+    dispatch(r);
+}
+
+static void found_cb(struct damage_listener *listener, struct partition *p)
+{
+    struct repairer *r = LIST_ENTRY(listener, struct repairer, listener);
+    struct repair *repair = mem_alloc(sizeof *repair);
+    *repair = (struct repair){
+        .owner = r, .partition = partition_ref(p), .arrival.run = arrive_cb, .pause.fire = pause_cb};
+    node_loop_post(r->loop, &repair->arrival);
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+
+struct repairer *repairer_create(struct broker *b, struct replica_fetchers *fetchers)
+{
+    struct repairer *r = mem_alloc(sizeof *r);
+    *r = (struct repairer){
+        .listener.found = found_cb, .broker = b, .fetchers = fetchers, .loop = b->loops[0].requests.loop};
+    (void)snprintf(r->client_id, sizeof r->client_id, "broker-%d-repair", b->settings.id);
+    list_init(&r->repairs);
+    list_init(&r->queue);
+    damage_listen(b->replicas, &r->listener);
+    return r;
+}
+
+void repairer_stop(struct repairer *r)
+{
+    r->stopped = true;
+    LIST_FOR_EACH(node, &r->repairs)
+    {
+        struct repair *repair = LIST_ENTRY(node, struct repair, all_link);
+        node_timer_stop(r->loop, &repair->pause);
+        if (repair->running != NULL)
+            peer_line_close(&repair->running->line);
+    }
+}
+
+void repairer_free(struct repairer *r)
+{
+    LIST_FOR_EACH_SAFE(node, &r->repairs)
+    {
+        struct repair *repair = LIST_ENTRY(node, struct repair, all_link);
+        if (repair->running != NULL)
+            running_free(repair->running);
+        repair_free(repair);
+    }
+    mem_free(r);
+}

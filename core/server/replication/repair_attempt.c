@@ -1,0 +1,442 @@
+// SPDX-License-Identifier: Apache-2.0
+// The steps of an attempt to repair a replica.
+//
+// For each damaged range it asks the leader, the other in-sync replicas and then the rest, and adds to one
+// patch whatever each of them can give. Besides that:
+//  - A leader hands over to the first in-sync replica that turns out to be better off.
+//  - A range that cannot be patched safely makes a follower read the leader's whole log (the survey). Only if
+//    all of that is intact does the follower start over.
+//  - Damage that stays uncommitted is cut off a follower's log and fetched again.
+//  - A leader moves its log start past leading segments that every replica lacks.
+#include "core/server/replication/repair_attempt.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/replica_internal.h"
+#include "storage/compaction/compaction.h"
+#include "storage/log/log_patch.h"
+#include "storage/layout.h"
+
+#define UNCOMMITTED_FAILURES 2           // about 1.5 s for the high watermark to pass a range
+#define HAND_OVER_PAUSE_US 10000000      // after a handover that the controller refused or reversed
+#define SURVEY_PAUSE_US_PER_FETCH 250000 // after a survey: about 4 MiB/s on average if they keep failing
+#define RECHECK_BYTES (4U << 20)         // of a range that is read again, in case the error was transient
+#define ERROR_PERIOD_US 600000000
+
+struct other_replica {
+    broker_id id;            // another replica
+    bool unreachable;        // it is not asked again in this attempt
+    log_offset first_stored; // as it has told; -1 unknown
+};
+
+struct repair_attempt {
+    struct partition *partition;    // whose
+    struct repair_history *history; // of the attempts before
+    struct other_replica *sources;  // in the order of asking; NULL before the first step
+    int32_t sources_count;          // number of them
+    int32_t asked;                  // index of the current source
+    broker_id leader;               // at the first step; -1 none
+    leader_epoch epoch;             // at the first step
+    log_offset cursor;              // the ranges that end at or below it have been tried
+    struct plog_damage damage;      // the current range
+    struct repair_range range;      // the same, for the rules; during the survey, the leader's log
+    struct plog_patch *patch;       // of that range; NULL if it is not committed
+    uint64_t bytes;                 // added to it, or surveyed
+    bool wants_whole_copy;          // some range could not be patched safely
+    bool surveying;                 // the ranges are done, and the leader's log is being read
+    bool postponed;                 // something is about to change that may make the repair possible
+    struct errmsg why;              // the last reason for not patching
+};
+
+static struct broker *broker_of(const struct repair_attempt *a)
+{
+    return a->partition->manager->broker;
+}
+
+static mono_us now_of(const struct repair_attempt *a)
+{
+    return node_clock(broker_of(a)->node);
+}
+
+static bool follows_locked(const struct repair_attempt *a)
+{
+    const struct partition *p = a->partition;
+    return partition_check_locked(p, a->epoch, false) == KE_NONE && p->state.role == REPLICA_FOLLOWER &&
+           a->leader >= 0;
+}
+
+// ---- the end --------------------------------------------------------------------------------------------
+
+static void log_no_good_copy_locked(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    struct plog_damage d;
+    char dir[LAYOUT_PATH_BYTES];
+    if (!partition_next_damage_locked(p, 0, &d) ||
+        !log_limit_allow(&a->history->errors, now_of(a), ERROR_PERIOD_US, 1, NULL) ||
+        !damage_may_log(p->manager))
+        return;
+    plog_path(p->log, dir, sizeof dir);
+    log_error(broker_of(a)->log, "repair",
+              "cannot repair the log, retrying; the damaged offsets stay unreadable until a replica with a "
+              "good copy returns or you delete the records up to last_offset",
+              "log=%s-%d file=%s/%020lld.log first_offset=%lld last_offset=%lld ranges=%u reason=%s",
+              plog_topic(p->log), p->index, dir, (long long)d.segment, (long long)d.from, (long long)d.to - 1,
+              p->damage.ranges, a->why.text);
+}
+
+static void skip_missing_locked(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    if (partition_check_locked(p, a->epoch, true) != KE_NONE)
+        return;
+    log_offset start = partition_source_state_locked(p).first_stored;
+    for (int32_t i = 0; i < a->sources_count; i++)
+        start = a->sources[i].first_stored < start ? a->sources[i].first_stored : start;
+    if (a->sources_count == 0 || start <= p->state.high_watermark)
+        partition_skip_missing_locked(p, start);
+}
+
+static struct repair_command finish(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->lock);
+    skip_missing_locked(a);
+    bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
+    bool whole = partition_end_repair_locked(p, failed);
+    if (failed && !whole)
+        log_no_good_copy_locked(a);
+    partition_wake_watches_locked(p, 0, true, &wl);
+    mutex_unlock(&p->lock);
+    wake_list_send(&wl);
+    a->history->failures = whole ? 0 : a->history->failures + 1;
+    return (struct repair_command){.kind = whole ? REPAIR_DONE : REPAIR_WAIT};
+}
+
+static struct repair_command cut(struct repair_attempt *a, struct follower_action action)
+{
+    a->history->failures++;
+    return (struct repair_command){.kind = REPAIR_CUT, .source = a->leader, .epoch = a->epoch, .cut = action};
+}
+
+// ---- the survey -----------------------------------------------------------------------------------------
+
+// While the follower copies the log it does not count for min.insync.replicas.
+static bool may_start_over_locked(const struct repair_attempt *a)
+{
+    const struct partition_state *s = &a->partition->state;
+    int32_t needed =
+        partition_state_min_isr(s) < s->replicas_count ? partition_state_min_isr(s) : s->replicas_count - 1;
+    return follows_locked(a) && (!partition_state_in_isr(s, s->self) || s->isr_count > needed);
+}
+
+static struct repair_command fetch_survey(struct repair_attempt *a, int32_t max_bytes)
+{
+    mono_us now = now_of(a), *after = &a->history->survey_after;
+    *after = (*after > now ? *after : now) + SURVEY_PAUSE_US_PER_FETCH;
+    return (struct repair_command){.kind = REPAIR_FETCH,
+                                   .source = a->leader,
+                                   .epoch = a->epoch,
+                                   .offset = a->range.next,
+                                   .last_epoch = -1,
+                                   .max_bytes = max_bytes};
+}
+
+static struct repair_command begin_survey(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    mutex_lock(&p->lock);
+    a->surveying = a->wants_whole_copy && may_start_over_locked(a) && now_of(a) >= a->history->survey_after;
+    a->range = (struct repair_range){.from = -1, .next = p->state.log_start, .to = p->state.high_watermark};
+    mutex_unlock(&p->lock);
+    return a->surveying ? fetch_survey(a, 1) : finish(a);
+}
+
+// The first response tells where the leader's log starts and ends.
+static struct repair_command survey_all(struct repair_attempt *a, const struct repair_response *r)
+{
+    if (r->log_start < 0 || r->log_start > a->range.next || r->high_watermark < a->range.to) {
+        (void)err_set(&a->why, ERR_AGAIN, "the leader does not have all committed records of this replica");
+        return finish(a);
+    }
+    a->range = (struct repair_range){.from = r->log_start,
+                                     .next = r->log_start,
+                                     .to = r->high_watermark,
+                                     .high_watermark = INT64_MAX,
+                                     .last_epoch = -1,
+                                     .compacted = true};
+    return fetch_survey(a, REPAIR_FETCH_BYTES_MAX);
+}
+
+static struct repair_command survey(struct repair_attempt *a, const struct repair_response *response)
+{
+    if (response == NULL || response->error != KE_NONE || response->state.damaged) {
+        (void)err_set(&a->why, ERR_AGAIN, "the whole log must be copied, and the leader's is not readable");
+        return finish(a);
+    }
+    if (a->range.from < 0)
+        return survey_all(a, response);
+    struct repair_response r = *response;
+    r.state.purged_below = 0; // what it removed is consistent with the rest of its own log
+    struct repair_decision d = repair_judge(&a->range, &r, &a->why);
+    if (d.verdict != REPAIR_TAKE)
+        return finish(a);
+    a->range.next = d.next;
+    if (d.next < a->range.to)
+        return fetch_survey(a, REPAIR_FETCH_BYTES_MAX);
+    mutex_lock(&a->partition->lock);
+    bool allowed = may_start_over_locked(a);
+    mutex_unlock(&a->partition->lock);
+    return allowed
+               ? cut(a, follower_start_over(a->range.from, "the log is damaged and cannot be patched safely"))
+               : finish(a);
+}
+
+// ---- patches --------------------------------------------------------------------------------------------
+
+static void log_patch_locked(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    log_offset end = a->range.next < a->range.to ? a->range.next : a->range.to;
+    if (p->log != NULL && damage_may_log(p->manager))
+        log_info(broker_of(a)->log, "repair", "repaired a damaged range from another replica",
+                 "log=%s-%d first_offset=%lld last_offset=%lld bytes=%llu", plog_topic(p->log), p->index,
+                 (long long)a->range.from, (long long)end - 1, (unsigned long long)a->bytes);
+}
+
+// Commits what the patch has got. Returns whether that changed the log.
+static bool close_patch(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    struct plog_patch *patch = a->patch;
+    a->patch = NULL;
+    if (patch == NULL)
+        return false;
+    if (a->bytes == 0) {
+        plog_patch_abort(patch);
+        return false;
+    }
+    int err = plog_patch_commit(patch, &a->why);
+    a->postponed |= err == ERR_CANCELED;
+    if (err != 0)
+        return false;
+    damage_count_repair(p->manager);
+    mutex_lock(&p->lock);
+    log_patch_locked(a);
+    partition_note_damage_locked(p);
+    mutex_unlock(&p->lock);
+    return true;
+}
+
+static bool find_range(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    struct plog_damage *d = &a->damage;
+    mutex_lock(&p->lock);
+    bool found = partition_next_damage_locked(p, a->cursor, d);
+    if (found) {
+        log_offset from = d->from > p->state.log_start ? d->from : p->state.log_start;
+        a->range = (struct repair_range){
+            .from = from,
+            .next = from,
+            .to = d->to,
+            .high_watermark = p->state.high_watermark,
+            .last_epoch = plog_epoch_of(p->log, d->to - 1),
+            .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
+            .compacted = p->rules->log->cleanup_compact || compaction_clean_offset(p->log) > from,
+            .purged_below = partition_source_state_locked(p).purged_below};
+    }
+    mutex_unlock(&p->lock);
+    return found;
+}
+
+static bool is_committed(const struct repair_attempt *a)
+{
+    return a->range.from < a->range.high_watermark;
+}
+
+// False: there is no point in asking for this range now.
+static bool open_range(struct repair_attempt *a)
+{
+    struct plog_owner owner = partition_log_owner(a->partition);
+    a->asked = 0;
+    a->bytes = 0;
+    if (a->history->failures > 0) {
+        struct plog_check_args args = {
+            .from = a->range.from, .bound = a->range.to, .max_bytes = RECHECK_BYTES};
+        struct plog_check_result result;
+        (void)partition_verify(a->partition, &args, &result, NULL);
+    }
+    if (a->sources_count == 0)
+        return false;
+    if (!is_committed(a)) {
+        (void)err_set(&a->why, ERR_AGAIN, "the range is not committed");
+        a->postponed = true;
+        return a->history->failures >= UNCOMMITTED_FAILURES;
+    }
+    int err = plog_patch_begin(&owner, a->range.from, node_wall(broker_of(a)->node), &a->patch, &a->why);
+    if (err != 0) {
+        a->patch = NULL;
+        a->postponed |= err == ERR_BUSY;
+    }
+    return err != ERR_NOTFOUND && err != ERR_CANCELED; // a leader that cannot patch may still hand over
+}
+
+// Goes on with the current source, the next one, or the next range.
+static struct repair_command proceed(struct repair_attempt *a)
+{
+    for (;;) {
+        while (a->asked < a->sources_count && a->sources[a->asked].unreachable)
+            a->asked++;
+        if (a->asked < a->sources_count)
+            return (struct repair_command){.kind = REPAIR_FETCH,
+                                           .source = a->sources[a->asked].id,
+                                           .epoch = -1,
+                                           .offset = a->range.next,
+                                           .last_epoch = a->range.last_epoch,
+                                           .max_bytes = repair_fetch_bytes(&a->range, a->bytes)};
+        bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
+        log_offset end = close_patch(a) && complete ? a->range.from : a->range.to;
+        // A range that spans several segments goes on at a higher offset; any other is not tried twice.
+        log_offset tried = a->range.from;
+        a->cursor = end > a->cursor ? end : a->cursor;
+        bool found = find_range(a);
+        if (found && a->range.from <= tried) {
+            a->cursor = a->range.to;
+            found = find_range(a);
+        }
+        if (!found)
+            return begin_survey(a);
+        if (!open_range(a))
+            a->asked = a->sources_count;
+    }
+}
+
+static void hand_over(struct repair_attempt *a, broker_id successor)
+{
+    struct partition *p = a->partition;
+    if (now_of(a) < a->history->hand_over_after)
+        return;
+    mutex_lock(&p->lock);
+    if (partition_hand_over_locked(p, successor)) {
+        a->history->hand_over_after = now_of(a) + HAND_OVER_PAUSE_US;
+        a->postponed = true;
+        if (damage_may_log(p->manager))
+            log_warn(broker_of(a)->log, "repair", "handing over the leadership of a damaged log",
+                     "log=%s-%d successor=%d", plog_topic(p->log), p->index, successor);
+    }
+    mutex_unlock(&p->lock);
+}
+
+// A leader's high watermark can lag behind its predecessor's, so it only speaks for its own epoch.
+static bool may_cut_uncommitted(struct repair_attempt *a, broker_id source, const struct repair_response *r)
+{
+    struct partition *p = a->partition;
+    mutex_lock(&p->lock);
+    bool may = source == a->leader && follows_locked(a) && r->high_watermark >= 0 &&
+               r->high_watermark <= a->range.from && p->state.high_watermark <= a->range.from &&
+               plog_epoch_of(p->log, a->range.from) == a->epoch;
+    mutex_unlock(&p->lock);
+    return may;
+}
+
+static void add_to_patch(struct repair_attempt *a, const struct repair_decision *d)
+{
+    log_offset before = plog_patch_next(a->patch);
+    int err = plog_patch_add(a->patch, d->records, &a->why);
+    log_offset next = plog_patch_next(a->patch);
+    if (err != 0 && err != ERR_MALFORMED && err != ERR_AGAIN) {
+        plog_patch_abort(a->patch);
+        a->patch = NULL;
+        a->asked = a->sources_count;
+        return;
+    }
+    bool moved = next < 0 || (next > before && next > a->range.next);
+    if (moved) {
+        a->bytes += d->records.len;
+        a->range.next = next < 0 ? d->next : next;
+    }
+    if (next < 0)
+        a->asked = a->sources_count;
+    else if (err != 0 || !moved)
+        a->asked++;
+}
+
+static struct repair_command take_response(struct repair_attempt *a, const struct repair_response *r)
+{
+    struct other_replica *source = &a->sources[a->asked];
+    if (r == NULL) {
+        (void)err_set(&a->why, ERR_AGAIN, "broker %d is not reachable", source->id);
+        source->unreachable = true;
+        return proceed(a);
+    }
+    source->first_stored = r->state.first_stored;
+    struct errmsg why = {""};
+    struct repair_decision d = repair_judge(&a->range, r, &why);
+    bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
+    if (is_committed(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
+        hand_over(a, source->id);
+    if (!is_committed(a) && healthy && may_cut_uncommitted(a, source->id, r))
+        return cut(a,
+                   (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
+    a->wants_whole_copy |= d.verdict == REPAIR_UNSAFE;
+    if (d.verdict != REPAIR_TAKE && is_committed(a))
+        (void)err_set(&a->why, ERR_AGAIN, "broker %d: %s", source->id, why.text);
+    if (d.verdict == REPAIR_TAKE && a->patch != NULL)
+        add_to_patch(a, &d);
+    else
+        a->asked++;
+    return proceed(a);
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+
+static void list_sources(struct repair_attempt *a)
+{
+    const struct partition_state *s = &a->partition->state;
+    mutex_lock(&a->partition->lock);
+    a->leader = s->leader;
+    a->epoch = s->epoch;
+    a->postponed = s->role == REPLICA_NONE;
+    a->sources = mem_calloc((size_t)s->replicas_count + 1, sizeof *a->sources);
+    for (int rank = 0; rank < 3; rank++) {
+        for (int32_t i = 0; i < s->replicas_count; i++) {
+            broker_id id = s->replicas[i];
+            int in_sync_rank = partition_state_in_isr(s, id) ? 1 : 2;
+            if (id != s->self && rank == (id == s->leader ? 0 : in_sync_rank))
+                a->sources[a->sources_count++] = (struct other_replica){.id = id, .first_stored = -1};
+        }
+    }
+    mutex_unlock(&a->partition->lock);
+    a->asked = a->sources_count;
+}
+
+struct repair_attempt *repair_attempt_new(struct partition *p, struct repair_history *history)
+{
+    struct repair_attempt *a = mem_alloc(sizeof *a);
+    *a = (struct repair_attempt){
+        .partition = p, .history = history, .range.from = -1, .why = {"there is no other replica"}};
+    return a;
+}
+
+struct repair_command repair_attempt_step(struct repair_attempt *a, const struct repair_response *response)
+{
+    if (a->sources == NULL) {
+        list_sources(a);
+        return proceed(a);
+    }
+    if (response != NULL)
+        damage_count_copied(a->partition->manager, response->records.len);
+    return a->surveying ? survey(a, response) : take_response(a, response);
+}
+
+void repair_attempt_free(struct repair_attempt *a)
+{
+    if (a->patch != NULL)
+        plog_patch_abort(a->patch);
+    mem_free(a->sources);
+    mem_free(a);
+}

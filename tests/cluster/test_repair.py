@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Damage in the logs of running brokers: replicas notice it and repair each other."""
+import glob
+import os
+import re
+import signal
+import struct
+
+import pytest
+
+import consumers
+import group_wire
+import kraft
+import replicated
+import wire
+
+CORRUPT_MESSAGE = 2
+ALL = [11, 12, 13]
+BATCHES = 12
+FIELDS = {'base offset': 5, 'length': 9, 'leader epoch': 15, 'records': 80}  # a byte of each
+
+
+@pytest.fixture(scope='module')
+def brokers():
+    settings = {**consumers.SETTINGS, 'offsets.topic.num.partitions': 1, 'offsets.topic.replication.factor': 3,
+                'kraft.log.scrub.bytes.per.second': 0, 'log.cleaner.backoff.ms': 100}
+    with kraft.Cluster() as cluster:
+        yield replicated.start(cluster, extra=settings)
+
+
+def fill(brokers, topic, replicas=tuple(ALL), configs=None):
+    """Creates a topic with one record in each batch; returns its log."""
+    brokers.create_topic(topic, [replicas], configs)
+    for i in range(BATCHES):
+        brokers.produce(topic, wire.batch([b'%d ' % i + b'r' * 100]))
+    return brokers.wait_equal(topic, replicas)
+
+
+def batches(log):
+    """(position, base offset) of each batch."""
+    at = 0
+    while at < len(log):
+        base, length = struct.unpack_from('>qi', log, at)
+        yield at, base
+        at += 12 + length
+
+
+def segments(node, topic):
+    return sorted(glob.glob(os.path.join(node.data, f'{topic}-0', '*.log')))
+
+
+def flip(node, topic, offset, byte=FIELDS['records']):
+    for path in segments(node, topic):
+        with open(path, 'r+b') as f:
+            log = f.read()
+            for at in (at + byte for at, base in batches(log) if base == offset):
+                os.pwrite(f.fileno(), bytes([log[at] ^ 1]), at)
+                return path
+    raise AssertionError(f'no batch at offset {offset}')
+
+
+def fetch(node, topic, offset):
+    """(error, records)"""
+    with wire.Client(node.port) as client:
+        _, error, _, records = client.fetch(topic, offset)[2][0]
+    return error, records
+
+
+def logged(node, text, topic):
+    return [line for line in node.log_tail(10000).splitlines() if text in line and f'log={topic}-0 ' in line]
+
+
+def read_until(what, node, topic, offset, condition):
+    """Asks for one offset again and again, as a consumer that meets a bad batch does."""
+    kraft.wait_for(what, lambda: (fetch(node, topic, offset), condition())[1], 30, 0.1)
+
+
+def is_stored(brokers, topic, log, ids=tuple(ALL)):
+    return all(replicated.log_bytes(brokers[i].data, topic) == log for i in ids)
+
+
+def test_a_leader_hands_over_and_copies_only_the_damaged_batch(brokers):
+    log = fill(brokers, 'leader', configs={'min.insync.replicas': 3})
+    path = flip(brokers[11], 'leader', 5)
+    read_until('repair', brokers[11], 'leader', 5, lambda: logged(brokers[11], 'repaired a damaged range', 'leader'))
+    assert is_stored(brokers, 'leader', log)
+    line, = logged(brokers[11], 'log is damaged', 'leader')
+    assert path in line and 'first_offset=5 last_offset=5' in line
+    line, = logged(brokers[11], 'repaired a damaged range', 'leader')
+    assert int(re.search(r'bytes=(\d+)', line)[1]) < 2 * len(log) / BATCHES
+    kraft.wait_for('new leader', lambda: replicated.partitions(brokers[12], 'leader')[0] == (12, ALL, ALL))
+    assert brokers.produce('leader', wire.batch()) == BATCHES
+
+
+def test_damage_at_different_places_on_all_replicas_loses_nothing(brokers):
+    log = fill(brokers, 'all')
+    places = {11: 3, 12: 4, 13: 9}
+    for i, offset in places.items():
+        flip(brokers[i], 'all', offset)
+
+    def repaired():
+        for i, offset in places.items():
+            assert fetch(brokers[i], 'all', offset)[0] != CORRUPT_MESSAGE
+        return is_stored(brokers, 'all', log)
+    kraft.wait_for('three intact replicas', repaired, 30, 0.1)
+    brokers.wait_isr('all', ALL)
+
+
+def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
+    log = fill(brokers, 'bad')
+    for i in ALL:
+        flip(brokers[i], 'bad', 5)
+    kraft.wait_for('CORRUPT_MESSAGE', lambda: fetch(brokers[11], 'bad', 5)[0] == CORRUPT_MESSAGE, 30, 0.1)
+    at = [at for at, _ in batches(log)]
+    assert fetch(brokers[11], 'bad', 0) == (wire.NONE, log[:at[5]])
+    assert fetch(brokers[11], 'bad', 6) == (wire.NONE, log[at[6]:])
+    assert brokers.produce('bad', wire.batch()) == BATCHES
+    assert replicated.partitions(brokers[11], 'bad')[0] == (11, ALL, ALL)
+    assert len(logged(brokers[11], 'cannot repair the log', 'bad')) == 1
+    flip(brokers[13], 'bad', 5)  # a good copy returns
+    kraft.wait_for('repair', lambda: replicated.log_bytes(brokers[11].data, 'bad').startswith(log), 40, 0.1)
+
+
+def test_a_single_replica_refuses_a_bad_header_at_once_and_delete_records_gets_past_it(brokers):
+    log = fill(brokers, 'alone', [11])
+    with open(segments(brokers[11], 'alone')[0], 'r+b') as f:
+        os.pwrite(f.fileno(), bytes(4), 8)
+    assert fetch(brokers[11], 'alone', 0) == (CORRUPT_MESSAGE, b'')
+    kraft.wait_for('name of the file', lambda: logged(brokers[11], '00000000000000000000.log', 'alone'))
+    with wire.Client(brokers[11].port) as client:
+        assert client.delete_records('alone', 1) == (1, wire.NONE)
+    assert fetch(brokers[11], 'alone', 1) == (wire.NONE, log[list(batches(log))[1][0]:])
+
+
+@pytest.mark.slow
+def test_a_follower_never_copies_a_flipped_bit(brokers):
+    """Each field, in the middle of a response and in its last batch, which no successor contradicts."""
+    topics = {f'copy-{byte}-{offset}': (offset, byte) for byte in FIELDS.values() for offset in (5, BATCHES - 1)}
+    for topic in topics:
+        brokers.create_topic(topic, [ALL], {'min.insync.replicas': 2})
+    brokers[13].stop()
+    logs = {}
+    for topic, (offset, byte) in topics.items():
+        for _ in range(BATCHES):
+            brokers.produce(topic, wire.batch([b'r' * 100]))
+        logs[topic] = brokers.wait_equal(topic, [11, 12])
+        flip(brokers[11], topic, offset, byte)
+    brokers[13].start()
+    for topic, log in logs.items():
+        brokers.wait_isr(topic, ALL)
+        assert is_stored(brokers, topic, log, [13]), topic
+        kraft.wait_for(f'repair of {topic}', lambda topic=topic, log=log: is_stored(brokers, topic, log))
+
+
+def test_a_coordinator_repairs_the_log_that_it_cannot_load(brokers):
+    topic = '__consumer_offsets'
+    fill(brokers, 'read')
+    with group_wire.Member(group_wire.coordinator(brokers.nodes, 'g').port, 'g') as member:
+        for offset in range(1, 6):
+            assert member.commit('read', offset) == wire.NONE
+    brokers.wait_equal(topic, ALL)
+    leader = brokers.wait_leader(topic)
+    others = [n for n in brokers.nodes if n is not leader]
+    flip(others[0], topic, 1, 70)
+    flip(others[1], topic, 4, FIELDS['base offset'])
+    leader.stop()
+    try:
+        def served():
+            with group_wire.Member(group_wire.coordinator(others, 'g').port, 'g') as member:
+                return member.committed('read') == (wire.NONE, 5)
+        kraft.wait_for('committed offset', served, 30, 0.1)
+        kraft.wait_for('repair', lambda: any(logged(n, 'repaired a damaged range', topic) for n in others))
+    finally:
+        leader.start()
+
+
+@pytest.mark.slow
+def test_a_compacted_log_that_has_dropped_a_tombstone_is_copied_whole(brokers):
+    def write(key, value):
+        body = b'\0\0\0' + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'
+        return brokers.produce('keyed', wire.batch(records=wire.varint(len(body)) + body))
+
+    def purged():
+        write(b'filler', b'v')
+        return all(b'deleted' not in replicated.log_bytes(n.data, 'keyed') for n in brokers.nodes)
+    brokers.create_topic('keyed', [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0})
+    brokers.wait_isr('keyed', ALL)
+    write(b'kept', b'v' * 100), write(b'deleted', b'v'), write(b'deleted', None)
+    kraft.wait_for('removal of the tombstone', purged, 30, 0.2)
+    good = fetch(brokers[12], 'keyed', 0)[1][:100]
+    flip(brokers[11], 'keyed', 0)
+    read_until('new copy', brokers[11], 'keyed', 0, lambda: logged(brokers[11], 'copying the log again', 'keyed'))
+    kraft.wait_for('good first batch', lambda: replicated.log_bytes(brokers[11].data, 'keyed').startswith(good))
+    brokers.wait_isr('keyed', ALL)
+    assert not logged(brokers[11], 'repaired a damaged range', 'keyed')
+    assert b'deleted' not in replicated.log_bytes(brokers[11].data, 'keyed')
+
+
+def test_a_leader_hands_over_damage_that_no_follower_has_copied(brokers):
+    log = fill(brokers, 'tail', [11, 12])
+    brokers[12].signal(signal.SIGSTOP)
+    try:
+        for _ in range(3):  # the first ones may answer a fetch that is waiting
+            brokers.produce('tail', wire.batch([b'r' * 100]), acks=1)
+        flip(brokers[11], 'tail', BATCHES + 2)
+    finally:
+        brokers[12].signal(signal.SIGCONT)
+    kraft.wait_for('equal replicas', lambda: is_stored(brokers, 'tail', replicated.log_bytes(brokers[12].data, 'tail'), [11]), 30, 0.1)
+    assert replicated.log_bytes(brokers[11].data, 'tail').startswith(log)
+    assert brokers.produce('tail', wire.batch()) >= BATCHES

@@ -1,0 +1,417 @@
+// SPDX-License-Identifier: Apache-2.0
+// A broker with a damaged replica, with the test playing its readers and the other replicas.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_follow.h"
+#include "core/server/partition/replica_internal.h"
+#include "core/server/replication/repair_attempt.h"
+#include "tests/unit/core/server/broker_fixture.h"
+
+#define TOPIC "copied" // replicas 1 and 2
+#define TOPIC_ID ((struct uuid){{[3] = 50}})
+#define OTHER 2
+#define CONSUMER (-1)
+#define BATCHES 6 // of one record each
+#define IN_RECORDS (BATCH_HEADER_BYTES + 2)
+
+typedef struct kp_fetch_response_partition_data fetched;
+
+static struct fixture f;
+static struct client *client;
+static struct slice good; // the log before the damage
+static size_t batch_bytes;
+static struct repair_history history;
+static struct repair_attempt *attempt;
+static unsigned proposals;
+
+static void add_topic(struct record_list *l)
+{
+    static int32_t replicas[] = {1, OTHER};
+    struct kp_topic_record *t = &record_list_add(l, METADATA_TOPIC, 0)->body.topic;
+    t->name = SLICE_LIT(TOPIC);
+    t->topic_id = TOPIC_ID;
+    struct kp_partition_record *p = &record_list_add(l, METADATA_PARTITION, 0)->body.partition;
+    p->topic_id = TOPIC_ID;
+    p->partition_id = 0;
+    p->replicas = p->isr = replicas;
+    p->replicas_count = p->isr_count = 2;
+    p->leader = 1;
+    p->leader_epoch = p->partition_epoch = 0;
+}
+
+static void elect(struct record_list *l, broker_id leader)
+{
+    struct kp_partition_change_record *p =
+        &record_list_add(l, METADATA_PARTITION_CHANGE, 0)->body.partition_change;
+    p->topic_id = TOPIC_ID;
+    p->partition_id = 0;
+    p->leader = leader;
+}
+
+static void lead_again(struct record_list *l)
+{
+    elect(l, 1);
+}
+
+static void follow(struct record_list *l)
+{
+    elect(l, OTHER);
+}
+
+static void compact(struct record_list *l)
+{
+    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    c->resource_type = CONFIG_RESOURCE_TOPIC;
+    c->resource_name = SLICE_LIT(TOPIC);
+    c->name = SLICE_LIT("cleanup.policy");
+    c->value = SLICE_LIT("compact");
+}
+
+static void remove_topic(struct record_list *l)
+{
+    record_list_add(l, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id = TOPIC_ID;
+}
+
+static struct partition *partition(void)
+{
+    return replica_table_get(&f.broker.replicas->topics, TOPIC_ID, 0);
+}
+
+static fetched *fetch_tagged(broker_id replica, log_offset offset, bool repair)
+{
+    struct kp_fetch_request_fetch_partition p;
+    kp_fetch_request_fetch_partition_init(&p);
+    p.fetch_offset = offset;
+    p.partition_max_bytes = 1 << 20;
+    struct kp_fetch_request_fetch_topic t = {.topic_id = TOPIC_ID, .partitions = &p, .partitions_count = 1};
+    struct kp_fetch_request in;
+    kp_fetch_request_init(&in);
+    in.replica_state.replica_id = replica;
+    in.max_wait_ms = 100;
+    in.min_bytes = 1;
+    in.topics = &t;
+    in.topics_count = 1;
+    if (repair)
+        kp_tag_add(&in.unknown_tags, KP_TAG_REPAIR, SLICE_LIT("\1"), &f.arena);
+    struct kp_fetch_response *out = client_call(client, KP_API_FETCH, 17, &in);
+    return out->responses[0].partitions;
+}
+
+static fetched *fetch(broker_id replica, log_offset offset)
+{
+    return fetch_tagged(replica, offset, false);
+}
+
+static void produce(void)
+{
+    assert_int_equal(client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1), NULL), KE_NONE);
+}
+
+static void flip(log_offset offset, size_t byte, unsigned bit)
+{
+    char dir[512], path[600];
+    struct vfs *fs = f.broker.vfs;
+    struct vfs_file *file;
+    uint8_t value;
+    size_t got;
+    uint64_t pos = (uint64_t)offset * batch_bytes + byte;
+    plog_path(partition()->log, dir, sizeof dir);
+    (void)snprintf(path, sizeof path, "%s/%020d.log", dir, 0);
+    assert_int_equal(fs->ops->open(fs, path, VFS_READ | VFS_WRITE, &file, NULL), 0);
+    assert_int_equal(fs->ops->pread(file, &value, 1, pos, &got), 0);
+    value ^= (uint8_t)(1U << bit);
+    assert_int_equal(fs->ops->pwritev(file, &(struct iovec){&value, 1}, 1, pos), 0);
+    vfs_file_unref(file);
+}
+
+static void damage(log_offset offset)
+{
+    flip(offset, IN_RECORDS, 0);
+    partition_suspect(partition(), offset, offset + 1);
+    world_run(f.world, 2000);
+    assert_true(plog_is_damaged(partition()->log));
+}
+
+static struct damage_stats stats(void)
+{
+    return damage_stats(f.broker.replicas);
+}
+
+static struct repair_command begin_attempt(void)
+{
+    if (attempt != NULL)
+        repair_attempt_free(attempt);
+    attempt = repair_attempt_new(partition(), &history);
+    return repair_attempt_step(attempt, NULL);
+}
+
+// What an intact replica answers.
+static struct repair_response batches(log_offset from, log_offset to)
+{
+    return (struct repair_response){
+        .high_watermark = BATCHES,
+        .records = slice_of(good.data + (size_t)from * batch_bytes, (size_t)(to - from) * batch_bytes)};
+}
+
+static struct repair_command answer(struct repair_response response)
+{
+    return repair_attempt_step(attempt, &response);
+}
+
+static void count_proposal(struct broker *b, struct partition *p)
+{
+    proposals++;
+}
+
+static int setup(void **state)
+{
+    fixture_start(&f, 1);
+    f.ops.propose_isr = count_proposal;
+    fixture_change(&f, add_topic);
+    client = fixture_connect(&f, 0);
+    for (int i = 0; i < BATCHES; i++)
+        produce();
+    (void)fetch(OTHER, BATCHES);
+    good = fetch(CONSUMER, 0)->records.bytes;
+    batch_bytes = good.len / BATCHES;
+    history = (struct repair_history){0};
+    proposals = 0;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    if (attempt != NULL)
+        repair_attempt_free(attempt);
+    attempt = NULL;
+    fixture_stop(&f);
+    return 0;
+}
+
+// ---- noticing -------------------------------------------------------------------------------------------
+
+static void a_reader_that_gets_no_further_has_the_range_verified(void **state)
+{
+    flip(2, IN_RECORDS, 0);
+    for (int i = 0; i < 10; i++) {
+        (void)fetch(CONSUMER, 1);
+        world_run(f.world, 500);
+    }
+    assert_int_equal(stats().found, 1);
+    assert_int_equal(stats().damaged_replicas, 1);
+    assert_int_equal(fetch(CONSUMER, 1)->records.bytes.len, batch_bytes);
+    assert_int_equal(fetch(CONSUMER, 2)->error_code, KE_KAFKA_STORAGE_ERROR);
+    assert_int_equal(fetch(CONSUMER, 3)->records.bytes.len, 3 * batch_bytes);
+}
+
+static void a_partition_is_left_alone_after_a_check_that_found_nothing(void **state)
+{
+    partition_suspect(partition(), 0, BATCHES);
+    world_run(f.world, 100);
+    flip(2, IN_RECORDS, 0);
+    partition_suspect(partition(), 0, BATCHES);
+    world_run(f.world, 1000);
+    assert_int_equal(stats().found, 0);
+    partition_suspect(partition(), 0, BATCHES);
+    world_run(f.world, 100);
+    assert_int_equal(stats().found, 1);
+}
+
+// A follower has nothing to compare the first batch of a response with.
+static void no_flipped_bit_outside_the_checksum_is_sent_first_to_a_replica(void **state)
+{
+    const size_t bytes[] = {0, 5, 7, 12, 15}; // of the base offset and the leader epoch
+    for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++) {
+        for (unsigned bit = 0; bit < 8; bit += 7) {
+            flip(BATCHES - 1, bytes[i], bit);
+            if (fetch_tagged(CONSUMER, BATCHES - 1, true)->records.bytes.len > 0)
+                fail_msg("sent with bit %u of byte %zu flipped", bit, bytes[i]);
+            (void)teardown(state);
+            (void)setup(state);
+        }
+    }
+}
+
+static void a_response_to_a_follower_ends_with_the_epoch(void **state)
+{
+    fixture_change(&f, lead_again);
+    produce();
+    assert_int_equal(fetch(OTHER, 0)->records.bytes.len, good.len);
+    assert_int_equal(fetch(OTHER, BATCHES)->records.bytes.len, batch_bytes);
+}
+
+static void a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged(void **state)
+{
+    fixture_change(&f, follow);
+    damage(1);
+    fetched *r = fetch_tagged(CONSUMER, 4, true);
+    assert_int_equal(r->records.bytes.len, 2 * batch_bytes);
+    assert_true(repair_source_state_decode(kp_tag_get(&r->unknown_tags, KP_TAG_REPAIR)).damaged);
+}
+
+// ---- repairing ------------------------------------------------------------------------------------------
+
+static void a_leader_hands_over_once_and_patches_every_range(void **state)
+{
+    damage(1);
+    damage(4);
+    struct repair_command c = begin_attempt();
+    assert_true(c.kind == REPAIR_FETCH && c.source == OTHER && c.offset == 1 && c.max_bytes == 1);
+    assert_int_equal(answer(batches(1, 2)).offset, 4);
+    assert_int_equal(answer(batches(4, 5)).kind, REPAIR_DONE);
+    assert_int_equal(proposals, 1);
+    assert_int_equal(partition()->state.pending_isr[0], OTHER);
+    assert_true(slice_equal(fetch(CONSUMER, 0)->records.bytes, good));
+    assert_int_equal(stats().repairs, 2);
+    assert_int_equal(stats().bytes_copied, 2 * batch_bytes);
+    assert_int_equal(stats().damaged_replicas, 0);
+}
+
+static void a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it(void **state)
+{
+    damage(1);
+    (void)begin_attempt();
+    struct repair_response r = batches(1, 2);
+    r.state.damaged = true;
+    assert_int_equal(answer(r).kind, REPAIR_DONE);
+    assert_int_equal(proposals, 0);
+}
+
+static void readers_get_corrupt_message_once_an_attempt_has_failed(void **state)
+{
+    damage(1);
+    (void)begin_attempt();
+    assert_int_equal(repair_attempt_step(attempt, NULL).kind, REPAIR_WAIT);
+    assert_int_equal(proposals, 0);
+    assert_int_equal(stats().unrepairable, 1);
+    assert_int_equal(fetch(CONSUMER, 1)->error_code, KE_CORRUPT_MESSAGE);
+    produce();
+    (void)begin_attempt();
+    assert_int_equal(answer(batches(1, 2)).kind, REPAIR_DONE);
+    assert_int_equal(stats().unrepairable, 0);
+}
+
+static void an_attempt_ends_when_its_topic_is_deleted(void **state)
+{
+    damage(1);
+    struct partition *p = partition_ref(partition());
+    (void)begin_attempt();
+    fixture_change(&f, remove_topic);
+    assert_int_equal(answer(batches(1, 2)).kind, REPAIR_DONE);
+    assert_int_equal(stats().repairs, 0);
+    assert_int_equal(stats().damaged_replicas, 0);
+    partition_unref(p);
+}
+
+static void a_leader_hands_over_damage_that_stays_uncommitted(void **state)
+{
+    produce();
+    damage(BATCHES);
+    assert_int_equal(begin_attempt().kind, REPAIR_WAIT);
+    assert_int_equal(begin_attempt().kind, REPAIR_WAIT);
+    assert_int_equal(begin_attempt().kind, REPAIR_FETCH);
+    assert_int_equal(answer(batches(0, 0)).kind, REPAIR_WAIT);
+    assert_int_equal(proposals, 1);
+}
+
+// Its predecessor may have committed the range, and this log may have the only good copy of later records.
+static void a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader(void **state)
+{
+    produce();
+    fixture_change(&f, follow);
+    damage(BATCHES);
+    history.failures = 2;
+    assert_int_equal(begin_attempt().kind, REPAIR_FETCH);
+    assert_int_equal(answer(batches(0, 0)).kind, REPAIR_WAIT);
+}
+
+static void a_follower_cuts_damage_that_its_leader_has_not_committed(void **state)
+{
+    fixture_change(&f, follow);
+    uint8_t *batch = arena_dup(&f.arena, good.data, batch_bytes);
+    batch_set_base_offset(batch, BATCHES);
+    batch_set_leader_epoch(batch, 1);
+    struct follower_position at = {.epoch = 1, .log_end = BATCHES};
+    struct follower_action append = {
+        .step = FOLLOWER_APPEND, .records = slice_of(batch, batch_bytes), .high_watermark = BATCHES};
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_follow(partition(), &at, &append, 0, &wl, NULL), FOLLOW_READY);
+    wake_list_send(&wl);
+    damage(BATCHES);
+    history.failures = 2;
+    (void)begin_attempt();
+    struct repair_command c = answer(batches(0, 0));
+    assert_true(c.kind == REPAIR_CUT && c.cut.step == FOLLOWER_TRUNCATE && c.cut.offset == BATCHES);
+}
+
+// The leader has compacted the damaged batch away, and may have removed a tombstone with it.
+static void begin_survey(void)
+{
+    fixture_change(&f, compact);
+    fixture_change(&f, follow);
+    damage(1);
+    (void)begin_attempt();
+    struct repair_response r = batches(2, 3);
+    r.state.purged_below = 2;
+    assert_int_equal(answer(r).kind, REPAIR_FETCH);
+    assert_int_equal(answer(batches(0, 1)).offset, 0);
+    assert_int_equal(answer(batches(0, 3)).offset, 3);
+}
+
+static void a_compacted_log_starts_over_after_reading_the_leaders_whole_log(void **state)
+{
+    begin_survey();
+    struct repair_command c = answer(batches(3, BATCHES));
+    assert_true(c.kind == REPAIR_CUT && c.cut.start_over != NULL && c.cut.offset == 0);
+}
+
+static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
+{
+    begin_survey();
+    struct repair_response r = batches(3, BATCHES);
+    uint8_t *bytes = arena_dup(&f.arena, r.records.data, r.records.len);
+    bytes[IN_RECORDS] ^= 1;
+    r.records.data = bytes;
+    assert_int_equal(answer(r).kind, REPAIR_WAIT);
+    assert_int_equal(fetch(CONSUMER, 2)->records.bytes.len, 4 * batch_bytes);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_reader_that_gets_no_further_has_the_range_verified, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_partition_is_left_alone_after_a_check_that_found_nothing, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(no_flipped_bit_outside_the_checksum_is_sent_first_to_a_replica, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_response_to_a_follower_ends_with_the_epoch, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_leader_hands_over_once_and_patches_every_range, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(readers_get_corrupt_message_once_an_attempt_has_failed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_attempt_ends_when_its_topic_is_deleted, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_leader_hands_over_damage_that_stays_uncommitted, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_follower_cuts_damage_that_its_leader_has_not_committed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_compacted_log_starts_over_after_reading_the_leaders_whole_log,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_compacted_log_is_kept_if_the_leaders_is_damaged_too, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
