@@ -61,6 +61,7 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     int64_t recorded = l->checksums.recorded.epochs;
+    log_offset upto = INT64_MAX;
     char *text;
     size_t len;
     struct errmsg why;
@@ -69,15 +70,17 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
         l->checksums.epochs = crc32c(text, len);
         rc = epoch_cache_parse(&l->epochs, slice_of(text, len), &why);
         mem_free(text);
-        if (rc == 0 && recorded != CHECKSUM_UNKNOWN && recorded != l->checksums.epochs)
+        if (rc == 0 && recorded != CHECKSUM_UNKNOWN && recorded != l->checksums.epochs) {
             rc = ERR_CORRUPT;
+            upto = plog_recovery_point(log); // a power failure may be the cause; recovery judges the rest
+        }
         // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
         l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
     }
     if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;
     l->checksums.epochs = 0; // a damaged file must not be trusted at the next load either
-    rc = plog__rebuild_epochs(log, INT64_MAX, msg);
+    rc = plog__rebuild_epochs(log, upto, msg);
     log->changed |= l->epochs.dirty;
     return rc;
 }

@@ -300,6 +300,29 @@ static void all_indexes_or_all_side_files_may_be_removed(void **state)
     }
 }
 
+// Retention loads an idle log, and unloads it without writing its active segment's files.
+static void a_rebuild_that_was_never_stored_is_done_again(void **state)
+{
+    struct world w;
+    struct strbuf expected;
+    struct plog_doomed doomed;
+    world_init(&w, false);
+    w.store.config.retention_ms = -1;
+    fill(&w, 2);
+    describe(w.log, &expected);
+    stop(&w, true);
+    remove_matching(&w, "checksums");
+    remove_matching(&w, "index");
+    store_open_dir(&w.store);
+    w.log = store_reopen(&w.store, "t", true, NULL);
+    assert_int_equal(plog_retain(w.log, w.store.now, plog_end_offset(w.log), &doomed, NULL), 0);
+    assert_false(plog_is_loaded(w.log));
+    assert_int_equal(plog_load(w.log, NULL), 0);
+    expect_described(&w, &expected, "second load");
+    strbuf_fini(&expected);
+    world_fini(&w);
+}
+
 static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void **state)
 {
     struct world w;
@@ -310,6 +333,26 @@ static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void
     remove_matching(&w, ".txnindex");
     expect_described(&w, &expected, "running");
     strbuf_fini(&expected);
+    world_fini(&w);
+}
+
+static void no_flipped_bit_raises_the_log_start(void **state)
+{
+    const char *path = "/data/log-start-offset-checkpoint";
+    struct world w;
+    world_init(&w, false);
+    fill(&w, 3);
+    assert_int_equal(plog_advance_start(w.log, 2, NULL), 0);
+    stop(&w, true);
+    struct vfs_image *stopped = vfs_faulty_save(w.store.disk);
+    for (size_t bit = 0; bit < 8 * vfs_faulty_peek(w.store.disk, path, false).len; bit++) {
+        assert_int_equal(vfs_faulty_corrupt(w.store.disk, path, bit / 8, (uint8_t)(1 << bit % 8)), 0);
+        start(&w);
+        assert_in_range(plog_start_offset(w.log), 0, 2);
+        stop(&w, false);
+        vfs_faulty_restore(w.store.disk, stopped);
+    }
+    vfs_image_free(stopped);
     world_fini(&w);
 }
 
@@ -546,7 +589,9 @@ int main(void)
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
+        cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
         cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
+        cmocka_unit_test(no_flipped_bit_raises_the_log_start),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
         cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
