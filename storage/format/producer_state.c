@@ -2,6 +2,7 @@
 // Sequences, epochs and open transactions of a partition's producers.
 #include "storage/format/producer_state.h"
 #include "core/base/assert.h"
+#include "core/base/budget.h"
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
@@ -22,6 +23,14 @@ struct verification {
 };
 
 #define DECIDED_PRUNE_MIN 256
+#define PRODUCER_BYTES 320      // of a slot, with its places in the map and the array
+#define VERIFICATION_BYTES 128  // the same
+#define PRODUCERS_FEW 32        // a partition can have this many whatever the budget says
+#define PRODUCERS_MANY 1024     // with more, the oldest gives way even if it is not idle
+#define PRODUCERS_MAX 250000    // with more, it gives way even if there is memory
+#define IDLE_MS 600000          // five times the default delivery.timeout.ms
+#define OLDEST_SAMPLES 32       // producers compared to find an old one
+#define VERIFICATIONS_KEPT 8192 // the newest ones, once there are twice as many
 
 // A transaction that was decided by a marker which may not have reached the high watermark yet.
 struct decided_txn {
@@ -38,7 +47,9 @@ struct producer_states {
     producer_guard last_guard;
     struct decided_txn *decided; // in order of their markers
     unsigned decided_count, decided_cap;
-    log_offset end; // everything below is in the state
+    struct budget_share *budget; // NULL: no limit
+    uint64_t replaced;           // producers that gave way; moves the samples on
+    log_offset end;              // everything below is in the state
 };
 
 struct producer_states *producer_states_new(void)
@@ -50,12 +61,33 @@ struct producer_states *producer_states_new(void)
     return p;
 }
 
-static void drop_verifications(struct producer_states *p, time_ms started_until)
+void producer_states_set_budget(struct producer_states *p, struct budget_share *share)
+{
+    MUST(p->count == 0);
+    p->budget = share;
+}
+
+static bool is_short_of_memory(const struct producer_states *p)
+{
+    return p->budget && !budget_has_room(p->budget, p->budget->limit / 4);
+}
+
+static void drop_verification(struct producer_states *p, int64_t producer_id)
+{
+    struct verification *v = hmap_remove_u64(&p->verifications, (uint64_t)producer_id);
+    if (v)
+        budget_add(p->budget, -VERIFICATION_BYTES);
+    mem_free(v);
+}
+
+static void drop_verifications(struct producer_states *p, time_ms started_until, producer_guard guard_until)
 {
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&p->verifications, &at));)
-        if (((struct verification *)slot->value)->started <= started_until)
-            mem_free(hmap_remove_u64(&p->verifications, slot->key.u64));
+    for (const struct hmap_slot *slot; (slot = hmap_next(&p->verifications, &at));) {
+        const struct verification *v = slot->value;
+        if (v->started <= started_until || v->guard <= guard_until)
+            drop_verification(p, (int64_t)slot->key.u64);
+    }
 }
 
 void producer_states_clear(struct producer_states *p)
@@ -64,7 +96,8 @@ void producer_states_clear(struct producer_states *p)
         mem_free(p->list[i]);
     hmap_fini(&p->by_id);
     hmap_init_for_peers(&p->by_id, HMAP_U64);
-    drop_verifications(p, INT64_MAX);
+    budget_add(p->budget, -(int64_t)p->count * PRODUCER_BYTES);
+    drop_verifications(p, INT64_MAX, PRODUCER_GUARD_NONE);
     list_init(&p->open);
     p->count = p->decided_count = 0;
     p->end = 0;
@@ -99,6 +132,7 @@ static struct producer_entry *obtain(struct producer_states *p, int64_t producer
         p->list = mem_realloc(p->list, p->cap * sizeof(*p->list));
     }
     s = mem_zalloc(sizeof(*s));
+    budget_add(p->budget, PRODUCER_BYTES);
     s->index = p->count;
     s->e.producer_id = producer_id;
     s->e.producer_epoch = epoch;
@@ -117,7 +151,47 @@ static void forget(struct producer_states *p, struct producer_slot *s)
     last->index = s->index;
     list_remove(&s->open);
     (void)hmap_remove_u64(&p->by_id, (uint64_t)s->e.producer_id);
+    budget_add(p->budget, -PRODUCER_BYTES);
     mem_free(s);
+}
+
+static log_offset last_offset_of(const struct producer_slot *s)
+{
+    return s->e.batches_count > 0 ? s->e.batches[s->e.batches_count - 1].last_offset : INT64_MAX;
+}
+
+// The producer that gives way to the new one of `b`; NULL if none has to or can. Age is judged by offsets,
+// which clients cannot choose.
+static struct producer_slot *find_victim(const struct producer_states *p, const struct producer_batch *b)
+{
+    if (p->count < PRODUCERS_FEW || (p->count < PRODUCERS_MAX && !is_short_of_memory(p)))
+        return NULL;
+    struct producer_slot *oldest = NULL;
+    for (uint64_t i = 0; i < OLDEST_SAMPLES; i++) {
+        struct producer_slot *s = p->list[(p->replaced + i * p->count / OLDEST_SAMPLES) % p->count];
+        if (s->e.txn_first_offset < 0 && (!oldest || last_offset_of(s) < last_offset_of(oldest)))
+            oldest = s;
+    }
+    bool is_idle =
+        oldest && b->max_timestamp >= IDLE_MS && oldest->e.last_timestamp <= b->max_timestamp - IDLE_MS;
+    return is_idle || p->count >= PRODUCERS_MANY ? oldest : NULL;
+}
+
+static struct producer_entry *add_producer(struct producer_states *p, const struct producer_batch *b)
+{
+    struct producer_slot *victim = find_victim(p, b);
+    if (victim) {
+        budget_count_refusal(p->budget);
+        forget(p, victim);
+        p->replaced++;
+    }
+    return obtain(p, b->producer_id, b->producer_epoch);
+}
+
+static bool has_room(const struct producer_states *p, const struct producer_batch *b)
+{
+    return budget_has_room(p->budget, PRODUCER_BYTES) || p->count < PRODUCERS_FEW || b->producer_id < 0 ||
+           producer_states_find(p, b->producer_id) || find_victim(p, b);
 }
 
 unsigned producer_states_count(const struct producer_states *p)
@@ -134,7 +208,9 @@ const struct producer_entry *producer_states_at(const struct producer_states *p,
 unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
 {
     unsigned gone = 0;
-    drop_verifications(p, now - expiration_ms);
+    if (expiration_ms > IDLE_MS && p->count > PRODUCERS_FEW && is_short_of_memory(p))
+        expiration_ms = IDLE_MS;
+    drop_verifications(p, now - expiration_ms, PRODUCER_GUARD_NONE);
     for (unsigned i = 0; i < p->count;) {
         const struct producer_entry *e = &p->list[i]->e;
         if (e->txn_first_offset < 0 && now - e->last_timestamp >= expiration_ms) {
@@ -232,7 +308,8 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
 {
     if (b->producer_id < 0)
         return;
-    struct producer_entry *e = obtain(p, b->producer_id, b->producer_epoch);
+    struct producer_slot *known = hmap_get_u64(&p->by_id, (uint64_t)b->producer_id);
+    struct producer_entry *e = known ? &known->e : add_producer(p, b);
     set_epoch(e, b->producer_epoch);
     if (e->batches_count == PRODUCER_BATCHES) {
         memmove(e->batches, e->batches + 1, (PRODUCER_BATCHES - 1) * sizeof(e->batches[0]));
@@ -248,7 +325,7 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
     if (b->transactional && e->txn_first_offset < 0)
         open_transaction(p, e, b->base_offset);
     if (b->transactional)
-        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
+        drop_verification(p, b->producer_id);
 }
 
 void producer_states_restore(struct producer_states *p, int64_t producer_id, int16_t epoch,
@@ -314,7 +391,7 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     // In version 2 the next transaction has the marker's epoch, and its verification may have begun.
     const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
     if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))
-        mem_free(hmap_remove_u64(&p->verifications, (uint64_t)b->producer_id));
+        drop_verification(p, b->producer_id);
     if (e->txn_first_offset < 0)
         return false;
     *txn_first = e->txn_first_offset;
@@ -412,6 +489,11 @@ enum producer_verdict producer_states_guard(struct producer_states *p, const str
         return verdict;
     struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
     if (!v) {
+        // Those that the coordinator refuses stay behind. A producer whose guard is dropped verifies again.
+        size_t kept = is_short_of_memory(p) ? PRODUCERS_FEW : VERIFICATIONS_KEPT;
+        if (hmap_count(&p->verifications) >= 2 * kept)
+            drop_verifications(p, INT64_MIN, p->last_guard - kept);
+        budget_add(p->budget, VERIFICATION_BYTES);
         v = mem_alloc(sizeof *v);
         *v = (struct verification){++p->last_guard, now, b->base_sequence, b->producer_epoch, bumps_epoch};
         (void)hmap_put_u64(&p->verifications, (uint64_t)b->producer_id, v);
@@ -433,6 +515,10 @@ enum producer_verdict producer_states_admit(const struct producer_states *p, con
     if (b->transactional &&
         producer_states_check_guard(p, b->producer_id, b->producer_epoch, guard) != PRODUCER_OK)
         return PRODUCER_UNVERIFIED;
+    if (!has_room(p, b)) {
+        budget_count_refusal(p->budget);
+        return PRODUCER_NO_ROOM;
+    }
     if (verdict != PRODUCER_OK || (list_is_empty(&p->open) && hmap_count(&p->verifications) == 0))
         return verdict;
     const struct producer_entry *e = producer_states_find(p, b->producer_id);

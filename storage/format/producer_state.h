@@ -3,6 +3,11 @@
 //
 // Per producer id: epoch, the last five batches, an open transaction. Not thread-safe: lives under the
 // partition's mutex.
+//
+// Producer ids cost a client nothing, so they are charged to the memory budget. When three quarters of their
+// share are used, a new producer takes the place of an old one without an open transaction, provided that the
+// old one has been silent for ten minutes or that the partition has over a thousand. When all is used, a
+// leader refuses the others. Followers and replay never refuse, and a partition can always have a few.
 #ifndef KRAFT_STORAGE_PRODUCER_STATE_H
 #define KRAFT_STORAGE_PRODUCER_STATE_H
 
@@ -36,6 +41,7 @@ enum producer_verdict {
     PRODUCER_UNVERIFIED,   // it would open a transaction that the coordinator has not confirmed
     PRODUCER_IN_TXN,       // INVALID_TXN_STATE: a plain batch inside an open transaction
     PRODUCER_OLD_MARKER,   // TRANSACTION_COORDINATOR_FENCED: a newer coordinator was seen
+    PRODUCER_NO_ROOM,      // THROTTLING_QUOTA_EXCEEDED: a new producer, and the memory budget is used up
 };
 struct producer_duplicate {
     log_offset base_offset; // of the stored batch
@@ -59,8 +65,10 @@ struct producer_entry {
     struct producer_batch_meta batches[PRODUCER_BATCHES]; // oldest first
 };
 
+struct budget_share;
 struct producer_states;
 struct producer_states *producer_states_new(void);
+void producer_states_set_budget(struct producer_states *p, struct budget_share *share); // while it is empty
 void producer_states_free(struct producer_states *p);
 void producer_states_clear(struct producer_states *p); // forgets all; map end offset becomes 0
 

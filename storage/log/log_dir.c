@@ -348,6 +348,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->data = opts->data;
     d->reserve_bytes = opts->reserve_bytes;
     d->keep_free_bytes = opts->keep_free_bytes;
+    d->producers_budget = opts->producers_budget;
     mutex_init(&d->mutex);
     mutex_init(&d->writer);
     list_init(&d->logs);

@@ -20,6 +20,7 @@
 struct log_dir;
 struct partition_log;
 
+struct budget_share;
 struct log_dir_options {
     struct vfs *fs;           // the real disk or a test's
     const char *path;         // the directory; made if missing
@@ -27,7 +28,8 @@ struct log_dir_options {
     uint64_t reserve_bytes;   // size of the reserve file that is given up on a full disk so that recovery can
                               // run; 0 none
     uint64_t keep_free_bytes; // appends to partitions leave this much free space (ERR_NOSPACE); 0 no limit
-    bool tiering;             // Kafka may have tiered partitions in it (log_foreign.h)
+    struct budget_share *producers_budget; // memory for producer state; NULL: no limit
+    bool tiering;                          // Kafka may have tiered partitions in it (log_foreign.h)
     // Called once, from any thread, when the directory goes offline; may be NULL. Must not call back into
     // storage.
     void (*offline)(void *data, struct log_dir *dir, const char *reason);

@@ -10,8 +10,10 @@
 struct producer_states *plog__producers(struct partition_log *log)
 {
     struct log_loaded *l = log->loaded;
-    if (!l->producers)
+    if (!l->producers) {
         l->producers = producer_states_new();
+        producer_states_set_budget(l->producers, log->dir->producers_budget);
+    }
     return l->producers;
 }
 

@@ -31,10 +31,11 @@
 #include "tools/kraft-server/options.h"
 #include "tools/kraft-server/systemd.h"
 
-#define FLUSH_MS 1000       // what is queued for clients gets this long at the end
-#define OPEN_FILES_MAX 8192 // descriptors of partitions kept open without being in use
-#define FILES_SHARE 8       // ... and at most this part of the limit of open files
-#define OTHER_FILES 40      // descriptors of loops, pools, logs, the metadata log, files written now and then
+#define FLUSH_MS 1000              // what is queued for clients gets this long at the end
+#define OPEN_FILES_MAX 8192        // descriptors of partitions kept open without being in use
+#define MALLOC_MAP_BYTES (4 << 20) // larger allocations go back to the kernel when they are freed
+#define FILES_SHARE 8              // ... and at most this part of the limit of open files
+#define OTHER_FILES 40 // descriptors of loops, pools, logs, the metadata log, files written now and then
 // A connection to another node whose bytes nobody takes for this long is closed and dialled again: left to
 // the kernel, a link stays dead for as long again as a cut lasted.
 #define LINK_DEAD_MS 3000
@@ -277,6 +278,9 @@ int main(int argc, char **argv)
     struct errmsg msg = {.text = ""};
     // Few arenas: the threads share little, and idle memory is part of what we promise.
     (void)mallopt(M_ARENA_MAX, 2);
+    // Left alone, glibc raises both after each large request and keeps its memory.
+    (void)mallopt(M_MMAP_THRESHOLD, MALLOC_MAP_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * MALLOC_MAP_BYTES);
     enum options_verdict v = options_parse(argc, argv, &p->options);
     if (v != OPTIONS_RUN)
         return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;

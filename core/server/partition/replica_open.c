@@ -137,6 +137,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .files = m->files,
                                    .reserve_bytes = LOG_DIR_RESERVE_BYTES,
                                    .keep_free_bytes = LOG_DIR_KEEP_FREE_BYTES,
+                                   .producers_budget = m->broker->budget[BUDGET_PRODUCERS],
                                    .tiering = may_have_tiered_logs(m->broker),
                                    .offline = dir_offline,
                                    .data = m};

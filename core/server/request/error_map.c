@@ -76,6 +76,8 @@ enum kafka_error error_map_producer(enum producer_verdict verdict)
         return KE_INVALID_TXN_STATE;
     case PRODUCER_OLD_MARKER:
         return KE_TRANSACTION_COORDINATOR_FENCED;
+    case PRODUCER_NO_ROOM:
+        return KE_THROTTLING_QUOTA_EXCEEDED;
     }
     return KE_UNKNOWN_SERVER_ERROR;
 }

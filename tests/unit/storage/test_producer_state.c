@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/base/budget.h"
 #include "core/base/mem.h"
 #include "storage/format/producer_state.h"
 
@@ -250,6 +251,71 @@ static void late_markers_and_those_of_former_coordinators_are_refused(void **sta
     producer_states_free(p);
 }
 
+static struct producer_states *with_budget(struct budget_share *share, int64_t used)
+{
+    *share = (struct budget_share){.used = used, .limit = 1 << 20};
+    struct producer_states *p = producer_states_new();
+    producer_states_set_budget(p, share);
+    return p;
+}
+
+static enum producer_verdict admit_plain(struct producer_states *p, struct producer_batch b)
+{
+    return producer_states_admit(p, &b, PRODUCER_GUARD_NONE, &dup);
+}
+
+static void a_flood_of_producers_replaces_only_old_ones(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 0);
+    struct producer_batch open = batch(0, 0, 0, 1, 0);
+    open.transactional = true;
+    put(p, open);
+    for (int i = 2; i < 50000; i++) {
+        struct producer_batch b = i % 500 == 0 ? batch(1, 0, i / 500, 1, i) : batch(i, 0, 0, 1, i);
+        assert_int_equal(admit_plain(p, b), PRODUCER_OK);
+        assert_true(i <= 500 || producer_states_find(p, 1));
+        put(p, b);
+    }
+    assert_in_range(share.used, share.limit / 2, share.limit);
+    assert_int_equal(producer_states_first_open(p), 0);
+    producer_states_free(p);
+    assert_int_equal(share.used, 0);
+}
+
+static void without_memory_only_a_leader_refuses_and_only_new_producers(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 1 << 20);
+    int count = 0;
+    for (; admit_plain(p, batch(count, 0, 0, 1, count)) == PRODUCER_OK; count++)
+        put(p, batch(count, 0, 0, 1, count));
+    assert_int_equal(count, 32);
+    assert_int_equal(admit_plain(p, batch(count, 0, 0, 1, count)), PRODUCER_NO_ROOM);
+    assert_int_equal(admit_plain(p, batch(0, 0, 1, 1, count)), PRODUCER_OK);
+    assert_int_equal(admit_plain(p, batch(0, 0, 0, 1, count)), PRODUCER_DUPLICATE);
+    put(p, batch(count, 0, 0, 1, count)); // as a follower
+    assert_int_equal(producer_states_count(p), count + 1);
+    assert_int_equal(admit_plain(p, batch(99, 0, 0, 1, 700000)), PRODUCER_OK); // the others are idle by then
+    assert_int_equal(producer_states_expire(p, 700000, 86400000), count + 1);
+    producer_states_free(p);
+}
+
+static void verifications_that_never_end_are_bounded(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 0);
+    for (int i = 0; i < 50000; i++) {
+        struct producer_batch b = batch(i, 0, 0, 1, 0);
+        producer_guard guard;
+        assert_int_equal(producer_states_guard(p, &b, true, 0, &guard), PRODUCER_OK);
+        assert_int_equal(producer_states_check_guard(p, i, 0, guard), PRODUCER_OK);
+        assert_in_range(share.used, 1, share.limit);
+    }
+    producer_states_free(p);
+    assert_int_equal(share.used, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +333,9 @@ int main(void)
         cmocka_unit_test(a_marker_voids_the_verification_of_its_own_transaction_only),
         cmocka_unit_test(a_batch_cannot_overtake_one_whose_verification_failed),
         cmocka_unit_test(late_markers_and_those_of_former_coordinators_are_refused),
+        cmocka_unit_test(a_flood_of_producers_replaces_only_old_ones),
+        cmocka_unit_test(without_memory_only_a_leader_refuses_and_only_new_producers),
+        cmocka_unit_test(verifications_that_never_end_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

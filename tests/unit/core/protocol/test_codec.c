@@ -319,6 +319,30 @@ static void text_that_is_not_utf8_prints_with_replacement_characters(void **stat
     json_decref(json);
 }
 
+static void the_elements_of_nested_arrays_count_together(void **state)
+{
+    // Produce v9: no transactional id, acks, timeout, then two topics with one partition each.
+    static const char bytes[] = "\0\0\1\0\0\0\0\3\1\2\0\0\0\0\0\0\0\1\2\0\0\0\0\0\0\0\0";
+    struct kp_produce_request m;
+    for (size_t limit = 3; limit <= 4; limit++) {
+        struct kp_reader r = reader_of(bytes, sizeof bytes - 1);
+        r.elements_left = limit;
+        assert_int_equal(kp_produce_request_decode(&m, &r, 9), limit == 4 ? 0 : ERR_TOO_LARGE);
+    }
+}
+
+static void a_struct_of_a_request_has_at_most_10000_tagged_fields(void **state)
+{
+    static uint8_t bytes[4 + 2 * 10001] = {1, 1}; // ApiVersions v3: two empty strings, then empty fields
+    struct kp_api_versions_request m;
+    for (unsigned count = 10000; count <= 10001; count++) {
+        bytes[2] = (uint8_t)(count | 0x80);
+        bytes[3] = (uint8_t)(count >> 7);
+        struct kp_reader r = reader_of(bytes, sizeof bytes);
+        assert_int_equal(kp_api_versions_request_decode(&m, &r, 3), count == 10000 ? 0 : ERR_TOO_LARGE);
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -340,6 +364,8 @@ int main(void)
         T(strict_json_refuses_unknown_and_missing_names),
         T(json_numbers_must_fit_their_field),
         T(text_that_is_not_utf8_prints_with_replacement_characters),
+        T(the_elements_of_nested_arrays_count_together),
+        T(a_struct_of_a_request_has_at_most_10000_tagged_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 test('server_fetch_session', executable('test_server_fetch_session', 'test_fetch_session.c',
     dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports', 'broker_disk', 'broker_fetch', 'broker_leader', 'broker_log_moves', 'broker_partitions', 'broker_flushes', 'broker_power']
+foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports', 'broker_disk', 'broker_fetch', 'broker_leader', 'broker_log_moves', 'broker_memory', 'broker_partitions', 'broker_flushes', 'broker_power']
   test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'broker_fixture.c',
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
@@ -10,6 +10,8 @@ test('server_scrubber', executable('test_server_scrubber', 'test_scrubber.c', 'b
 test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_failover', executable('test_server_failover', 'test_failover.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_forward', executable('test_server_forward', 'test_forward.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_partition_threads', executable('test_server_partition_threads', 'test_partition_threads.c',
     dependencies: [server_dep, world_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])

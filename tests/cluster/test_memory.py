@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The memory budget on a node with 512 MiB: crowds that hold memory, and real use that must still fit."""
+import contextlib
+import struct
+
+import group_wire
+import guarded
+import kraft
+import oversized
+import pytest
+import wire
+
+MIB = 1 << 20
+ALL_TOPICS = oversized.Request('Metadata', 7, {'string': b''}).frame({('topics',): -1})
+
+
+@pytest.fixture
+def node(cluster):
+    node = oversized.capped_node(cluster)
+    with wire.Client(node.port) as client:
+        client.create_topics(['t'])
+    return node
+
+
+def growth_mib(node, before):
+    """Of the peak of its resident memory; 0 under sanitizers."""
+    with open(f'/proc/{node.process.pid}/status') as f:
+        peak = next(int(line.split()[1]) for line in f if line.startswith('VmHWM'))
+    return 0 if kraft.SANITIZED else peak - before >> 10
+
+
+@contextlib.contextmanager
+def crowd(node, frame, count, times=1):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(oversized.send_unread(node.port, frame, times)) for _ in range(count)]
+
+
+def assert_serves(node):
+    with wire.Client(node.port, timeout=60) as client:
+        error, offset = client.produce('t', wire.batch())
+        assert error == wire.NONE and client.fetch('t', offset)[2][0][3]
+
+
+def wait_until_idle(node):
+    kraft.wait_for('an idle budget', lambda: oversized.used(node, 'requests') < 4 * MIB, 60, 0.1)
+
+
+def padded_fetch(padding):
+    """Waits ten minutes for records, with an unknown tagged field."""
+    values = {'string': b't', 'replicaId': -1, 'maxWaitMs': 600000, 'minBytes': MIB, 'maxBytes': MIB, 'partitionMaxBytes': MIB,
+              'sessionEpoch': -1, 'currentLeaderEpoch': -1, 'lastFetchedEpoch': -1}
+    frame = oversized.Request('Fetch', 12, values).frame({('forgottenTopicsData',): 0})
+    return wire.data(frame[4:-1] + b'\1\x63' + oversized.uvarint(padding) + bytes(padding))
+
+
+def test_a_client_that_does_not_read_is_paused_and_loses_nothing(node):
+    with wire.Client(node.port, timeout=60) as client:
+        client.create_topics(['wide'], 1000)
+        before = node.memory_kib()[0]
+        client.socket.sendall(ALL_TOPICS * 1500)  # 45 MiB of responses
+        assert_serves(node)
+        assert len({len(client.receive().body) for _ in range(1500)}) == 1
+    assert growth_mib(node, before) < 30 and oversized.refusals(node, 'requests') == 0
+
+
+def test_the_largest_of_many_clients_that_do_not_read_are_closed(node):
+    echoed = oversized.Request('DescribeGroups', 5, {'string': b'x' * 30000}).frame({('groups',): 400})
+    before = node.memory_kib()[0]
+    with crowd(node, echoed, 50):  # 600 MiB of responses
+        assert_serves(node)
+        assert oversized.refusals(node, 'requests') > 0
+    wait_until_idle(node)
+    assert growth_mib(node, before) < 256
+
+
+@pytest.mark.slow
+def test_waiting_requests_are_charged_and_end_when_their_client_hangs_up(node):
+    before = node.memory_kib()[0]
+    with crowd(node, padded_fetch(20 * MIB), 30):
+        assert_serves(node)
+        kraft.wait_for('room for others', lambda: 20 * MIB < oversized.used(node, 'requests') <= 64 * MIB, 60, 0.1)
+    wait_until_idle(node)
+    assert growth_mib(node, before) < 256
+
+
+def test_frames_that_only_begin_reserve_little(node):
+    with crowd(node, struct.pack('>i', 100 * MIB) + bytes(32 << 10), 50):
+        assert_serves(node)
+
+
+def test_a_broker_forwards_no_request_with_too_many_elements(node):
+    frame = oversized.Request('DeleteTopics', 4, {'string': b''}).frame({('topicNames',): 8000000})
+    before = node.memory_kib()[0]
+    with oversized.send_unread(node.port, frame) as s:
+        assert oversized.has_reacted(s, 60) and s.recv(1) == b''
+    assert 'could not be forwarded' not in node.log_tail() and 'asks for too much' in node.log_tail()
+    assert growth_mib(node, before) < 64
+
+
+def test_a_broker_is_described_only_a_few_times_in_one_request(node):
+    with guarded.Connection(node.port) as connection:
+        results = connection.ask('DescribeConfigs', 4, {'resources': [{'resourceType': 4, 'resourceName': '1'}] * 100})['results']
+    assert [r['errorCode'] for r in results] == [wire.NONE] * 16 + [wire.INVALID_REQUEST] * 84
+
+
+@pytest.mark.slow
+def test_requests_for_100000_partitions_and_large_batches_fit(node):
+    names = [f'topic-with-an-ordinary-name-{i}' for i in range(100000)]
+    with wire.Client(node.port, timeout=60) as client:
+        error, session, found = client.fetch(None, 0, epoch=0, topics=[(name, [(0, 0)]) for name in names[:50000]] + [('t', [(p, 0) for p in range(50000)])])
+        assert (error, session, len(found)) == (wire.NONE, 0, 100000)  # unknown partitions earn no session
+        assert client.call(wire.METADATA, 4, wire.array([wire.string(name) for name in names]) + b'\0').body.count(b'ordinary') == 100000
+        assert client.produce('t', bytes(90 * MIB))[0] != wire.NONE  # answered, not closed
+    assert oversized.used(node, 'fetch_sessions') == 0 and oversized.refusals(node, 'requests') == 0
+
+
+def init_producer(client, transactional_id):
+    def attempt():
+        r = client.call(22, 1, wire.string(transactional_id) + struct.pack('>i', 60000))
+        r.i32()
+        error = r.i16()
+        return error not in (group_wire.LOAD_IN_PROGRESS, group_wire.NOT_AVAILABLE, group_wire.NOT_COORDINATOR) and [error]
+    return kraft.wait_for('a coordinator', attempt, 60)[0]
+
+
+def test_long_transactional_ids_are_refused_at_the_limit_and_stored_ones_load(node):
+    group_wire.find(node.port, 'id', group_wire.TRANSACTION)
+    with wire.Client(node.port) as client:
+        stored = next(i for i in range(1000) if init_producer(client, f'{i:032000}') == wire.POLICY_VIOLATION)
+        assert stored > 300 and init_producer(client, 'ordinary') == wire.NONE
+    node.stop()
+    node.extra['kraft.memory.budget.bytes'] = 16 * MIB
+    node.write_config()
+    node.start()
+    with wire.Client(node.port) as client:
+        assert {init_producer(client, f'{i:032000}') for i in range(20)} == {wire.NONE}
+        assert init_producer(client, 'new') == wire.POLICY_VIOLATION
+    assert oversized.used(node, 'transactions') > stored * 32000
+
+
+def test_partitions_forget_old_producers_at_the_limit(cluster):
+    node = oversized.capped_node(cluster, {'kraft.memory.budget.bytes': 16 * MIB})
+    with wire.Client(node.port) as client:
+        client.create_topics(['t'])
+        for producer in range(3000):
+            assert client.produce('t', wire.batch(producer=(producer, 0, 0))) == (wire.NONE, producer)
+        assert client.produce('t', wire.batch(producer=(2900, 0, 0))) == (wire.NONE, 2900)  # a duplicate
+    assert MIB // 2 < oversized.used(node, 'producers') < MIB * 0.8 and oversized.refusals(node, 'producers') > 0
+
+
+def test_a_slow_pattern_holds_up_neither_other_listings_nor_a_stop(node):
+    group_wire.find(node.port, 'id', group_wire.TRANSACTION)
+    with guarded.Connection(node.port) as connection:
+        assert init_producer(connection, 'a' * 32000) == init_producer(connection, 'zürich') == wire.NONE
+        slow = oversized.Request('ListTransactions', 2, {'string': b'.*' * 1000 + b'x', 'durationFilter': -1})
+        with oversized.send_unread(node.port, slow.frame(dict.fromkeys(slow.arrays(), 0))) as s:
+            listed = connection.ask('ListTransactions', 2, {'transactionalIdPattern': 'z.rich'})['transactionStates']
+            assert [t['transactionalId'] for t in listed] == ['zürich']
+            assert not oversized.has_reacted(s)
+            node.stop()

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// The size of the memory budget's shares.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "core/base/budget.h"
+
+#define MIB (1ULL << 20)
+
+static int64_t limit_of(enum budget_use use, struct budget_opts opts)
+{
+    struct budget b;
+    budget_init(&b, &opts);
+    return b.shares[use].limit;
+}
+
+static int64_t total_of(struct budget_opts opts)
+{
+    int64_t total = 0;
+    for (int use = 0; use < BUDGET_USES; use++)
+        total += limit_of(use, opts);
+    return total;
+}
+
+static void the_budget_follows_the_machine_unless_it_is_set(void **state)
+{
+    assert_int_equal(total_of((struct budget_opts){.machine_bytes = 512 * MIB}), 320 * MIB);
+    assert_int_equal(total_of((struct budget_opts){.machine_bytes = 64 * MIB}), 160 * MIB);
+    assert_int_equal(total_of((struct budget_opts){.machine_bytes = 512 * MIB, .total_bytes = 100 * MIB}),
+                     100 * MIB);
+    assert_in_range(total_of((struct budget_opts){.total_bytes = 1}), 15 * MIB, 16 * MIB);
+    assert_true(total_of((struct budget_opts){.total_bytes = INT64_MAX}) > 0);
+}
+
+static void the_frame_limit_bounds_requests_but_not_state(void **state)
+{
+    struct budget_opts opts = {.machine_bytes = 8192 * MIB, .frames_bytes = 100 * MIB};
+    assert_int_equal(limit_of(BUDGET_FRAMES, opts), 100 * MIB);
+    assert_int_equal(limit_of(BUDGET_REQUESTS, opts), 200 * MIB);
+    assert_int_equal(limit_of(BUDGET_GROUPS, opts), 768 * MIB);
+    opts.frames_bytes = MIB;
+    assert_int_equal(limit_of(BUDGET_REQUESTS, opts), 128 * MIB);
+    opts.frames_bytes = INT64_MAX;
+    assert_int_equal(limit_of(BUDGET_REQUESTS, opts), 2048 * MIB);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_budget_follows_the_machine_unless_it_is_set),
+        cmocka_unit_test(the_frame_limit_bounds_requests_but_not_state),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
