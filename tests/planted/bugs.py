@@ -25,6 +25,7 @@ STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
 OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
+BEST_LOG = 'tests/unit/core/controller/test_controller_best_log'
 REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
@@ -103,6 +104,8 @@ BUGS = [
     Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
+    Bug('shortest-log-leads', 'core/controller/best_log.c', 'sign(a->end, b->end)', 'sign(b->end, a->end)', BEST_LOG),
+    Bug('late-loss-report-applied', 'core/controller/controller_logs.c', 'loss->partition_epoch != p->partition_epoch', 'false', BEST_LOG),
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'int err = plog_append_copied(',
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
