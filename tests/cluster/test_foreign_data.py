@@ -177,3 +177,17 @@ def test_a_kafka_controllers_directory_is_refused(cluster, quorum):
         (metadata / 'quorum-state').unlink()
     node.write_config()
     assert re.search('Apache Kafka controller.*Do not format', refusal(node, root))
+
+
+@pytest.mark.skipif(not KAFKA_DIRS.exists(), reason=f'{KAFKA_DIRS} is missing; set KRAFT_SHARED')
+@pytest.mark.parametrize('name', ['clean', 'crashed'])
+def test_what_kraft_understands_of_kafkas_is_served(cluster, name):
+    subprocess.run(['tar', '-C', cluster.root, '-xf', KAFKA_DIRS.with_name(f'kafka-4.4-{name}.tar.zst')], check=True)
+    root = Path(cluster.root, name)
+    for snapshot in sorted(root.glob('d1/__cluster_metadata-0/*.checkpoint'))[1:]:
+        snapshot.unlink()
+    node = cluster.add(1, extra={'log.dirs': f'{root}/d1,{root}/d2', 'log.retention.ms': -1, 'remote.log.storage.system.enable': 'true'})
+    node.write_config()
+    node.start()
+    assert 'left untouched' not in node.log_tail(1000)
+    assert replicated.Brokers([node]).produce('trimmed', wire.batch()) == 5000
