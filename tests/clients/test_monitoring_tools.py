@@ -14,6 +14,7 @@ import pytest
 import wire
 from browser import Browser
 from monitoring import AWKWARD, get, until
+from verifying import fill, flip, segments, verify
 
 pytestmark = pytest.mark.extended
 FILES = Path(kraft.TOP, 'deploy', 'monitoring')
@@ -102,3 +103,41 @@ def test_the_console_in_a_browser(brokers, background):
         assert page.call('/se/log', type='browser') == []  # no script error and no policy violation
         brokers[1].kill()
         until('the lost connection', lambda: page.texts('h1') == ['This node does not answer'])
+
+
+def damage_a_sole_replica(brokers):
+    fill(brokers, 'alone', [2])
+    flip(segments(brokers[2], 'alone')[0])
+    assert verify(brokers[1], '--topic', 'alone').returncode == 1
+
+
+@needs('prometheus')
+def test_prometheus_alerts_on_damage_from_before_the_first_scrape(brokers, background, tmp_path):
+    damage_a_sole_replica(brokers)
+    prometheus = start_prometheus(background, tmp_path, brokers.nodes)
+
+    def alerts():
+        return {(a['labels']['alertname'], a['labels']['instance'], a['state']) for a in get(prometheus, '/api/v1/alerts')['data']['alerts']}
+    instance = f'{kraft.HOST}:{brokers[2].http_port}'
+    until('the alerts', lambda: {('KraftDamageFound', instance, 'firing'), ('KraftReplicaDamaged', instance, 'pending')} <= alerts())
+
+
+@needs('chromedriver')
+def test_the_console_shows_repairs_and_damage(brokers, background):
+    pictures = Path(kraft.BUILD, 'test-logs')
+    pictures.mkdir(exist_ok=True)
+    kraft.admin(brokers[1].address, 'configs', 'alter', '--all-brokers', '--set', 'kraft.log.scrub.interval.ms=3000')
+    fill(brokers, 'shared', [1, 2, 3])
+    flip(segments(brokers[3], 'shared')[0])
+    with Browser(background) as page:
+        page.call('/url', url=f'http://{kraft.HOST}:{brokers[1].http_port}/')
+        page.emulate(1400, 'light')
+        until('the repair', lambda: page.texts('#health a') == ['Damage was repaired once'])
+        page.screenshot(pictures / 'console-repaired.png')
+        damage_a_sole_replica(brokers)
+        until('the damage', lambda: page.texts('#health a') == ['A replica on broker 2 is damaged and has no good copy'])
+        page.click('#health a')
+        until('its broker', lambda: page.texts('#table-brokers td[data-label="Damaged"]') == ['0', '1', '0'])
+        assert page.evaluate('[...document.querySelectorAll("html, .scroll")].every(e => e.scrollWidth <= e.clientWidth)')
+        page.screenshot(pictures / 'console-damaged.png')
+        assert page.call('/se/log', type='browser') == []

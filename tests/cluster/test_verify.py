@@ -5,7 +5,6 @@ import os
 import pty
 import subprocess
 import termios
-from pathlib import Path
 
 import guarded
 import kraft
@@ -15,39 +14,10 @@ import replicated
 import wire
 from monitoring import Metrics, problems, rows, until
 from test_upgrade import SECOND_RELEASE, release_tools
+from verifying import BATCHES, batch, fill, flip, overwrite, segments, verify
 
-BATCHES, BROKER = 12, 4
-SMALL_SEGMENTS = {'internal.segment.bytes': 1024}
+BROKER = 4
 CLUSTER_AUTHORIZATION_FAILED = 31
-
-
-def batch(i, fill=b'v'):
-    return wire.batch([b'%03d' % i + fill * 200])
-
-
-def fill(brokers, topic, replicas, configs=SMALL_SEGMENTS):
-    brokers.create_topic(topic, [replicas], configs)
-    for i in range(BATCHES):
-        brokers.produce(topic, batch(i))
-    return brokers.wait_equal(topic, replicas)
-
-
-def segments(node, topic):
-    return sorted(Path(node.data, f'{topic}-0').glob('*.log'))
-
-
-def overwrite(path, position, data):
-    with open(path, 'r+b') as f:
-        f.seek(position)
-        f.write(data)
-
-
-def flip(path):
-    overwrite(path, 100, bytes([path.read_bytes()[100] ^ 1]))
-
-
-def verify(node, *args):
-    return kraft.admin(node.address, 'partitions', 'verify', *args, check=False)
 
 
 def verify_json(node, *args):
@@ -87,6 +57,21 @@ def test_intact_replicas_are_compared_unless_compacted(brokers):
     assert 'Did not compare 2: compacted' in verify(brokers[1]).stdout
 
 
+def test_damage_in_closed_and_active_segments_is_shown_and_repaired(brokers):
+    stored = fill(brokers, 'hit', [1, 2, 3])
+    committed_everywhere(brokers[1], 'hit')
+    active = segments(brokers[2], 'hit')[-1]
+    flip(segments(brokers[1], 'hit')[0])
+    flip(active)
+    done = verify(brokers[1], '--topic', 'hit')
+    first = int(active.stem)
+    assert done.returncode == 0, done.stdout
+    assert 'hit-0 on broker 1: damage at offsets 0-0 (00000000000000000000.log, byte 0), repaired' in done.stdout
+    assert f'hit-0 on broker 2: damage at offsets {first}-{first} ({active.name}, byte 0), repaired' in done.stdout
+    assert f'offsets 0-{BATCHES - 1}: equal' in done.stdout
+    assert brokers.wait_equal('hit', [1, 2, 3]) == stored
+
+
 def test_a_replica_with_other_valid_records_is_different(brokers):
     fill(brokers, 'odd', [1, 2, 3])
     committed_everywhere(brokers[1], 'odd')
@@ -97,6 +82,18 @@ def test_a_replica_with_other_valid_records_is_different(brokers):
     overwrite(path, 0, original)
     one, two, three = (r['digest'] for r in found['replicas'])
     assert found['state'] == 'different' and one == two != three
+
+
+def test_the_scrubber_has_damage_repaired_unasked(brokers):
+    stored = fill(brokers, 'quiet', [1, 2, 3])
+    committed_everywhere(brokers[1], 'quiet')
+    flip(segments(brokers[3], 'quiet')[1])
+    with wire.Client(brokers[3].port) as client:
+        assert client.alter_config(BROKER, '3', 'kraft.log.scrub.interval.ms', '1000')[0] == wire.NONE
+    assert brokers.wait_equal('quiet', [1, 2, 3]) == stored
+    until('the counters', lambda: all(Metrics(brokers[3]).values(f'kraft_{name}_total')[0] > 0 for name in
+                                      ('damage_found', 'repairs', 'repair_bytes', 'scrub_bytes', 'scrub_passes')))
+    until('the console', lambda: (row := rows(brokers[1], 'brokers', sort='id')[2])['repairs'] and row['scrub_completed'])
 
 
 def test_a_terminal_gets_a_progress_bar(brokers):
