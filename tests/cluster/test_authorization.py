@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What users with few or no rights can do: every served API, real clients, and the quorum's connections."""
 import base64
+import json
 import os
 import struct
 import subprocess
@@ -177,3 +178,18 @@ def test_a_voter_that_loses_cluster_action_cannot_lead(cluster):
                  '--operation', 'cluster-action', '--operation', 'describe')
     kraft.wait_for('another leader', lambda: quorum.wait_leader(broker, 30) != 3, 60)
     kraft.wait_for('the denial', lambda: 'User:voter is Denied operation = CLUSTER_ACTION' in log_of(controllers[0]))
+
+
+def test_a_repair_fetch_needs_the_rights_of_a_follower_or_of_a_consumer(cluster):
+    node = guarded.Node(cluster, ['nobody', 'peer'])
+    topic = {'topicId': node.create_topic('secret'), 'partitions': [{'partition': 0, 'fetchOffset': 0}]}
+    node.allow('peer', 'ClusterAction', '--cluster')
+    plain = guarded.encode('Fetch', 13, json.dumps(guarded.complete('Fetch', 13, {'replicaId': -1, 'maxWaitMs': 0, 'topics': [topic]})))
+    assert plain.endswith(b'\0')  # no tagged fields
+    repair = plain[:-1] + b'\x01\x92\x4e\x01\x01'  # tag 10002
+
+    def errors(user, request):
+        with node.connect(user) as connection:
+            return set(guarded.error_codes(guarded.decode('Fetch', 13, connection.exchange('Fetch', 13, request)))) - {wire.NONE}
+    assert errors('nobody', repair) == errors('peer', plain) == {29}  # TOPIC_AUTHORIZATION_FAILED
+    assert not errors('peer', repair)

@@ -106,8 +106,8 @@ def test_an_uncleanable_partition_is_reported_and_retried_and_stops_no_other(clu
         assert found['reason'] in node.log_tail(200)
         segment.seek(0)
         segment.write(intact)
+    kraft.wait_for('the end of the report', lambda: not uncleanable(node))  # readers get CORRUPT_MESSAGE until the range is read again
     wait_compacted(node, 'bad', table)
-    kraft.wait_for('the end of the report', lambda: not uncleanable(node))
 
 
 def test_old_timestamps_do_not_cause_a_pass_for_every_append(cluster):

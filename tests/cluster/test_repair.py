@@ -121,6 +121,24 @@ def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
     kraft.wait_for('repair', lambda: replicated.log_bytes(brokers[11].data, 'bad').startswith(log), 40, 0.1)
 
 
+@pytest.mark.slow
+def test_missing_segments_come_back_unless_no_replica_has_them(brokers):
+    brokers.create_topic('gone', [[11, 12]], {'segment.bytes': 1 << 20})
+    batch = wire.batch([b'r' * 600000])
+    for _ in range(5):  # a segment each
+        brokers.produce('gone', batch)
+    log = brokers.wait_equal('gone', [11, 12])
+    for i, lost in ((11, (0, 1, 3)), (12, (0, 2))):
+        brokers[i].stop()
+        for path in [segments(brokers[i], 'gone')[k] for k in lost]:
+            os.remove(path)
+    for i in (11, 12):
+        brokers[i].start()
+    kraft.wait_for('repair', lambda: [fetch(brokers[i], 'gone', 4) for i in (11, 12)] and is_stored(brokers, 'gone', log[len(batch):], [11, 12]), 40, 0.1)
+    with wire.Client(brokers.wait_leader('gone').port) as client:
+        assert client.list_offset('gone', -2)[2] == 1
+
+
 def test_a_single_replica_refuses_a_bad_header_at_once_and_delete_records_gets_past_it(brokers):
     log = fill(brokers, 'alone', [11])
     with open(segments(brokers[11], 'alone')[0], 'r+b') as f:
@@ -174,7 +192,28 @@ def test_a_coordinator_repairs_the_log_that_it_cannot_load(brokers):
         leader.start()
 
 
-@pytest.mark.slow
+def test_a_coordinator_without_a_good_copy_loads_what_follows_a_trim(cluster):
+    topic = '__consumer_offsets'
+    node = cluster.single(extra={**consumers.SETTINGS, 'offsets.topic.num.partitions': 1, 'offsets.topic.replication.factor': 1})
+
+    def trim(before):
+        return kraft.admin(node.address, 'topics', 'trim', '--topic', topic, '--partition', '0', '--before', str(before), check=False).returncode
+    with wire.Client(node.port) as client:
+        client.create_topics(['read'])
+    with group_wire.Member(group_wire.coordinator([node], 'g').port, 'g') as member:
+        for offset in range(1, 6):
+            assert member.commit('read', offset) == wire.NONE
+    assert trim(2) != 0
+    node.stop()
+    flip(node, topic, 1, 70)
+    node.start()
+    kraft.wait_for('failed repair', lambda: any('next_offset=2 ' in line for line in logged(node, 'cannot repair the log', topic)))
+    assert trim(3) != 0
+    assert trim(2) == 0
+    with group_wire.Member(group_wire.coordinator([node], 'g').port, 'g') as member:
+        assert member.committed('read') == (wire.NONE, 5)
+
+
 def test_a_compacted_log_that_has_dropped_a_tombstone_is_copied_whole(brokers):
     def write(key, value):
         body = b'\0\0\0' + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'

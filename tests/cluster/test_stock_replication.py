@@ -111,3 +111,19 @@ def test_transactions_span_both_kinds_of_broker_and_move_between_them(cluster):
         assert p.end() == 0
         kraft.wait_for('offset', lambda p=p: p.stable_offset(p.name + '1', 't') == 7)
     kraft.wait_for('committed records', lambda: txn_wire.read(first, 't') == list('aabbccdd'))
+
+
+@pytest.mark.parametrize('replicas', [[1, 2], [2, 1]], ids=['kafka-follows', 'kafka-leads'])
+def test_a_damaged_batch_is_copied_from_a_stock_broker(cluster, replicas):
+    brokers = replicated.Brokers(start_mixed(cluster))
+    kraft.wait_for('both brokers', lambda: len(kraft.live_brokers(brokers[1].port)) == 2)
+    brokers.create_topic('t', [replicas])
+    for i in range(5):
+        brokers.produce('t', wire.batch([b'%d' % i * 100]))
+    log = brokers.wait_equal('t', [1, 2])
+    with open(os.path.join(brokers[1].data, 't-0', f'{0:020}.log'), 'r+b') as segment:
+        os.pwrite(segment.fileno(), b'damage', log.index(b'2' * 100))
+    with wire.Client(brokers[1].port) as client:
+        kraft.wait_for('repair', lambda: client.fetch('t', 2) and replicated.log_bytes(brokers[1].data, 't') == log, 60, 0.2)
+    assert brokers.produce('t', wire.batch()) == 5
+    assert brokers.wait_equal('t', [1, 2]).startswith(log)

@@ -378,7 +378,7 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
 {
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, true);
-    if (error == KE_NONE && !p->rules->log->cleanup_delete) {
+    if (error == KE_NONE && !p->rules->log->cleanup_delete && !partition_ends_lost_range_locked(p, offset)) {
         error = KE_POLICY_VIOLATION; // a compacted topic keeps the last value of every key
     }
     if (error == KE_NONE) {

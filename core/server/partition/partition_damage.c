@@ -141,6 +141,13 @@ bool partition_expects_repair_locked(const struct partition *p)
     return p->state.replicas_count > 1 && !p->damage.no_good_copy;
 }
 
+bool partition_ends_lost_range_locked(const struct partition *p, log_offset offset)
+{
+    struct plog_damage d;
+    return offset > 0 && !partition_expects_repair_locked(p) &&
+           partition_next_damage_locked(p, offset - 1, &d) && d.to == offset;
+}
+
 int16_t partition_damage_error_locked(const struct partition *p)
 {
     return partition_expects_repair_locked(p) ? KE_KAFKA_STORAGE_ERROR : KE_CORRUPT_MESSAGE;
@@ -236,7 +243,10 @@ static struct node_loop *loop_of(const struct damage_tracker *t)
 static void enqueue(struct damage_tracker *t, struct suspicion *s)
 {
     mutex_lock(&t->lock);
-    list_add_tail(&t->queue, &s->link);
+    if (s->awaited && s->bytes == 0)
+        list_add_head(&t->queue, &s->link);
+    else
+        list_add_tail(&t->queue, &s->link);
     bool idle = !t->busy;
     t->busy = true;
     mutex_unlock(&t->lock);

@@ -42,6 +42,9 @@ bool partition_expects_repair_locked(const struct partition *p);
 int16_t partition_damage_error_locked(const struct partition *p);
 // The first damaged range that ends above both `offset` and the log start. False: there is none.
 bool partition_next_damage_locked(const struct partition *p, log_offset offset, struct plog_damage *out);
+// Whether a damaged range without a good copy ends at `offset`. DeleteRecords up to there is allowed on any
+// topic, since nothing else gets readers and new replicas past it.
+bool partition_ends_lost_range_locked(const struct partition *p, log_offset offset);
 // What this replica tells one that repairs itself from it.
 struct repair_source_state partition_source_state_locked(const struct partition *p);
 // Moves a leader's log start past missing segments that no replica has. `offset` is at most first_stored.

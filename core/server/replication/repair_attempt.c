@@ -81,9 +81,9 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
     plog_path(p->log, dir, sizeof dir);
     log_error(broker_of(a)->log, "repair",
               "cannot repair the log, retrying; the damaged offsets stay unreadable until a replica with a "
-              "good copy returns or you delete the records up to last_offset",
-              "log=%s-%d file=%s/%020lld.log first_offset=%lld last_offset=%lld ranges=%u reason=%s",
-              plog_topic(p->log), p->index, dir, (long long)d.segment, (long long)d.from, (long long)d.to - 1,
+              "good copy returns or you give them up with kraft-admin topics trim --before next_offset",
+              "log=%s-%d file=%s/%020lld.log first_offset=%lld next_offset=%lld ranges=%u reason=%s",
+              plog_topic(p->log), p->index, dir, (long long)d.segment, (long long)d.from, (long long)d.to,
               p->damage.ranges, a->why.text);
 }
 

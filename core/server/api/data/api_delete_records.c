@@ -13,6 +13,7 @@
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_lookup.h"
 #include "core/server/partition/preload.h"
 
@@ -104,11 +105,26 @@ static void persist_cb(struct node_job *j)
     look(LIST_ENTRY(j, struct delete_op, job));
 }
 
+static bool ends_lost_range(struct request *rq, struct slice topic, partition_id index, log_offset offset)
+{
+    int16_t error;
+    struct partition *p = partition_lookup_authorized(rq, topic, index, &error);
+    if (p == NULL) {
+        return false;
+    }
+    mutex_lock(&p->lock);
+    bool ends = partition_ends_lost_range_locked(p, offset);
+    mutex_unlock(&p->lock);
+    partition_unref(p);
+    return ends;
+}
+
 static void take(struct delete_op *op, struct slice topic, log_offset offset, partition_answer *a)
 {
     struct wake_list wl = {.count = 0};
     a->low_watermark = -1;
-    if (topic_name_is_internal(topic) && authorize_quiet(op->rq->ctx, ACL_DELETE, ACL_TOPIC, topic)) {
+    if (topic_name_is_internal(topic) && authorize_quiet(op->rq->ctx, ACL_DELETE, ACL_TOPIC, topic) &&
+        !ends_lost_range(op->rq, topic, a->partition_index, offset)) {
         a->error_code = KE_INVALID_TOPIC_EXCEPTION;
         return;
     }
