@@ -22,6 +22,7 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
     p->loss.former_end = p->lost_end;
     p->loss.was_short = plog_end_offset(p->log) < p->lost_end;
     p->loss.count++;
+    p->loss.repeated = false;
     p->resigned = p->resigned || p->state.role == REPLICA_LEADER;
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
     if (!p->loss.pending) {
@@ -33,10 +34,24 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
 void partition_clear_loss_locked(struct partition *p)
 {
     p->lost_end = 0;
+    p->loss.unrefilled = false;
+}
+
+// The leader may have taken the replica back for a fetch from before the loss. By the time of a second report
+// its fetcher has the new log end.
+void partition_loss_rejoined_locked(struct partition *p)
+{
+    if (p->loss.unrefilled && !p->loss.pending && p->state.partition_epoch > p->loss.taken_epoch + 1 &&
+        partition_state_in_isr(&p->state, p->state.self) && p->state.isr_count > 1) {
+        partition_report_loss_locked(p, p->loss.former_end);
+        p->loss.repeated = true;
+    }
 }
 
 void partition_loss_elected_locked(struct partition *p)
 {
+    partition_loss_rejoined_locked(p);
+    p->loss.unrefilled = false;
     if (partition_loss_is_due_locked(p)) {
         p->resigned = true;
     } else if (p->lost_end > 0 && !p->resigned && partition_has_successor_locked(p)) {
@@ -57,6 +72,8 @@ bool partition_loss_is_due_locked(struct partition *p)
 // The controller knew of the loss in every election since.
 void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch)
 {
+    p->loss.unrefilled = p->loss.was_short && p->lost_end > 0 && !p->loss.repeated;
+    p->loss.taken_epoch = partition_epoch;
     p->loss.pending = false;
     p->lost_end = 0;
     if (p->state.partition_epoch > partition_epoch || p->state.replicas_count == 1) {

@@ -198,13 +198,18 @@ struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partitio
     return hmap_get(&f->partitions, partition_key_bytes(&key));
 }
 
-// An idle partition would not notice that its directory failed, and its fetches would keep it in the ISR.
+// An idle partition would not notice that its directory failed or that a load has cut its log, and its
+// fetches would keep it in the ISR.
 static void check_health(struct followed *e)
 {
     struct errmsg why = {""};
     struct follower_position at = e->at;
-    if (e->state == FOLLOWED_FETCHING && partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
+    if (e->state != FOLLOWED_FETCHING)
+        return;
+    if (partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
         followed__retry(e, why.text);
+    else if (at.log_end != e->at.log_end)
+        followed__resume(e);
 }
 
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
