@@ -119,7 +119,7 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     struct replica_seen *r = get(&seen->replicas, p->topic_id, p->index, 0, sizeof *r);
     const struct ledger_partition *l =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), p->topic_id, p->index);
-    bool rotten = l && l->rotted; // what is damaged is cut off
+    bool rotten = (l && l->rotted) || p->resigned; // what is damaged is cut off
     // A follower truncates, and a replica that moves away and back starts empty.
     bool same_log = !plan_is_replicated(m->sim->plan) || (s->role == REPLICA_LEADER && s->epoch == r->epoch);
     if (r->life == n->life && !rotten && same_log &&

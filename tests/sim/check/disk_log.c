@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include "core/record/batch.h"
 #include "raft/checkpoint.h"
+#include "tests/sim/cluster/format.h"
 
 struct pick {
     log_offset base, offset; // best so far (-1: none), wanted
@@ -52,6 +53,20 @@ struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_o
             return batch_base_offset(b.data) <= offset && batch_check_crc(b.data, NULL) == 0 ? b : SLICE_NULL;
     }
     return SLICE_NULL;
+}
+
+bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size)
+{
+    char id[UUID_TEXT_BYTES], path[1024];
+    uuid_format(p->topic_id, id);
+    for (unsigned i = 0; i < n->dirs_count; i++) {
+        (void)snprintf(out, size, "%s/%s-%d", format_dir_path(i), p->topic, p->partition);
+        (void)snprintf(path, sizeof path, "%s/partition.metadata", out);
+        struct slice text = vfs_faulty_peek(world_host_disk(n->host), path, false);
+        if (text.len > 0 && memmem(text.data, text.len, id, strlen(id)))
+            return true;
+    }
+    return false;
 }
 
 struct newest {

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SIM_DISK_LOG_H
 #define KRAFT_SIM_DISK_LOG_H
 
+#include "tests/sim/check/ledger.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 // Where the last look ended, so that the next one need not begin with the file; zero at first.
@@ -15,6 +16,8 @@ struct disk_log_cursor {
 // disk changes.
 struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_offset offset, bool durable,
                            struct disk_log_cursor *cursor);
+// The directory of a node's replica, found by its name and topic id. False: it has none.
+bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size);
 // End offset of the newest durable snapshot of the metadata log in `dir`; 0: none.
 log_offset disk_log_snapshot(const struct vfs_faulty *disk, const char *dir);
 // Does the metadata log in `dir` hold this batch at `offset`, or a snapshot that reaches beyond it, both

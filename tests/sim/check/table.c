@@ -24,6 +24,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_elections,
     &check_committed_is_replicated,
     &check_replicas_are_equal,
+    &check_last_copy,
     &check_move_plans,
     // consumer groups
     &check_commits_are_durable,

@@ -71,7 +71,7 @@ static const char *unremoved(const struct sim_node *n, const struct replica_mana
 static bool clocks_jump(const struct plan *p)
 {
     for (size_t i = 0; i < p->events_count; i++)
-        if (p->events[i].kind == PLAN_CLOCK_JUMP)
+        if (p->events[i].kind == PLAN_CLOCK_JUMP || p->events[i].kind == PLAN_CLOCK_WRONG)
             return true;
     return false;
 }

@@ -82,7 +82,8 @@ static void on_fetched(void *state, const void *answer)
     bool *ended =
         calloc(d->aborted_transactions_count > 0 ? (size_t)d->aborted_transactions_count : 1, sizeof *ended);
     MUST(ended != NULL);
-    for (struct batch_iter it = batch_iter_of(d->records.bytes); batch_iter_next(&it);)
+    for (struct batch_iter it = batch_iter_of(d->records.bytes);
+         batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0;)
         read_batch(x, d, ended, it.batch);
     free(ended);
     if (x->last_pass && x->position[p] >= d->high_watermark &&

@@ -65,9 +65,12 @@ enum plan_mode {
     X(RESTORE_OLD, "restore-old",                                                                            \
       "process dies; its disk as it was a ms ago comes back after for_ms: b 0 under "                        \
       "the same id, 1 under a new one, 2 as well, but its files still name the old one")                     \
+    X(DAMAGE, "damage",                                                                                      \
+      "a file of a broker's replicas is damaged; a: enum plan_damage, b: plan_damage_time")                  \
     /* clocks */                                                                                             \
     X(CLOCK_JUMP, "clock-jump", "wall clock jumps by a ms")                                                  \
     X(CLOCK_DRIFT, "clock-drift", "clock runs a ppm faster")                                                 \
+    X(CLOCK_WRONG, "clock-wrong", "wall clock is a days ahead for for_ms, on one node at a time")            \
     /* the operator */                                                                                       \
     X(TOPIC_CREATE, "topic-create", "topic number a, b partitions (drawn assignment)")                       \
     X(TOPIC_DELETE, "topic-delete", "topic number a")                                                        \
@@ -91,6 +94,8 @@ enum plan_kind {
 #undef PLAN_KIND_ENUM
         PLAN_KINDS_COUNT,
 };
+enum plan_damage { PLAN_DAMAGE_FLIP, PLAN_DAMAGE_CUT, PLAN_DAMAGE_DELETE, PLAN_DAMAGE_STALE };
+enum plan_damage_time { PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_KILLED, PLAN_DAMAGE_STOPPED }; // down for for_ms
 const char *plan_kind_word(enum plan_kind k);
 const char *plan_kind_what(enum plan_kind k); // what its numbers mean
 int plan_kind_of(struct slice word);          // -1: none

@@ -243,6 +243,26 @@ static void scale_down_and_up(struct plan_maker *m, uint64_t at)
     crash_during_move(m, at);
 }
 
+// Every replica of a partition gets a flipped bit of its own, at the same time.
+static void damage_of_all(struct plan_maker *m, uint64_t at)
+{
+    int64_t when = (int64_t)between(m, PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_STOPPED);
+    for (int i = 0; i < (int)plan_nodes(m->p); i++)
+        if (plan_is_broker(m->p, i))
+            add(m, at, plan_scaled(&m->random, 50, 3000), PLAN_DAMAGE, i, PLAN_DAMAGE_FLIP, when);
+}
+
+// All brokers die, and the one that needed repair returns last.
+static void damaged_one_returns_last(struct plan_maker *m, uint64_t at)
+{
+    int last = plan_maker_broker(m);
+    for (int i = 0; i < (int)plan_nodes(m->p); i++)
+        if (i != last && plan_is_broker(m->p, i))
+            add(m, at, plan_scaled(&m->random, 50, 2000), PLAN_CRASH, i, 0, 0);
+    add(m, at, 2500, PLAN_DAMAGE, last, (int64_t)between(m, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_STALE),
+        PLAN_DAMAGE_KILLED);
+}
+
 struct story {
     void (*tell)(struct plan_maker *m, uint64_t at); // adds its events
     enum plan_kind needs[3];                         // kinds that the run must have
@@ -271,6 +291,8 @@ static const struct story stories[] = {
     {last_replica_standing, {PLAN_STOP, PLAN_POWER}, 2},
     {scale_down_and_up, {PLAN_DRAIN, PLAN_CRASH}, 2},
     {interrupted_reassignment, {PLAN_REASSIGN, PLAN_CRASH}, 2},
+    {damage_of_all, {PLAN_DAMAGE}, 1},
+    {damaged_one_returns_last, {PLAN_DAMAGE, PLAN_CRASH}, 2},
 };
 
 void plan_make_combined(struct plan_maker *m)

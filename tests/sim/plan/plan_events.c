@@ -58,7 +58,7 @@ static bool needs_node_known(enum plan_kind k) // the active one cannot be meant
 
 static int draw_target(struct plan_maker *m, struct stream *s)
 {
-    if (s->kind == PLAN_UNREGISTER)
+    if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE)
         return plan_maker_broker(m);
     if (s->kind == PLAN_VOTER_ADD || s->kind == PLAN_VOTER_REMOVE)
         return draw_controller(m);
@@ -136,6 +136,15 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
     case PLAN_RESTORE_OLD:
         e->a = (int64_t)plan_scaled(r, 100, 10000);
         e->b = plan_chance(r, 30) && !plan_is_replicated(p) ? 1 + (e->a % 4 == 0) : 0;
+        break;
+    case PLAN_DAMAGE:
+        e->a = plan_chance(r, 40) ? PLAN_DAMAGE_FLIP
+                                  : (int64_t)plan_between(r, PLAN_DAMAGE_CUT, PLAN_DAMAGE_STALE);
+        e->b = (int64_t)plan_between(r, e->a == PLAN_DAMAGE_FLIP ? PLAN_DAMAGE_RUNNING : PLAN_DAMAGE_KILLED,
+                                     PLAN_DAMAGE_STOPPED);
+        break;
+    case PLAN_CLOCK_WRONG:
+        e->a = (int64_t)plan_between(r, 8, 400);
         break;
     case PLAN_CLOCK_JUMP:
         e->a = signed_of(r, plan_scaled(r, 10, 600000));
@@ -252,6 +261,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return plan_is_replicated(p) && p->log_dirs > 1;
     case PLAN_DRAIN:
         return plan_is_replicated(p) && plan_brokers(p) > p->replicas;
+    case PLAN_DAMAGE:
+    case PLAN_CLOCK_WRONG:
     case PLAN_REBALANCE:
     case PLAN_ELECT:
     case PLAN_REASSIGN:
@@ -273,7 +284,9 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         operator_named |= f->only && f->kinds[k] && !plan_kind_is_fault((enum plan_kind)k);
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
         bool fault = plan_kind_is_fault((enum plan_kind)k);
-        bool drawn = plan_chance(&m->random, fault ? share : operations);
+        struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
+        bool apart = k == PLAN_DAMAGE || k == PLAN_CLOCK_WRONG; // the fixed seeds keep their other faults
+        bool drawn = plan_chance(apart ? &own : &m->random, fault ? share : operations);
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }

@@ -28,6 +28,7 @@ static bool holds_back(const struct plan_event *e)
     switch (e->kind) {
     case PLAN_CLOCK_JUMP:
     case PLAN_CLOCK_DRIFT:
+    case PLAN_CLOCK_WRONG:
     case PLAN_LEADER_MOVE:
         return false;
     case PLAN_VOTER_ADD:

@@ -90,6 +90,13 @@ static enum vfs_call syncs_of(const struct plan_event *e)
     return kinds[(uint64_t)e->b / 2 % 3];
 }
 
+static void set_clock_right(struct run *r)
+{
+    if (r->wrong_clock)
+        world_clock_jump(r->wrong_clock->host, -r->wrong_clock_ms);
+    r->wrong_clock = NULL;
+}
+
 static void end_fault(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
@@ -131,6 +138,9 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         break;
     case PLAN_CLOCK_DRIFT:
         world_clock_drift(n->host, 0);
+        break;
+    case PLAN_CLOCK_WRONG:
+        set_clock_right(r);
         break;
     default:
         break;
@@ -261,8 +271,26 @@ static void clock_fault(struct run *r, const struct plan_event *e, struct sim_no
         world_clock_jump(n->host, e->a);
         return;
     }
-    world_clock_drift(n->host, (int32_t)e->a);
+    if (e->kind == PLAN_CLOCK_WRONG) {
+        r->wrong_clock = n;
+        r->wrong_clock_ms = e->a * 24 * 3600 * 1000;
+        world_clock_jump(n->host, r->wrong_clock_ms);
+    } else {
+        world_clock_drift(n->host, (int32_t)e->a);
+    }
     ends(r, e, n);
+}
+
+static void damage(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    run_damage(r, e, n);
+    if (e->b == PLAN_DAMAGE_STOPPED) {
+        stop(r, e, n);
+    } else if (e->b == PLAN_DAMAGE_KILLED) {
+        run_node_of(r, n)->down_to_end = e->for_ms == 0;
+        sim_node_crash(n, false);
+        run_restart_after(r, n, length_of(r, e));
+    }
 }
 
 void run_heal_disk(struct run *r, struct sim_node *n)
@@ -369,6 +397,8 @@ static void on_save(struct run *r, void *data, uint64_t number)
 // A disk as it was `a` ms ago has to be saved then: run_plan asks for every event of the plan at its start.
 void run_event_prepare(struct run *r, const struct plan_event *e)
 {
+    if (e->kind == PLAN_DAMAGE)
+        run_damage_prepare(r, e);
     if (e->kind != PLAN_RESTORE_OLD || e->node < 0)
         return;
     uint64_t age = e->a > 0 ? (uint64_t)e->a : 1;
@@ -380,6 +410,10 @@ static void lose_when_whole(struct run *r, const struct plan_event *e, struct si
 {
     if (!sim_node_is_up(n) && e->kind != PLAN_READ_ROT && !(e->kind == PLAN_RESTORE_OLD && e->b)) {
         skip(r, e, "the node is down");
+        return;
+    }
+    if (run_damage_needs_disk(r, n)) {
+        skip(r, e, "it may hold the last copy of a damaged batch");
         return;
     }
     done(r, e, n);
@@ -490,7 +524,7 @@ static void run_fault(struct run *r, const struct plan_event *e)
 {
     struct sim_node *n = target(r, e);
     bool needs_life = e->kind == PLAN_CRASH || e->kind == PLAN_STOP || e->kind == PLAN_PAUSE ||
-                      e->kind == PLAN_CRASH_AT_CALL || e->kind == PLAN_RESET;
+                      e->kind == PLAN_CRASH_AT_CALL || e->kind == PLAN_RESET || e->kind == PLAN_DAMAGE;
     if (n == NULL) {
         skip(r, e, "no such node now");
         return;
@@ -501,6 +535,10 @@ static void run_fault(struct run *r, const struct plan_event *e)
     }
     if (e->kind == PLAN_WIPE || e->kind == PLAN_RESTORE_OLD || e->kind == PLAN_READ_ROT) {
         takes_promises(r, e, n);
+        return;
+    }
+    if (e->kind == PLAN_CLOCK_WRONG && r->wrong_clock) {
+        skip(r, e, "another clock is wrong");
         return;
     }
     if (e->kind == PLAN_POWER && !n->booted && run_node_of(r, n)->down_to_end) {
@@ -529,8 +567,12 @@ static void run_fault(struct run *r, const struct plan_event *e)
     case PLAN_LINK_DELAY:
         link_fault(r, e, n);
         break;
+    case PLAN_DAMAGE:
+        damage(r, e, n);
+        break;
     case PLAN_CLOCK_JUMP:
     case PLAN_CLOCK_DRIFT:
+    case PLAN_CLOCK_WRONG:
         clock_fault(r, e, n);
         break;
     default:
@@ -572,6 +614,7 @@ void run_event(struct run *r, const struct plan_event *e)
 void run_heal(struct run *r)
 {
     world_heal(r->sim.world);
+    set_clock_right(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         struct run_node *x = run_node_of(r, n);

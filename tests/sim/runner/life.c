@@ -12,6 +12,7 @@ static void on_restart(struct run *r, void *data, uint64_t number)
     struct run_node *x = run_node_of(r, n);
     if (x->restart != number || n->booted || !n->wanted || x->replace || (x->down_to_end && !r->faults_over))
         return;
+    run_damage_before_start(r, n);
     x->served = false;
     x->failed_at_start = vfs_faulty_failed(world_host_disk(n->host));
     sim_node_start(n);

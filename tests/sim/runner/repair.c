@@ -329,5 +329,6 @@ const char *run_repair_open(struct run *r)
         if (x->joins)
             return "a controller is no voter yet";
     }
-    return open_copy(r);
+    const char *damage = run_damage_open(r);
+    return damage ? damage : open_copy(r);
 }

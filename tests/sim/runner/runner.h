@@ -84,6 +84,7 @@ struct run_voters {
     unsigned count;              // of them
 };
 
+struct run_damage;
 struct run_later;
 struct run {
     struct sim sim;                       // first member
@@ -91,6 +92,9 @@ struct run {
     struct plan_random random;            // what the executor draws
     struct run_report *report;            // may be NULL
     struct run_later *laters;             // all that were made, for freeing
+    struct run_damage *damages;           // files that events have chosen
+    struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
+    int64_t wrong_clock_ms;               // by how much
     uint64_t begin_ms;                    // time of the world when the plan begins: disks are formatted
     bool over;                            // callbacks that are still due do nothing
     bool faults_over;                     // everything was healed
@@ -132,6 +136,14 @@ void run_disk_lost(struct run *r, struct sim_node *n); // was a voter: it has to
 void run_repair_tick(struct run *r);                   // now and then
 void run_copies_go(struct run *r);                     // nodes with a copy of another one's disk end for good
 const char *run_repair_open(struct run *r);            // what is still to be done; NULL: nothing
+// damage.c: single files that are damaged.
+void run_damage_prepare(struct run *r, const struct plan_event *e); // before the run
+void run_damage(struct run *r, const struct plan_event *e,
+                struct sim_node *n); // now, or before n's next start
+void run_damage_before_start(struct run *r, struct sim_node *n);
+bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
+const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
+void run_damage_free(struct run *r);
 // loss.c: PLAN_BREAK: what the quorum has lost.
 void run_loss_note(struct run *r, const struct sim_note *n); // of every note
 void run_loss_tick(struct run *r);                           // now and then: what was lost may be whole again

@@ -333,6 +333,7 @@ static void finish(struct run *r)
     sim_checks_free(s->checks);
     s->checks = NULL;
     world_free(s->world);
+    run_damage_free(r);
     while (r->laters) {
         struct run_later *l = r->laters;
         r->laters = l->next;

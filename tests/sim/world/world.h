@@ -93,6 +93,11 @@ void world_host_forget_stop(struct world_host *h);
 void world_set_death(struct world *w, void (*fn)(void *data, struct world_host *h, enum world_death how),
                      void *data);
 
+// Called before a node truncates a segment (*.log) at byte `from`, or removes it (0). Inside of the node.
+void world_set_discard(struct world *w,
+                       void (*fn)(void *data, struct world_host *h, const char *path, uint64_t from),
+                       void *data);
+
 // ---- pauses and clocks
 // --------------------------------------------------------------------------------------
 void world_pause(struct world_host *h); // SIGSTOP: nothing of the node runs, the kernel takes bytes and dials

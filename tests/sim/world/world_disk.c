@@ -92,6 +92,25 @@ static int end_waiting(struct world_host *h, enum fate fate, int rc)
     return rc;
 }
 
+void world_set_discard(struct world *w,
+                       void (*fn)(void *data, struct world_host *h, const char *path, uint64_t from),
+                       void *data)
+{
+    w->discard = fn;
+    w->discard_data = data;
+}
+
+static void discards(struct world_host *h, const char *path, uint64_t from)
+{
+    size_t len = strlen(path);
+    if (!h->w->discard || !h->node || h->w->current != h->node || len < 4 ||
+        strcmp(path + len - 4, ".log") != 0)
+        return;
+    struct node *was = world_enter_none(h->w);
+    h->w->discard(h->w->discard_data, h, path, from);
+    world_leave(h->w, was);
+}
+
 static int opened(struct world_host *h, int rc, struct vfs_file **out)
 {
     if (rc == 0) {
@@ -168,6 +187,7 @@ static int d_truncate(struct vfs_file *f, uint64_t size)
 {
     struct world_host *h = host_of(f->fs);
     enum fate fate = begin(h, "truncate", vfs_faulty_path(f), size, 0);
+    discards(h, vfs_faulty_path(f), size);
     return end(h, fate, OUTSIDE(h, inner(f->fs)->ops->truncate(f, size)));
 }
 static int d_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
@@ -212,12 +232,15 @@ static int d_rename(struct vfs *fs, const char *from, const char *to)
 {
     struct world_host *h = host_of(fs);
     enum fate fate = begin(h, "rename", from, hash_bytes(to, strlen(to)), 0);
+    if (strstr(to, ".deleted"))
+        discards(h, from, 0);
     return end(h, fate, OUTSIDE(h, inner(fs)->ops->rename(inner(fs), from, to)));
 }
 static int d_unlink(struct vfs *fs, const char *path)
 {
     struct world_host *h = host_of(fs);
     enum fate fate = begin(h, "unlink", path, 0, 0);
+    discards(h, path, 0);
     return end(h, fate, OUTSIDE(h, inner(fs)->ops->unlink(inner(fs), path)));
 }
 static int d_rmdir(struct vfs *fs, const char *path)

@@ -213,6 +213,8 @@ struct world {
     void *send_data;
     void (*death)(void *data, struct world_host *h, enum world_death how);
     void *death_data;
+    void (*discard)(void *data, struct world_host *h, const char *path, uint64_t from);
+    void *discard_data;
 };
 
 // ---- events

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+// last-copy-survives: no broker destroys the last intact copy of a committed record.
+//
+// It watches each truncation and removal of a segment, so no fault and no election excuses anything: a record
+// that the leader has lost must stay in another replica's log or in a cutoff file.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/record/batch.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/records.h"
+#include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
+
+#define NAME "last-copy-survives"
+#define PATH_BYTES 256
+
+struct last_copy {
+    struct sim *sim;
+    struct hmap committed;        // set of record_key
+    struct hmap deleted;          // by place_key: the offset of the last DeleteRecords, plus one
+    struct sim_records records;   // of the batch that is being looked at
+    bool was_full[SIM_NODES_MAX]; // a full disk may drop what it cannot keep
+};
+
+static uint64_t place_key(const char *topic, int32_t partition)
+{
+    return hash_bytes_seeded(topic, strlen(topic), (uint64_t)partition);
+}
+
+static uint64_t record_key(struct uuid topic, int32_t partition, log_offset offset, int32_t client,
+                           uint64_t number)
+{
+    int64_t parts[] = {partition, offset, client, (int64_t)number};
+    return hash_bytes_seeded(parts, sizeof parts, uuid_hash(topic));
+}
+
+// ---- looking for another copy -----------------------------------------------------------------------------
+struct search {
+    struct slice batch;            // wanted
+    const char *name;              // TOPIC-N
+    const struct vfs_faulty *disk; // being searched
+    const char *dir;               // being listed
+    const char *doomed;            // path of the file that is being cut, if it is on this disk
+    uint64_t doomed_from;          // its bytes from here on do not count
+    bool found;
+};
+
+static void search_file(void *data, const char *name)
+{
+    struct search *s = data;
+    char path[PATH_BYTES];
+    size_t len = strlen(name);
+    if (s->found || !(strstr(name, "cutoff") || (len > 4 && strcmp(name + len - 4, ".log") == 0)))
+        return;
+    (void)snprintf(path, sizeof path, "%s/%s", s->dir, name);
+    struct slice file = vfs_faulty_peek(s->disk, path, false);
+    if (s->doomed && strcmp(path, s->doomed) == 0 && file.len > s->doomed_from)
+        file.len = (size_t)s->doomed_from;
+    // A batch that its producer sent again has a later epoch, and may have another offset.
+    s->found = file.len > 0 && memmem(file.data, file.len, s->batch.data + BATCH_CRC_START,
+                                      s->batch.len - BATCH_CRC_START) != NULL;
+}
+
+static void search_dir(void *data, const char *name)
+{
+    struct search *s = data;
+    size_t len = strlen(s->name);
+    if (s->found || strncmp(name, s->name, len) != 0 || (name[len] && name[len] != '.') ||
+        strstr(name, "-delete"))
+        return;
+    char path[PATH_BYTES];
+    const char *root = s->dir;
+    (void)snprintf(path, sizeof path, "%s/%s", root, name);
+    s->dir = path;
+    vfs_faulty_peek_names(s->disk, path, false, search_file, s);
+    s->dir = root;
+}
+
+static bool has_other_copy(struct sim *sim, struct search s, const struct sim_node *owner, const char *path)
+{
+    for (unsigned i = 0; i < sim_cluster_count(sim->cluster) && !s.found; i++) {
+        const struct sim_node *n = sim_cluster_node(sim->cluster, i);
+        s.disk = world_host_disk(n->host);
+        s.doomed = n == owner ? path : NULL;
+        for (unsigned k = 0; k < n->dirs_count; k++) {
+            s.dir = format_dir_path(k);
+            vfs_faulty_peek_names(s.disk, s.dir, false, search_dir, &s);
+        }
+    }
+    return s.found;
+}
+
+// ---- a segment is about to be cut -------------------------------------------------------------------------
+static const struct ledger_partition *partition_at(struct sim *sim, const struct sim_node *n,
+                                                   const char *path)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(sim->checks);
+    const struct image *img = sim_reference_image(sim_checks_reference(sim->checks));
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        char dir[PATH_BYTES];
+        if (strstr(path, p->topic) && image_partition(img, p->topic_id, p->partition) &&
+            disk_log_dir(n, p, dir, sizeof dir) && strncmp(path, dir, strlen(dir)) == 0 &&
+            path[strlen(dir)] == '/')
+            return sim_topic_is_reserved(p->topic) ? NULL : p;
+    }
+    return NULL;
+}
+
+static bool must_survive(struct last_copy *c, const struct ledger_partition *p, struct slice batch)
+{
+    uintptr_t deleted = (uintptr_t)hmap_get_u64(&c->deleted, place_key(p->topic, p->partition));
+    if (batch_check_crc(batch.data, NULL) != 0 || (uint64_t)batch_base_offset(batch.data) + 1 < deleted ||
+        sim_records_read(&c->records, batch) != 0 || c->records.count == 0)
+        return false;
+    const struct sim_record *r = &c->records.list[0];
+    return hmap_get_u64(&c->committed,
+                        record_key(p->topic_id, p->partition, r->offset, r->client, r->number));
+}
+
+static void on_discard(void *data, struct world_host *h, const char *path, uint64_t from)
+{
+    struct last_copy *c = data;
+    const struct sim_node *n = NULL;
+    for (unsigned i = 0; i < sim_cluster_count(c->sim->cluster); i++)
+        if (sim_cluster_node(c->sim->cluster, i)->host == h)
+            n = sim_cluster_node(c->sim->cluster, i);
+    struct slice file = vfs_faulty_peek(world_host_disk(h), path, false);
+    const struct ledger_partition *p =
+        n && file.len > from && !c->was_full[n->index] ? partition_at(c->sim, n, path) : NULL;
+    if (!p)
+        return;
+    char name[64];
+    (void)snprintf(name, sizeof name, "%s-%d", p->topic, p->partition);
+    for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
+        struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .doomed_from = from};
+        if ((uint64_t)(it.batch - file.data) + it.size > from && must_survive(c, p, s.batch) &&
+            !has_other_copy(c->sim, s, n, path))
+            sim_fail(c->sim, NAME,
+                     "broker %d cuts %s at byte %llu, with the last copy of committed offset %lld", n->id,
+                     path, (unsigned long long)from, (long long)batch_base_offset(it.batch));
+    }
+}
+
+// ---- the checker ------------------------------------------------------------------------------------------
+static void *make(struct sim *s)
+{
+    struct last_copy *c = calloc(1, sizeof *c);
+    MUST(c != NULL);
+    c->sim = s;
+    hmap_init(&c->committed, HMAP_U64);
+    hmap_init(&c->deleted, HMAP_U64);
+    if (plan_is_replicated(s->plan))
+        world_set_discard(s->world, on_discard, c);
+    return c;
+}
+
+static void note_committed(struct last_copy *c, const struct sim_note *n, int32_t client, uint64_t number)
+{
+    (void)hmap_put_u64(&c->committed, record_key(n->topic_id, n->partition, n->offset, client, number), c);
+}
+
+// The leader's audit line has the offset, which the request need not name.
+static void note_deletion(struct last_copy *c, const char *line)
+{
+    const char *topic = strstr(line, " topic="), *partition = strstr(line, " partition="),
+               *before = strstr(line, " before=");
+    MUST(topic && partition && before);
+    char name[32];
+    (void)snprintf(name, sizeof name, "%.*s", (int)(partition - topic) - 7, topic + 7);
+    uint64_t key = place_key(name, (int32_t)strtol(partition + 11, NULL, 10));
+    uintptr_t limit = (uintptr_t)strtoll(before + 8, NULL, 10) + 1;
+    if (limit > (uintptr_t)hmap_get_u64(&c->deleted, key))
+        (void)hmap_put_u64(&c->deleted, key, (void *)limit);
+}
+
+static void note(void *state, const struct sim_note *n)
+{
+    struct last_copy *c = state;
+    size_t count;
+    const struct sim_record *records = sim_checks_records(c->sim->checks, &count);
+    if (!plan_is_replicated(c->sim->plan))
+        return;
+    if (n->kind == NOTE_PRODUCE_ANSWER && n->error == 0 && n->acks == -1 && n->offset >= 0)
+        note_committed(c, n, n->client, n->first);
+    else if (n->kind == NOTE_READ && count > 0)
+        note_committed(c, n, records[0].client, records[0].number);
+    else if (n->kind == NOTE_LOG && strstr(n->text, "audit: records deleted"))
+        note_deletion(c, n->text);
+    else if (n->kind == NOTE_FAULT && n->event->kind == PLAN_DISK_FULL)
+        c->was_full[n->node->index] = true;
+}
+
+static void drop(void *state)
+{
+    struct last_copy *c = state;
+    if (plan_is_replicated(c->sim->plan))
+        world_set_discard(c->sim->world, NULL, NULL);
+    hmap_fini(&c->committed);
+    hmap_fini(&c->deleted);
+    free(c->records.list);
+    free(c);
+}
+
+const struct sim_checker check_last_copy = {
+    .name = NAME,
+    .what = "no broker truncates or removes the last intact copy of a committed record",
+    .make = make,
+    .note = note,
+    .drop = drop,
+};

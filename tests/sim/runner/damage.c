@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+// Damages single files of a broker's replicas, and follows each damaged batch until it is whole again.
+//
+// A segment is damaged only where another replica has the same batches on its disk, and that disk is not
+// taken away before the repair. So nothing excuses a loss, and the cluster must heal without an operator.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/record/batch.h"
+#include "core/server/partition/partition_damage.h"
+#include "storage/layout.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
+#include "tests/sim/cluster/replica.h"
+#include "tests/sim/runner/runner.h"
+
+#define STALE_MS 2500 // age of a stale file
+#define FILES_MAX 512 // of a directory, to draw from
+#define PATH_BYTES 160
+
+// A file that an event has chosen.
+struct run_damage {
+    struct run_damage *next;
+    const struct plan_event *event;
+    struct sim_node *node;
+    struct ledger_partition *partition; // NULL: a file of the log directory
+    char path[PATH_BYTES];
+    uint8_t *old;     // the stale contents; malloc'd
+    size_t old_len;   // of them
+    bool due;         // is to be done before the node's next start
+    log_offset first; // first and last offset that it made unreadable; -1: none
+    log_offset last;
+};
+
+// ---- choosing a file --------------------------------------------------------------------------------------
+struct names {
+    char list[FILES_MAX][64];
+    unsigned count;
+    bool segments; // collect only segments, or only the other files
+};
+
+// A log without its topic id is set aside as a whole, which is the fault `wipe` on a small scale.
+static void collect(void *data, const char *name)
+{
+    struct names *n = data;
+    struct layout_name what = layout_parse(name);
+    bool is_segment = what.kind == LAYOUT_LOG && what.state == LAYOUT_PLAIN;
+    if (n->count < FILES_MAX && strlen(name) < sizeof *n->list && is_segment == n->segments &&
+        what.state == LAYOUT_PLAIN && !strstr(name, "cutoff") && strcmp(name, "partition.metadata") != 0)
+        (void)snprintf(n->list[n->count++], sizeof *n->list, "%s", name);
+}
+
+static const struct image_partition *partition_of(struct run *r, const struct ledger_partition *p)
+{
+    return image_partition(sim_reference_image(sim_checks_reference(r->sim.checks)), p->topic_id,
+                           p->partition);
+}
+
+static struct ledger_partition *draw_partition(struct run *r, const struct run_damage *d)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(r->sim.checks);
+    size_t count = sim_ledger_count(ledger);
+    // Events that come at the same time choose the same partition if they can.
+    uint64_t first = hash_u64(r->sim.plan->seed + d->event->at_ms);
+    for (size_t i = 0; i < count; i++) {
+        struct ledger_partition *p = sim_ledger_at(ledger, (first + i) % count);
+        const struct image_partition *ip = partition_of(r, p);
+        char dir[PATH_BYTES];
+        if (ip && partition_has_replica(ip, d->node->id) && disk_log_dir(d->node, p, dir, sizeof dir))
+            return p;
+    }
+    return NULL;
+}
+
+static bool choose_file(struct run *r, struct run_damage *d)
+{
+    static const char *const of_directory[] = {"recovery-point-offset-checkpoint",
+                                               "replication-offset-checkpoint", "cleaner-offset-checkpoint",
+                                               ".kraft-manifest"};
+    bool running = d->event->b == PLAN_DAMAGE_RUNNING;
+    char dir[PATH_BYTES / 2];
+    if (!running && plan_chance(&r->random, 10)) {
+        const char *root = format_dir_path((unsigned)plan_between(&r->random, 0, d->node->dirs_count - 1));
+        (void)snprintf(d->path, sizeof d->path, "%s/%s", root, of_directory[plan_between(&r->random, 0, 3)]);
+        return true;
+    }
+    d->partition = draw_partition(r, d);
+    if (!d->partition || !disk_log_dir(d->node, d->partition, dir, sizeof dir))
+        return false;
+    struct names *names = calloc(1, sizeof *names);
+    MUST(names != NULL);
+    names->segments = running || plan_chance(&r->random, 65);
+    vfs_faulty_peek_names(world_host_disk(d->node->host), dir, false, collect, names);
+    if (names->count)
+        (void)snprintf(d->path, sizeof d->path, "%s/%s", dir,
+                       names->list[plan_between(&r->random, 0, names->count - 1)]);
+    free(names);
+    return d->path[0] != 0;
+}
+
+static struct run_damage *damage_of(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    struct run_damage *d = r->damages;
+    while (d && d->event != e)
+        d = d->next;
+    if (d)
+        return d;
+    d = malloc(sizeof *d);
+    MUST(d != NULL);
+    *d = (struct run_damage){.next = r->damages, .event = e, .node = n, .first = -1};
+    return r->damages = d;
+}
+
+static void on_remember(struct run *r, void *data, uint64_t number)
+{
+    struct run_damage *d = damage_of(r, data, sim_cluster_node(r->sim.cluster, (unsigned)number));
+    struct slice now =
+        choose_file(r, d) ? vfs_faulty_peek(world_host_disk(d->node->host), d->path, false) : SLICE_NULL;
+    if (slice_is_null(now))
+        return;
+    d->old = malloc(now.len + 1);
+    MUST(d->old != NULL);
+    memcpy(d->old, now.data, now.len);
+    d->old_len = now.len;
+}
+
+void run_damage_prepare(struct run *r, const struct plan_event *e)
+{
+    if (e->a == PLAN_DAMAGE_STALE && e->node >= 0 && e->at_ms > STALE_MS)
+        run_after(r, e->at_ms - STALE_MS, on_remember, (void *)(uintptr_t)e, (uint64_t)e->node);
+}
+
+// ---- the copies on other replicas -------------------------------------------------------------------------
+static struct slice batch_on(struct sim_node *n, const struct ledger_partition *p, log_offset offset,
+                             bool durable)
+{
+    char dir[PATH_BYTES];
+    struct disk_log_cursor cursor = {0};
+    return disk_log_dir(n, p, dir, sizeof dir)
+               ? disk_log_find(world_host_disk(n->host), dir, offset, durable, &cursor)
+               : SLICE_NULL;
+}
+
+// The other replica's page cache is written back, as the kernel would do in a while.
+static bool has_copy(struct run *r, const struct run_damage *d, struct slice batch)
+{
+    const struct image_partition *ip = partition_of(r, d->partition);
+    for (int32_t i = 0; ip && i < ip->replicas_count; i++) {
+        struct sim_node *n = sim_broker(&r->sim, partition_replicas(ip)[i]);
+        if (n == d->node || run_node_of(r, n)->new_disk || run_node_of(r, n)->replace ||
+            !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), false), batch))
+            continue;
+        vfs_faulty_write_back(world_host_disk(n->host));
+        if (slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), true), batch))
+            return true;
+    }
+    return false;
+}
+
+// Whether the bytes [from, to) of a segment may be destroyed. Notes which offsets they hold.
+static bool is_expendable(struct run *r, struct run_damage *d, struct slice file, size_t from, size_t to)
+{
+    struct batch_iter it = batch_iter_of(file);
+    log_offset first = -1, last = -1;
+    while (batch_iter_next(&it)) {
+        size_t pos = (size_t)(it.batch - file.data);
+        if (pos >= to || pos + it.size <= from)
+            continue;
+        // Consumers get the offset and epoch in a header unverified, and the checkers would believe them.
+        if (d->event->a == PLAN_DAMAGE_FLIP && (from - pos < 8 || (from - pos >= 12 && from - pos < 16)))
+            return false;
+        if (!has_copy(r, d, slice_of(it.batch, it.size)))
+            return false;
+        first = first < 0 ? batch_base_offset(it.batch) : first;
+        last = batch_last_offset(it.batch);
+    }
+    if (it.err != 0)
+        return false;
+    d->first = first;
+    d->last = last;
+    return true;
+}
+
+// ---- the damage -------------------------------------------------------------------------------------------
+static const char *inflict(struct run *r, struct run_damage *d)
+{
+    struct vfs_faulty *disk = world_host_disk(d->node->host);
+    int64_t how = d->event->a;
+    if (how == PLAN_DAMAGE_STALE ? !d->old : !choose_file(r, d))
+        return "there is no such file";
+    struct slice file = vfs_faulty_peek(disk, d->path, false);
+    if (file.len == 0 || (d->partition && !partition_of(r, d->partition)))
+        return "the file is empty or gone";
+    size_t from = how == PLAN_DAMAGE_DELETE ? 0 : (size_t)plan_between(&r->random, 0, file.len - 1);
+    bool is_segment = layout_parse(strrchr(d->path, '/') + 1).kind == LAYOUT_LOG;
+    if (how == PLAN_DAMAGE_STALE) {
+        from = d->old_len;
+        if (is_segment && (from >= file.len || memcmp(file.data, d->old, from) != 0))
+            return "the segment has not just grown";
+    }
+    if (is_segment && !is_expendable(r, d, file, from, how == PLAN_DAMAGE_FLIP ? from + 1 : file.len))
+        return "no other replica has these batches";
+    sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
+              d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
+    if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
+        replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
+                           d->node->id, DAMAGE_OLD_DISK);
+    if (how == PLAN_DAMAGE_FLIP)
+        (void)vfs_faulty_corrupt(disk, d->path, from, (uint8_t)(1U << plan_between(&r->random, 0, 7)));
+    else if (how == PLAN_DAMAGE_STALE)
+        vfs_faulty_replace(disk, d->path, slice_of(d->old, d->old_len));
+    else
+        vfs_faulty_replace(disk, d->path, how == PLAN_DAMAGE_DELETE ? SLICE_NULL : slice_of(file.data, from));
+    return NULL;
+}
+
+static void inflict_or_skip(struct run *r, struct run_damage *d)
+{
+    const char *why = inflict(r, d);
+    if (why)
+        sim_trace(&r->sim, "skipped", "%u damage: %s", d->event->id, why);
+}
+
+void run_damage(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    struct run_damage *d = damage_of(r, e, n);
+    d->due = e->b != PLAN_DAMAGE_RUNNING;
+    if (!d->due)
+        inflict_or_skip(r, d);
+}
+
+void run_damage_before_start(struct run *r, struct sim_node *n)
+{
+    for (struct run_damage *d = r->damages; d; d = d->next) {
+        if (d->node == n && d->due && !r->faults_over)
+            inflict_or_skip(r, d);
+        d->due = d->due && d->node != n;
+    }
+}
+
+// ---- afterwards -------------------------------------------------------------------------------------------
+// The first damaged offset that the replica still lacks; -1 if there is none.
+static log_offset first_unhealed(struct run *r, const struct run_damage *d)
+{
+    const struct image_partition *ip = d->first < 0 ? NULL : partition_of(r, d->partition);
+    if (!ip || !partition_has_replica(ip, d->node->id))
+        return -1;
+    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
+    log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;
+    while (at <= d->last) {
+        struct slice batch = batch_on(d->node, d->partition, at, false);
+        if (slice_is_null(batch))
+            return at;
+        at = batch_next_offset(batch.data);
+    }
+    return -1;
+}
+
+bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next)
+        if (d->node != n && first_unhealed(r, d) >= 0)
+            return true;
+    return false;
+}
+
+struct suspicion {
+    struct partition *partition;
+    log_offset offset;
+};
+
+static void suspect(void *data)
+{
+    struct suspicion *s = data;
+    partition_suspect(s->partition, s->offset, s->offset + 1);
+}
+
+// The scrubber leaves the active segment alone, so there the operator verifies. Compacted replicas lack
+// offsets anyway; for them it must be enough that no damage is known.
+const char *run_damage_open(struct run *r)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next) {
+        const struct partition *p =
+            d->first < 0 ? NULL : sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
+        struct suspicion s = {(struct partition *)(uintptr_t)p, p ? first_unhealed(r, d) : -1};
+        bool lacks = s.offset >= 0 && s.offset < plog_end_offset(p->log) &&
+                     !sim_topic_is_internal(d->partition->topic);
+        if (lacks && (!plog_is_loaded(p->log) || s.offset >= plog_active_base(p->log)))
+            (void)world_call(world_host_node(d->node->host), suspect, &s);
+        if (lacks || (p && plog_is_damaged(p->log)))
+            return "a damaged segment is not repaired";
+    }
+    return NULL;
+}
+
+void run_damage_free(struct run *r)
+{
+    while (r->damages) {
+        struct run_damage *d = r->damages;
+        r->damages = d->next;
+        free(d->old);
+        free(d);
+    }
+}
