@@ -7,8 +7,11 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "core/protocol/gen/alter_replica_log_dirs_request.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_follow.h"
@@ -174,7 +177,7 @@ static void count_proposal(struct broker *b, struct partition *p)
 
 static int setup(void **state)
 {
-    fixture_start(&f, 1);
+    fixture_start_with(&f, 1, 2);
     f.ops.propose_isr = count_proposal;
     fixture_change(&f, add_topic);
     client = fixture_connect(&f, 0);
@@ -256,6 +259,43 @@ static void a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damag
     fetched *r = fetch_tagged(CONSUMER, 4, true);
     assert_int_equal(r->records.bytes.len, 2 * batch_bytes);
     assert_true(repair_source_state_decode(kp_tag_get(&r->unknown_tags, KP_TAG_REPAIR)).damaged);
+}
+
+static void a_search_by_time_that_fails_has_the_log_verified(void **state)
+{
+    struct kp_list_offsets_request_list_offsets_partition p;
+    kp_list_offsets_request_list_offsets_partition_init(&p);
+    struct kp_list_offsets_request_list_offsets_topic t = {
+        .name = SLICE_LIT(TOPIC), .partitions = &p, .partitions_count = 1};
+    struct kp_list_offsets_request in = {.replica_id = CONSUMER, .topics = &t, .topics_count = 1};
+    flip(0, 16, 3); // the magic
+    struct kp_list_offsets_response *out = client_call(client, KP_API_LIST_OFFSETS, 9, &in);
+    assert_int_equal(out->topics[0].partitions[0].error_code, KE_KAFKA_STORAGE_ERROR);
+    world_run(f.world, 100);
+    assert_int_equal(stats().found, 1);
+}
+
+static void a_move_finds_damage_and_waits_for_the_repair(void **state)
+{
+    int32_t index = 0;
+    struct log_dir *from = partition()->dir;
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
+        .name = SLICE_LIT(TOPIC), .partitions = &index, .partitions_count = 1};
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir dir = {
+        .path = slice_str(strcmp(log_dir_path(from), "/data") == 0 ? "/more" : "/data"),
+        .topics = &topic,
+        .topics_count = 1};
+    flip(BATCHES - 1, 6, 0); // the base offset
+    (void)client_call(client, KP_API_ALTER_REPLICA_LOG_DIRS, 2,
+                      &(struct kp_alter_replica_log_dirs_request){.dirs = &dir, .dirs_count = 1});
+    world_run(f.world, 3000);
+    assert_int_equal(stats().found, 1);
+    assert_true(partition()->dir == from);
+    (void)begin_attempt();
+    assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
+    world_run(f.world, 3000);
+    assert_true(partition()->dir != from);
+    assert_true(slice_equal(fetch(CONSUMER, 0)->records.bytes, good));
 }
 
 // ---- repairing ------------------------------------------------------------------------------------------
@@ -397,6 +437,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_response_to_a_follower_ends_with_the_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_search_by_time_that_fails_has_the_log_verified, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_move_finds_damage_and_waits_for_the_repair, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_hands_over_once_and_patches_every_range, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it,
                                         setup, teardown),
