@@ -220,7 +220,7 @@ static size_t room_wanted(struct node_conn *c, const uint8_t *data, size_t len)
         want = NET_FIRST_BYTES;
     size_t earned =
         NET_FRAME_GROWTH * len > NET_FRAME_STEP_BYTES ? NET_FRAME_GROWTH * len : NET_FRAME_STEP_BYTES;
-    return want < earned ? want : earned;
+    return want < earned || !c->accepted ? want : earned; // what this node asked for is not copied in steps
 }
 
 // Moves data[0..len), which parse has left, to a chunk of the connection's own.

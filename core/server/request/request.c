@@ -21,7 +21,7 @@
 
 #define PRODUCES_PER_CLOCK_READ 64 // small produce requests would feel a look at the clock each
 
-static struct request *take(struct request_loop *l)
+static inline __attribute__((always_inline)) struct request *take(struct request_loop *l)
 {
     struct request *rq = l->free;
     if (rq != NULL) {
@@ -51,7 +51,9 @@ static void release(struct request *rq)
         image_unref(rq->acls);
         rq->acls = NULL;
     }
-    request_memory_charge(rq, 0);
+    if (rq->charged != 0) {
+        request_memory_charge(rq, 0);
+    }
     rq->large |= rq->arena.used > REQUEST_ARENA_KEEP_BYTES;
     if (rq->large && l->free_count >= REQUEST_POOL_LARGE_MAX) {
         arena_fini(&rq->arena); // the pool does not fill with memory of rare large requests
@@ -144,8 +146,11 @@ static void drain(struct request_conn *c)
         if (rq->reply.len > 0) {
             rope_move(&c->out, &rq->reply);
         }
-        c->memory.answered += (int64_t)rq->reply_bytes; // release takes this much less off the connection
-        rq->charged -= rq->reply_bytes;
+        // The reply stays charged to the connection, and the rest of the request does not.
+        int64_t change = (int64_t)rq->reply_bytes - (int64_t)rq->charged;
+        c->memory.answered += (int64_t)rq->reply_bytes;
+        rq->charged = 0;
+        request_memory_add(c->loop, c, change);
         start_throttle(c, rq->throttle_ms);
         c->close_after |= rq->close_after;
         bool paused = rq->paused;
@@ -179,7 +184,6 @@ static void finish(struct request *rq)
     }
     rq->answered = true;
     if (c->first == rq) {
-        request_memory_charge(rq, rq->reply_bytes);
         drain(c);
         return;
     }
@@ -312,16 +316,22 @@ void request_reply_end(struct request *rq, int err)
 }
 
 // A large arena can point to the same long strings many times, so the reply is measured before it is made.
+static __attribute__((noinline)) bool reply_fits(struct request *rq, const struct kp_message_type *type,
+                                                 const void *response)
+{
+    size_t size = kp_message_size(type, response, rq->version);
+    if (size <= rq->arena.limit && request_memory_reserve(rq, rq->arena.used + size)) {
+        return true;
+    }
+    refuse_size(rq, rq->arena.used + size);
+    return false;
+}
+
 void request_reply(struct request *rq, const struct kp_message_type *type, const void *response)
 {
-    if (rq->arena.used > REQUEST_SMALL_BYTES) {
-        size_t size = kp_message_size(type, response, rq->version);
-        if (size > rq->arena.limit || !request_memory_reserve(rq, rq->arena.used + size)) {
-            refuse_size(rq, rq->arena.used + size);
-            return;
-        }
+    if (rq->arena.used <= REQUEST_SMALL_BYTES || reply_fits(rq, type, response)) {
+        request_reply_end(rq, kp_message_encode(type, response, request_reply_begin(rq), rq->version));
     }
-    request_reply_end(rq, kp_message_encode(type, response, request_reply_begin(rq), rq->version));
 }
 
 void request_reply_raw(struct request *rq, struct slice header_and_body)
@@ -369,18 +379,23 @@ bool request_decoded(struct request *rq, int err)
     return false;
 }
 
+static __attribute__((noinline)) bool reserve(struct request *rq, size_t bytes)
+{
+    if (bytes <= rq->arena.limit && request_memory_reserve(rq, bytes)) {
+        return true;
+    }
+    refuse_size(rq, bytes);
+    return false;
+}
+
 bool request_has_room(struct request *rq, size_t count, size_t each)
 {
     size_t bytes;
     if (__builtin_mul_overflow(count, each, &bytes) ||
         __builtin_add_overflow(bytes, rq->arena.used, &bytes)) {
-        bytes = SIZE_MAX;
+        return reserve(rq, SIZE_MAX);
     }
-    if (bytes <= REQUEST_SMALL_BYTES || (bytes <= rq->arena.limit && request_memory_reserve(rq, bytes))) {
-        return true;
-    }
-    refuse_size(rq, bytes);
-    return false;
+    return bytes <= REQUEST_SMALL_BYTES || reserve(rq, bytes);
 }
 
 void request_from_peer(struct request *rq)
@@ -522,7 +537,7 @@ static void take_certificate_principal(struct request_conn *c)
 }
 
 // Runs the handler of a request that is in its connection's list. An error must close the connection.
-static inline int run(struct request_conn *c, struct request *rq)
+static inline __attribute__((always_inline)) int run(struct request_conn *c, struct request *rq)
 {
     c->current = rq;
     int err = start(rq, rq->frame);
