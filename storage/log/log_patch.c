@@ -29,6 +29,7 @@ struct plog_patch {
     struct vfs_file *old;                                 // its file; NULL if no byte of it is kept
     bool separate;                                        // the batches become a segment behind it
     bool sparse;                                          // the log is compacted, so offsets may be missing
+    uint8_t bad_header[BATCH_HEADER_BYTES];               // the hole's first bytes; zeros if there are none
     int64_t segment_bytes, index_interval;                // of the log's configuration
 
     struct vfs_file *file;        // the new one
@@ -144,6 +145,9 @@ int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms 
     if (rc == 0)
         rc = fs->ops->open(fs, p->path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
     mutex_unlock(owner->io_lock);
+    size_t got;
+    if (rc == 0 && p->old)
+        (void)fs->ops->pread(p->old, p->bad_header, sizeof p->bad_header, p->holes[p->hole].pos, &got);
     if (rc)
         plog_patch_abort(p);
     else
@@ -199,9 +203,21 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
     return 0;
 }
 
+// In a compacted log a hole includes the gaps around its batches, and the source may be damaged there. If the
+// hole is this one batch, nothing more is needed.
+static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
+{
+    const struct batch_hole *hole = &p->holes[p->hole];
+    int differing_bits = 0;
+    for (size_t i = 0; i < sizeof p->bad_header; i++)
+        differing_bits += __builtin_popcount(b[i] ^ p->bad_header[i]);
+    bool same = differing_bits <= 1;
+    return p->sparse && same && batch_size(b) == hole->end - hole->pos && hole->end < p->size;
+}
+
 static void accept_batch(struct plog_patch *p, const uint8_t *b)
 {
-    p->next = batch_next_offset(b);
+    p->next = is_whole_hole(p, b) ? p->holes[p->hole].to : batch_next_offset(b);
     p->epoch = batch_leader_epoch(b);
     p->written += batch_size(b);
     p->has_producers = p->has_producers || batch_has_producer(b);

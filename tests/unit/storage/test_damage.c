@@ -387,6 +387,30 @@ static void a_partial_patch_keeps_the_rest_and_finds_further_damage(void **state
     replica_fini(&r);
 }
 
+static void a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    replica_init(&r, NULL, true);
+    r.store.config.cleanup_compact = true;
+    go_down(&r, STOPPED);
+    come_up(&r, STOPPED);
+    struct slice batch = batch_make(&(struct batch_spec){.base = END + 1, .epoch = 5});
+    assert_int_equal(plog_append_copied(r.locks.log, batch, r.store.now, NULL), 0);
+    store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END + 4, .epoch = 5});
+    assert_int_equal(
+        vfs_faulty_corrupt(r.store.disk, segment_path(64, ".log"), PER_SEGMENT * r.batch_bytes + 70, 1), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).to, END + 4);
+    assert_int_equal(plog_patch_begin(&r.owner, END, 0, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
+    assert_int_equal(plog_patch_next(patch), -1);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
+    batch_free(batch);
+    replica_fini(&r);
+}
+
 static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
 {
     bool failed = true;
@@ -481,6 +505,7 @@ int main(void)
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
+        cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
     };
