@@ -6,6 +6,7 @@
 //   3. replace the segments in memory; the new one is pinned, so that readers need none of its names
 //   4. rename the old segments to *.deleted, oldest first, and sync the directory
 //   5. strip .swap, from the .log first, and sync the directory
+//   6. write and sync the `checksums` file
 //
 // After a crash, log_files.c undoes a swap that has a .cleaned file left and finishes any other. A failure
 // up to step 2 leaves the log as it was; a later one takes the directory offline.
@@ -216,6 +217,17 @@ static int replace_files(struct compaction *c, const struct plog_doomed *old, st
     return rc ? rc : segment_sync_names(&c->at, msg);
 }
 
+// Once the old segments are unlinked, an older `checksums` file would make the new one look cut short.
+static int record_segments(struct compaction *c, struct partition_log *log, struct errmsg *msg)
+{
+    mutex_lock(c->options.lock);
+    if (plog__checksums_write(log, NULL))
+        log->loaded->names_changed++; // the next flush tries again
+    mutex_unlock(c->options.lock);
+    int rc = plog__checksums_sync(&c->at, msg);
+    return rc == ERR_BUSY ? 0 : rc; // no descriptor left: nothing is wrong with the disk
+}
+
 static int install(struct compaction *c, struct partition_log *log, struct plog_doomed *replaced,
                    struct errmsg *msg)
 {
@@ -238,6 +250,8 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     }
     mem_free(old);
     int rc = replace_files(c, replaced, msg);
+    if (rc == 0)
+        rc = record_segments(c, log, msg);
     if (rc) {
         plog_doomed_fini(replaced);
         rc = plog__failed(log, ERR_IO, msg, "cannot swap in a compacted segment");
@@ -246,8 +260,6 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     mutex_lock(c->options.lock);
     fresh->pin = NULL;
     segment_index_drop(fresh);
-    if (rc == 0 && plog__checksums_write(log, NULL))
-        log->loaded->names_changed++; // the next flush tries again
     mutex_unlock(c->options.lock);
     release(&c->output);
     return rc;

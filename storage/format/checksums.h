@@ -16,6 +16,7 @@
 
 #define CHECKSUMS_NAME "checksums"
 #define CHECKSUM_UNKNOWN (-1)
+#define CHECKSUM_DISTRUSTED 1 // stands for a file that must be rebuilt; not that of an absent one
 #define CHECKSUMS_PER_SEGMENT 3
 
 struct checksums_segment {

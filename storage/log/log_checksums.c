@@ -16,6 +16,13 @@ static void apply_line(struct segment *s, const struct checksums_segment *line)
             segment_set_checksum(s, (enum layout_kind)k, (uint32_t)line->indexes[k - LAYOUT_INDEX]);
 }
 
+// Whether a segment that was closed has another size now. Its indexes may be those of another version of it.
+static bool was_replaced(const struct checksums *recorded, const struct segment *s)
+{
+    const struct checksums_segment *line = checksums_find(recorded, s->base);
+    return line && line->size != s->size && line != &recorded->segments[recorded->count - 1];
+}
+
 int plog__checksums_load(struct partition_log *log, const struct log_files *files, bool clean,
                          struct errmsg *msg)
 {
@@ -39,6 +46,8 @@ int plog__checksums_load(struct partition_log *log, const struct log_files *file
         const struct checksums_segment *line = checksums_find(&c->recorded, s->base);
         if (line && line->size == s->size)
             apply_line(s, line);
+        else if (was_replaced(&c->recorded, s) && i + 1 < files->sets_count)
+            segment_set_checksum(s, LAYOUT_INDEX, CHECKSUM_DISTRUSTED); // the time index is rebuilt with it
         // A .txnindex that is expected and absent is rebuilt when it is loaded. Without a checksum, a
         // missing .index is the only sign that it may have been removed.
         bool indexed = s->size > 0 && (clean || i + 1 < files->sets_count);
@@ -68,12 +77,34 @@ static void adopt_recovered_indexes(struct partition_log *log, struct segment *s
     segment_index_drop(s);
 }
 
+// An older version of a compacted segment has aborted records that the transaction indexes, its own and later
+// ones, no longer list.
+static int reindex_replaced(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    unsigned first = 0;
+    while (first + 1 < l->count && !was_replaced(&l->checksums.recorded, l->segments[first]))
+        first++;
+    if (first + 1 >= l->count || !plog__may_be_compacted(log))
+        return 0;
+    int rc = plog__rebuild_transactions(log, first, msg);
+    if (rc != ERR_CORRUPT && rc != ERR_NOSPACE)
+        return rc;
+    for (unsigned i = first; i + 1 < l->count; i++) { // one by one then, as far as that is possible
+        l->segments[i]->has_aborted = true;
+        segment_set_checksum(l->segments[i], LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
+    }
+    return 0;
+}
+
 int plog__checksums_settle(struct partition_log *log, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     if (log->no_producers)
         return 0;
     int rc = plog__purge_load(log, &l->checksums.recorded, msg);
+    if (rc == 0)
+        rc = reindex_replaced(log, msg);
     for (unsigned i = 0; i + 1 < l->count && rc == 0; i++) {
         struct txn_index aborted = {0};
         adopt_recovered_indexes(log, l->segments[i]);
@@ -127,4 +158,20 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
         small_file_remove(log_dir_fs(log->dir), path, NULL) == 0)
         l->checksums.written = CHECKSUM_UNKNOWN;
     return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_file *file;
+    int rc = layout_join(path, at->dir, CHECKSUMS_NAME)
+                 ? at->fs->ops->open(at->fs, path, VFS_WRITE, &file, NULL)
+                 : ERR_TOO_LARGE;
+    if (rc == 0) {
+        rc = plog__sync(file);
+        vfs_file_unref(file);
+    }
+    if (rc && rc != ERR_NOTFOUND)
+        return err_set(msg, rc, "cannot sync %s/%s: %s", at->dir, CHECKSUMS_NAME, err_text(rc));
+    return segment_sync_names(at, msg);
 }

@@ -10,6 +10,7 @@
 #include "storage/log/log.h"
 
 struct log_files;
+struct segment_place;
 
 struct log_checksums {
     struct checksums recorded; // as loaded; the segments are freed when the load ends
@@ -28,5 +29,7 @@ const struct checksums_segment *plog__recorded_segments(const struct partition_l
 int plog__checksums_settle(struct partition_log *log, struct errmsg *msg);
 // Writes the file if it is out of date. The next flush syncs it; a full disk is no error.
 int plog__checksums_write(struct partition_log *log, struct errmsg *msg);
+// Syncs the file and its name now. No lock; slow.
+int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg);
 
 #endif

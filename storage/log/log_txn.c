@@ -6,8 +6,6 @@
 #include "storage/log/log_holes.h"
 #include "storage/small_file.h"
 
-#define CHECKSUM_OF_LOST_INDEX 1 // anything but that of an absent file
-
 log_offset plog_first_unstable(struct partition_log *log, log_offset high_watermark)
 {
     struct errmsg msg;
@@ -67,7 +65,7 @@ int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *
     if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
         return rc;
     if (segment_checksum(s, LAYOUT_TXNINDEX) == CHECKSUM_UNKNOWN) // the next load must distrust it too
-        segment_set_checksum(s, LAYOUT_TXNINDEX, CHECKSUM_OF_LOST_INDEX);
+        segment_set_checksum(s, LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
     if (s->aborted_lost)
         return err_set(msg, ERR_CORRUPT, "%s-%d: %020lld.txnindex cannot be rebuilt from the damaged log",
                        log->topic, (int)log->partition, (long long)s->base);

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/record/batch.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_purge.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/compaction_fixture.h"
@@ -472,6 +473,49 @@ static void recovery_reopens_no_transaction_whose_marker_is_gone(void **state)
     }
 }
 
+static void an_uncompacted_copy_of_a_segment_exposes_no_aborted_record(void **state)
+{
+    const char *path = DIR "/00000000000000000000.log";
+    for (int clean = 0; clean < 2; clean++) {
+        struct world w;
+        world_init(&w, true);
+        write_transaction_across_a_roll(&w, false);
+        struct slice old = copy_file(&w, path);
+        for (int pass = 0; pass < 2; pass++)
+            compact(&w, true);
+        append(&w, (struct batch_spec){0});
+        stop(&w, clean);
+        put_file(&w, path, old);
+        batch_free(old);
+        start(&w);
+        struct plog_aborted *aborted;
+        unsigned count;
+        assert_int_equal(plog_aborted_in(w.log, 1, 2, &aborted, &count, NULL), 0);
+        assert_int_equal(count, 1);
+        mem_free(aborted);
+        world_fini(&w);
+    }
+}
+
+static void a_power_failure_after_a_pass_shows_no_damage(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    write_transaction_across_a_roll(&w, true);
+    compact(&w, false);
+    assert_int_equal(log_dir_checkpoint(w.store.dir, NULL), 0);
+    plog_drop(w.log);
+    store_drop_dir(&w.store);
+    struct vfs *fs = vfs_faulty_fs(w.store.disk);
+    struct slice synced = vfs_faulty_peek(w.store.disk, DIR "/checksums", true);
+    assert_true(slice_equal(synced, vfs_faulty_peek(w.store.disk, DIR "/checksums", false)));
+    assert_int_equal(fs->ops->sync_dir(fs, DIR), 0); // the old segments are gone for good
+    vfs_faulty_crash_hard(w.store.disk);
+    start(&w);
+    assert_false(plog_is_damaged(w.log));
+    world_fini(&w);
+}
+
 static void an_emptied_marker_ends_its_transaction_and_hides_the_records(void **state)
 {
     struct world w;
@@ -595,6 +639,8 @@ int main(void)
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
         cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
+        cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
+        cmocka_unit_test(a_power_failure_after_a_pass_shows_no_damage),
         cmocka_unit_test(an_emptied_marker_ends_its_transaction_and_hides_the_records),
         cmocka_unit_test(only_the_purge_waits_and_the_log_remembers_it),
         cmocka_unit_test(every_gap_counts_as_purged_where_the_checksums_are_out_of_date),
