@@ -90,8 +90,10 @@ int plog__purge_load(struct partition_log *log, const struct checksums *recorded
         return 0;
     int rc = 0;
     for (unsigned i = l->count; i > 0 && rc == 0 && plog__segment_end(log, i - 1) > l->purge.below; i--) {
-        const struct checksums_segment *line = checksums_find(recorded, l->segments[i - 1]->base);
-        if (!line || line->size != l->segments[i - 1]->size || line->end != plog__segment_end(log, i - 1))
+        const struct segment *s = l->segments[i - 1];
+        const struct checksums_segment *line = checksums_find(recorded, s->base);
+        bool lost_end = s->holes_count && s->holes[s->holes_count - 1].end == s->size; // not by compaction
+        if (!line || (!lost_end && (line->size != s->size || line->end != plog__segment_end(log, i - 1))))
             rc = scan_for_gaps(log, i - 1, msg);
     }
     return rc;

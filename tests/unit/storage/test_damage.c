@@ -11,6 +11,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_check.h"
 #include "storage/log/log_patch.h"
+#include "storage/log/log_purge.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/fixture.h"
 
@@ -293,6 +294,24 @@ static void missing_and_shortened_segments_are_damage_even_in_a_compacted_log(vo
     }
 }
 
+static void a_shortened_segment_is_no_sign_that_tombstones_were_removed(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    r.store.config.cleanup_compact = true;
+    for (int i = 1; i <= 3; i++)
+        store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END + 2 * i, .epoch = 5});
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    go_down(&r, STOPPED);
+    struct slice file = vfs_faulty_peek(r.store.disk, segment_path(64, ".log"), false);
+    vfs_faulty_replace(r.store.disk, segment_path(64, ".log"), slice_of(file.data, file.len - 5));
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_int_equal(only_damage(&r).to, END + 7);
+    assert_int_equal(plog_purged_below(r.locks.log), 0);
+    replica_fini(&r);
+}
+
 static void a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed(void **state)
 {
     struct replica r;
@@ -500,6 +519,7 @@ int main(void)
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
+        cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),
         cmocka_unit_test(a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed),
         cmocka_unit_test(segments_that_retention_removed_are_not_missed_after_a_crash),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
