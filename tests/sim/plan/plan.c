@@ -60,6 +60,14 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
     return (broker_id)(first + hash_u64(draw + (uint64_t)partition) % (plan_nodes(p) - first)) + 1;
 }
 
+bool plan_has_event(const struct plan *p, enum plan_kind kind)
+{
+    for (size_t i = 0; i < p->events_count; i++)
+        if (p->events[i].kind == kind)
+            return true;
+    return false;
+}
+
 bool plan_has_group(const struct plan *p)
 {
     for (uint32_t i = 0; i < p->clients_count; i++)

@@ -186,6 +186,7 @@ bool plan_is_broker(const struct plan *p, int node);
 broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id partition);
 // All `count` replicas of that partition, the broker above first.
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
+bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_transactions(const struct plan *p);
 uint32_t plan_brokers(const struct plan *p); // combined nodes included
