@@ -188,3 +188,15 @@ const char *config_removed(struct slice name)
     }
     return NULL;
 }
+
+const char *config_documentation(const struct config_key *k)
+{
+    return k->doc ? k->doc : "Accepted for compatibility with Apache Kafka; it has no effect in Kraft.";
+}
+
+const char *config_why_ignored(const struct config_key *k)
+{
+    if (!(k->flags & CONFIG_OBEYED))
+        return "Kraft does not use this key";
+    return k->flags & CONFIG_FILE_WINS ? "set it in the node's file and restart the node" : NULL;
+}

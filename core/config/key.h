@@ -49,6 +49,7 @@ enum config_flag {
     CONFIG_OBEYED = 4,    // this release acts on it; without it the key is known, checked and has no effect
     CONFIG_OURS = 8,      // Kafka has no such key
     CONFIG_AT_START = 16, // may change while Kafka runs; this release reads it from the file, once
+    CONFIG_FILE_WINS = 32, // the same, but a dynamic value is stored with a warning instead of being refused
 };
 
 #define CONFIG_BROKER_KEYS_MAX                                                                               \
@@ -84,6 +85,11 @@ static inline bool config_is_read_only(const struct config_key *k)
 {
     return k->kind == CONFIG_KIND_BROKER && k->dynamic == CONFIG_READ_ONLY;
 }
+
+// One sentence for any key, also one without effect.
+const char *config_documentation(const struct config_key *k);
+// Why a dynamic value of this broker key would change nothing; NULL if it takes effect.
+const char *config_why_ignored(const struct config_key *k);
 
 // The known key whose name is nearest to a mistyped one; NULL where none is near.
 const char *config_nearest(enum config_kind kind, struct slice name);

@@ -467,6 +467,39 @@ static int make_authorizer(struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
+static void warn_if_set(const struct server_config *c, const struct config_warn *w, const char *key,
+                        const char *consequence)
+{
+    if (!config__given(c, key) || config__text(c, key).len == 0) {
+        return;
+    }
+    struct strbuf text;
+    strbuf_init(&text);
+    strbuf_printf(&text, "%s %s", key, consequence);
+    warn(w, &text);
+    strbuf_fini(&text);
+}
+
+// Settings that do less than their author expects.
+static void warn_of_weak_settings(const struct server_config *c, const struct config_warn *w)
+{
+    static const char policy[] = "names a Java plug-in, which Kraft cannot load: the policy is NOT enforced. "
+                                 "Restrict these requests with ACLs instead";
+    static const char topic_default[] = "on a broker applies only to automatically created topics: set it in "
+                                        "the controllers' files too";
+    warn_if_set(c, w, "create.topic.policy.class.name", policy);
+    warn_if_set(c, w, "alter.config.policy.class.name", policy);
+    warn_if_set(c, w, "client.quota.callback.class",
+                "names a Java plug-in, which Kraft cannot load: its quotas are NOT enforced. Set them with "
+                "kraft-admin quotas instead");
+    if (!c->is_controller && c->replication_factor != 1) {
+        warn_if_set(c, w, "default.replication.factor", topic_default);
+    }
+    if (!c->is_controller && c->num_partitions != 1) {
+        warn_if_set(c, w, "num.partitions", topic_default);
+    }
+}
+
 int server_config_make(struct config_values *values, const struct config_warn *w, struct server_config **out,
                        struct errmsg *msg)
 {
@@ -490,6 +523,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
         server_config_free(c);
         return rc;
     }
+    warn_of_weak_settings(c, w);
     *out = c;
     return 0;
 }

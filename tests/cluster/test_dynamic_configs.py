@@ -49,6 +49,36 @@ def test_an_unknown_broker_key_is_stored_hidden_and_warned_about(shared_node):
     assert "secret" not in shared_node.log_tail()
 
 
+@pytest.mark.parametrize(
+    "key, value, advice",
+    [
+        ("listener.name.external.ssl.client.auth", "required", "restart the node"),
+        ("listener.name.external.ssl.enabled.protocols", "TLSv1.3", "restart the node"),
+        ("background.threads", "12", "does not use this key"),
+    ],
+)
+def test_a_value_without_effect_is_stored_with_a_warning(shared_node, key, value, advice):
+    done = kraft.admin(shared_node.address, "configs", "alter", "--broker", "1", "--set", f"{key}={value}")
+    assert f"{key} has no effect" in done.stderr and advice in done.stderr
+    wait_value(shared_node, ["--broker", "1"], key, value)
+    kraft.wait_for("the warning", lambda: any(f"key={key} " in line and advice in line for line in shared_node.log_tail().splitlines()))
+    assert not kraft.admin(shared_node.address, "configs", "alter", "--broker", "1", "--delete", key, "--set", "max.connections=9999").stderr
+    kraft.admin(shared_node.address, "configs", "alter", "--broker", "1", "--delete", "max.connections")
+
+
+def test_every_key_has_documentation(shared_node):
+    kraft.admin(shared_node.address, "topics", "create", "--topic", "documented")
+    resources = [{"resourceType": kind, "resourceName": name, "configurationKeys": None} for kind, name in ((TOPIC, "documented"), (BROKER, "1"))]
+
+    def describe():
+        return call(shared_node.port, "DescribeConfigs", 4, {"resources": resources, "includeSynonyms": False, "includeDocumentation": True})["results"]
+
+    kraft.wait_for("the topic", lambda: all(result["configs"] for result in describe()))
+    texts = {key["name"]: key["documentation"] for result in describe() for key in result["configs"]}
+    assert all(texts.values())
+    assert "no effect" in texts["background.threads"] and "no effect" not in texts["retention.ms"]
+
+
 def test_store_settings_need_a_broker_and_a_listener(shared_node):
     key, prefixed = "ssl.truststore.type", "listener.name.internal.ssl.truststore.type"
     assert alter(shared_node.port, (BROKER, "1", key, SET, "PEM")) == {BROKER: wire.INVALID_REQUEST}

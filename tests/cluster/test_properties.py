@@ -57,6 +57,23 @@ def test_a_repeated_list_element_is_a_warning(check, line):
     assert f"warning: {key} lists {value.split(',')[-1]} more than once" in check(BASE, "--override", f"{line}, {value}")
 
 
+@pytest.mark.parametrize("key", ["create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class"])
+def test_a_plug_in_that_restricts_clients_gets_its_own_warning(check, key):
+    (warning,) = [line for line in check(f"{BASE}\n{key}=com.example.Rules").splitlines() if "NOT enforced" in line]
+    assert warning.startswith(f"warning: {key} ")
+    assert "NOT enforced" not in check(BASE)
+
+
+@pytest.mark.parametrize("key", ["default.replication.factor", "num.partitions"])
+def test_a_topic_default_on_a_broker_alone_is_a_warning(cluster, check, key):
+    broker = cluster.add(2, roles="broker")
+    broker.write_config()
+    with open(broker.config) as file:
+        text = file.read()
+    assert f"warning: {key} on a broker applies only" in check(f"{text}{key}=2")
+    assert key not in check(text) + check(f"{BASE}\n{key}=2")
+
+
 def test_errors_say_where_the_value_came_from(check):
     assert "environment variable KAFKA_NODE_ID: " in check(BASE, status=2, KAFKA_NODE_ID='"1"')
     assert "environment variable KRAFT_LISTENERS: " in check(BASE, status=2, KRAFT_LISTENERS='"PLAINTEXT://:1"')

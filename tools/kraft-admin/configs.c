@@ -166,6 +166,16 @@ static void warn_unknown(const struct admin *a, struct slice key)
             SLICE_ARG(key), similar ? "; did you mean " : "", similar ? similar : "");
 }
 
+static void warn_if_ignored(const struct admin *a, struct slice key)
+{
+    const struct config_key *known = config_find(CONFIG_KIND_BROKER, key);
+    if (!known)
+        warn_unknown(a, key);
+    else if (config_why_ignored(known) && !config_is_read_only(known)) // the server refuses those
+        fprintf(stderr, "kraft-admin %s: warning: a dynamic " SLICE_FMT " has no effect: %s\n", a->verb,
+                SLICE_ARG(key), config_why_ignored(known));
+}
+
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
 {
     struct kp_incremental_alter_configs_request q;
@@ -187,8 +197,8 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
         c->name = slice_of(text, (size_t)(equals - text));
         c->config_operation = OP_SET;
         c->value = slice_str(equals + 1);
-        if (type == CONFIG_RESOURCE_BROKER && !config_find(CONFIG_KIND_BROKER, c->name))
-            warn_unknown(a, c->name);
+        if (type == CONFIG_RESOURCE_BROKER)
+            warn_if_ignored(a, c->name);
     }
     next = 0;
     for (const char *text; (text = args_each(&a->args, unset, &next));) {

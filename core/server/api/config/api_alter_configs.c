@@ -13,7 +13,8 @@
 #include "core/server/api/config/tls_config.h"
 #include "core/server/partition/broker.h"
 
-#define WARNINGS_MAX 10 // about unknown keys, per request
+#define OPERATION_DELETE 1
+#define WARNINGS_MAX 10 // about keys without effect, per request
 
 typedef struct kp_incremental_alter_configs_request alter_request;
 typedef struct kp_incremental_alter_configs_response alter_response;
@@ -152,15 +153,21 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 // Unknown broker keys are stored, as Kafka stores those of plugins, but they may be typing errors.
-static void warn_unknown_keys(struct request *rq, const altered_resource *r, int *warnings)
+static void warn_of_ignored_keys(struct request *rq, const altered_resource *r, int *warnings)
 {
     for (int32_t i = 0; i < r->configs_count && *warnings < WARNINGS_MAX; i++) {
         struct slice key = r->configs[i].name;
-        if (r->configs[i].config_operation != 0 || config_find(CONFIG_KIND_BROKER, key))
+        const struct config_key *known = config_find(CONFIG_KIND_BROKER, key);
+        if (r->configs[i].config_operation == OPERATION_DELETE || (known && !config_why_ignored(known)))
             continue;
-        const char *similar = config_nearest(CONFIG_KIND_BROKER, key);
-        log_warn(rq->loop->log, "config", "stored an unknown broker config that has no effect",
-                 "key=" SLICE_FMT " similar=%s", SLICE_ARG(key), similar ? similar : "none");
+        if (known) {
+            log_warn(rq->loop->log, "config", "stored a broker config that has no effect",
+                     "key=" SLICE_FMT " reason=\"%s\"", SLICE_ARG(key), config_why_ignored(known));
+        } else {
+            const char *similar = config_nearest(CONFIG_KIND_BROKER, key);
+            log_warn(rq->loop->log, "config", "stored an unknown broker config that has no effect",
+                     "key=" SLICE_FMT " similar=%s", SLICE_ARG(key), similar ? similar : "none");
+        }
         ++*warnings;
     }
 }
@@ -172,7 +179,7 @@ static void reply(struct controller_op *op)
     for (int i = 0, warnings = 0; i < out->responses_count && !in->validate_only; i++)
         if (out->responses[i].error_code == KE_NONE &&
             in->resources[i].resource_type == CONFIG_RESOURCE_BROKER)
-            warn_unknown_keys(op->rq, &in->resources[i], &warnings);
+            warn_of_ignored_keys(op->rq, &in->resources[i], &warnings);
     finish(op->rq, out);
 }
 

@@ -102,7 +102,7 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     out->config_type = (int8_t)k->type;
     if (d->in->include_synonyms)
         add_synonyms(d, &a, sensitive, out);
-    out->documentation = d->in->include_documentation ? slice_str(k->doc) : SLICE_NULL;
+    out->documentation = d->in->include_documentation ? slice_str(config_documentation(k)) : SLICE_NULL;
     if (k->flags & CONFIG_INTERNAL && a.source == CONFIG_SOURCE_DEFAULT)
         to->configs_count--; // shown only where it is set
 }
