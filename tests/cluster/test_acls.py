@@ -83,3 +83,9 @@ def test_each_change_has_one_audit_line_without_secrets(node):
         ['topic deleted', 'topic=t'], ['config set', 'broker=1 key=plugin.password value=[hidden]'],
         ['ACL created', acl], ['ACL deleted', acl]]
     assert 'hunter2' not in log
+
+
+def test_log_dirs_reports_a_denial(node):
+    acls(node, *'add --principal User:* --operation describe --cluster --permission deny'.split())
+    kraft.wait_for('the denial', lambda: kraft.admin(node.address, 'log-dirs', check=False).returncode == 1)
+    assert 'broker 1: CLUSTER_AUTHORIZATION_FAILED' in kraft.admin(node.address, 'log-dirs', check=False).stderr

@@ -225,6 +225,22 @@ def test_mutations_are_refused_or_delayed_by_version(cluster):
     kraft.admin(node.address, 'topics', 'delete', '--topic', 'auto')
 
 
+def test_kraft_admin_waits_for_the_mutation_quota(cluster):
+    node = start(cluster, **{'controller.quota.window.num': 1})
+    set_quota(node, 'controller_mutation_rate', 20, '--default-client')
+
+    def topics(line, **options):
+        return kraft.admin(node.address, 'topics', *line.split(), **options)
+
+    topics('create --topic a --partitions 30')  # each step leaves a debt for the next
+    topics('create --topic b --partitions 10')
+    topics('alter --topic b --partitions 20')
+    assert topics('delete --topic b --topic t --topic a').stdout.count('deleted topic') == 3
+    topics('create --topic large --partitions 2000')
+    refused = topics('create --topic late --timeout 5', check=False)
+    assert refused.returncode == 1 and 'THROTTLING_QUOTA_EXCEEDED' in refused.stderr and 'raise --timeout' in refused.stderr
+
+
 def test_a_stock_client_is_throttled_and_loses_nothing(cluster):
     node = start(cluster, **{'quota.window.size.seconds': 1, 'quota.window.num': 2})
     for key in ('producer_byte_rate', 'consumer_byte_rate'):

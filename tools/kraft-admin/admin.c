@@ -122,6 +122,20 @@ bool admin_retry(struct admin *a, int64_t *since_ms)
     return now - *since_ms <= a->client->opts.timeout_ms;
 }
 
+bool admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms)
+{
+    int64_t now = kclient_now_ms(), wait_ms = throttle_ms > RETRY_PAUSE_MS ? throttle_ms : RETRY_PAUSE_MS;
+    if (*since_ms == 0)
+        *since_ms = now;
+    if (now + wait_ms - *since_ms > a->client->opts.timeout_ms) {
+        (void)admin_refused(a, "the quota allows this in %lld s; try again then, or raise --timeout",
+                            (long long)(wait_ms + 999) / 1000);
+        return false;
+    }
+    nanosleep(&(struct timespec){.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000L}, NULL);
+    return true;
+}
+
 int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
 {
     int rc = request_metadata(a, topic, out);

@@ -66,6 +66,9 @@ int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_respon
 int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out);
 // Pauses before a retry. Returns false once failures have lasted for --timeout. Zero *since_ms on progress.
 bool admin_retry(struct admin *a, int64_t *since_ms);
+// Waits out the throttle time of a THROTTLING_QUOTA_EXCEEDED. Returns false, with a message, if that would
+// pass --timeout. *since_ms starts at 0.
+bool admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms);
 
 // Writes out what was printed. ADMIN_OK, or ADMIN_REFUSED where some of it could not be written; says so.
 int admin_flush(struct admin *a);

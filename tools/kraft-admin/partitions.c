@@ -211,6 +211,11 @@ static int log_dirs(struct admin *a)
             status = admin_failed(a, rc);
             continue;
         }
+        if (r.error_code) {
+            status = admin_refusal(a, slice_str(arena_printf(&a->arena, "broker %d", broker)), r.error_code,
+                                   SLICE_NULL);
+            continue;
+        }
         for (int32_t k = 0; k < r.results_count; k++)
             add_dir(&r.results[k], broker, rows);
         log_dirs_add_aside(a, broker, rows);

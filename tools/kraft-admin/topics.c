@@ -151,7 +151,12 @@ static int topics_create(struct admin *a)
     q.topics_count = 1;
     q.timeout_ms = TOPICS_WAIT_MS;
     q.validate_only = args_flag(&a->args, "dry-run");
-    int rc = admin_call(a, KP_API_CREATE_TOPICS, &q, &r);
+    int rc;
+    int64_t since_ms = 0;
+    do
+        rc = admin_call(a, KP_API_CREATE_TOPICS, &q, &r);
+    while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
+           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
     return rc ? admin_failed(a, rc)
               : print_created(a, &r, q.validate_only, args_flag(&a->args, "if-not-exists"));
 }
@@ -175,10 +180,38 @@ static void warn_if_internal(struct admin *a, struct slice topic)
                                 internal[i].loss);
 }
 
+// Adds the deleted topics to `rows`. If the quota held some back and is worth waiting for, they stay in `q`.
+static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json_t *rows, int64_t *since_ms)
+{
+    struct kp_delete_topics_response r;
+    int rc = admin_call(a, KP_API_DELETE_TOPICS, q, &r), status = ADMIN_OK;
+    int32_t asked = q->topics_count;
+    q->topics_count = q->topic_names_count = 0;
+    if (rc)
+        return admin_failed(a, rc);
+    bool throttled = false;
+    for (int32_t i = 0; i < r.responses_count; i++)
+        throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
+    bool again = throttled && admin_wait_for_quota(a, r.throttle_time_ms, since_ms);
+    for (int32_t i = 0; i < r.responses_count; i++) {
+        const struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
+        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
+            continue;
+        if (t->error_code == KE_THROTTLING_QUOTA_EXCEEDED && again && q->topics_count < asked) {
+            q->topics[q->topics_count++].name = q->topic_names[q->topic_names_count++] = t->name;
+        } else if (t->error_code) {
+            status = admin_refusal(a, t->name, t->error_code, t->error_message);
+        } else {
+            warn_if_internal(a, t->name);
+            json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
+        }
+    }
+    return status;
+}
+
 static int topics_delete(struct admin *a)
 {
     struct kp_delete_topics_request q;
-    struct kp_delete_topics_response r;
     struct kp_delete_topics_request_delete_topic_state topics[ARGS_OPTIONS_MAX];
     int next = 0, status = ADMIN_OK;
     kp_delete_topics_request_init(&q);
@@ -195,20 +228,14 @@ static int topics_delete(struct admin *a)
     for (int32_t i = 0; i < q.topics_count; i++)
         q.topic_names[i] = topics[i].name;
     q.timeout_ms = TOPICS_WAIT_MS;
-    int rc = admin_call(a, KP_API_DELETE_TOPICS, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
     json_t *rows = json_array();
-    for (int32_t i = 0; i < r.responses_count; i++) {
-        const struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
-        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
-            continue;
-        if (t->error_code) {
-            status = admin_refusal(a, t->name, t->error_code, t->error_message);
-            continue;
-        }
-        warn_if_internal(a, t->name);
-        json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
+    for (int64_t since_ms = 0; q.topics_count > 0;) {
+        int step = delete_some(a, &q, rows, &since_ms);
+        status = step == ADMIN_OK ? status : step;
+    }
+    if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0) {
+        json_decref(rows);
+        return status;
     }
     static const struct view view = {.line = "deleted topic {topic}"};
     (void)admin_print(a, rows, &view);
@@ -231,7 +258,12 @@ static int set_partitions(struct admin *a, const char *name, int32_t count)
     q.topics_count = 1;
     q.timeout_ms = TOPICS_WAIT_MS;
     q.validate_only = args_flag(&a->args, "dry-run");
-    int rc = admin_call(a, KP_API_CREATE_PARTITIONS, &q, &r);
+    int rc;
+    int64_t since_ms = 0;
+    do
+        rc = admin_call(a, KP_API_CREATE_PARTITIONS, &q, &r);
+    while (rc == 0 && r.results_count == 1 && r.results[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
+           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
     if (rc)
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r.results_count; i++)
