@@ -114,7 +114,21 @@ static struct refusal check_dependencies(struct controller *c, const struct kp_u
     return NO_REFUSAL;
 }
 
-static struct refusal check_update(struct controller *c,
+// `kafka-features.sh upgrade --release-version` ends here: it always asks for kraft.version 1.
+static struct refusal refuse_dynamic_quorum(struct controller *c, const struct kp_update_features_request *in)
+{
+    int16_t level = current_level(c, SLICE_LIT(FEATURE_METADATA_VERSION));
+    for (int32_t i = 0; i < in->feature_updates_count; i++)
+        if (slice_equal_str(in->feature_updates[i].feature, FEATURE_METADATA_VERSION))
+            level = in->feature_updates[i].max_version_level;
+    return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
+                              "kraft.version cannot be raised on a static quorum, so nothing was changed. "
+                              "Name the other features instead of a release, as in: kafka-features.sh "
+                              "upgrade --feature metadata.version=%d",
+                              level);
+}
+
+static struct refusal check_update(struct controller *c, const struct kp_update_features_request *in,
                                    const struct kp_update_features_request_feature_update_key *u,
                                    int16_t version)
 {
@@ -133,11 +147,8 @@ static struct refusal check_update(struct controller *c,
     if (no.code != KE_NONE || level == now)
         return no;
     if (slice_equal_str(u->feature, FEATURE_KRAFT_VERSION))
-        return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
-                                  level < now
-                                      ? "kraft.version can never go down."
-                                      : "kraft.version is chosen when the cluster is formatted and cannot be "
-                                        "raised at run time.");
+        return level < now ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version can never go down.")
+                           : refuse_dynamic_quorum(c, in);
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);
     enum capability needed;
@@ -188,7 +199,7 @@ void controller_update_features(struct controller *c, const struct kp_update_fea
             no = controller__refuse(c, KE_INVALID_REQUEST, "Feature '" SLICE_FMT "' is named twice.",
                                     SLICE_ARG(in->feature_updates[i].feature));
         else
-            no = check_update(c, &in->feature_updates[i], version);
+            no = check_update(c, in, &in->feature_updates[i], version);
         if (first.code == KE_NONE)
             first = no;
         out->results[i].feature = in->feature_updates[i].feature;

@@ -30,7 +30,7 @@ static struct refusal check_target(struct controller *c, const struct image_part
     if (no.code == KE_NONE)
         no = controller__check_replicas(c, target.ids, target.count);
     if (no.code == KE_NONE)
-        no = drain__check_open(c, broker_list_minus(c->arena, target, PARTITION_LIST(p, replicas)));
+        no = drain__check_target(c, PARTITION_LIST(p, replicas), target);
     if (no.code != KE_NONE)
         return no;
     if (p->replicas_count + broker_list_missing(target, PARTITION_LIST(p, replicas)) > IMAGE_REPLICAS_MAX)

@@ -26,11 +26,7 @@ static user_result **list_users(const alter_request *in, struct arena *arena, al
         struct slice name =
             i < in->deletions_count ? in->deletions[i].name : in->upsertions[i - in->deletions_count].name;
         results[i] = hmap_get(&by_name, name);
-        if (results[i]) {
-            results[i]->error_code = KE_DUPLICATE_RESOURCE;
-            results[i]->error_message =
-                SLICE_LIT("A user credential cannot be altered twice in the same request");
-        } else {
+        if (!results[i]) {
             results[i] = &out->results[out->results_count++];
             results[i]->user = name;
             (void)hmap_put(&by_name, name, results[i]);
@@ -56,7 +52,7 @@ static struct refusal check_subject(struct controller *c, struct slice name, int
     return NO_REFUSAL;
 }
 
-static struct refusal delete_credential(struct controller *c, const deletion *d, struct record_list *records)
+static struct refusal check_deletion(struct controller *c, const deletion *d)
 {
     struct refusal refusal = check_subject(c, d->name, d->mechanism);
     if (refusal.code != KE_NONE)
@@ -64,12 +60,16 @@ static struct refusal delete_credential(struct controller *c, const deletion *d,
     if (!image_scram(c->image, d->mechanism, d->name))
         return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "The user has no %s credential",
                                   scram_mechanism_name((enum scram_mechanism)d->mechanism));
-    record_list_add(records, METADATA_REMOVE_USER_SCRAM_CREDENTIAL, 0)->body.remove_user_scram_credential =
-        (struct kp_remove_user_scram_credential_record){.name = d->name, .mechanism = d->mechanism};
     return NO_REFUSAL;
 }
 
-static struct refusal set_credential(struct controller *c, const upsertion *u, struct record_list *records)
+static void delete_credential(const deletion *d, struct record_list *records)
+{
+    record_list_add(records, METADATA_REMOVE_USER_SCRAM_CREDENTIAL, 0)->body.remove_user_scram_credential =
+        (struct kp_remove_user_scram_credential_record){.name = d->name, .mechanism = d->mechanism};
+}
+
+static struct refusal check_upsertion(struct controller *c, const upsertion *u)
 {
     struct refusal refusal = check_subject(c, u->name, u->mechanism);
     if (refusal.code != KE_NONE)
@@ -83,6 +83,12 @@ static struct refusal set_credential(struct controller *c, const upsertion *u, s
         return controller__refuse(c, KE_UNACCEPTABLE_CREDENTIAL,
                                   "The salted password must have %zu bytes, and the salt at most %d",
                                   scram_key_bytes(mechanism), SALT_BYTES_MAX);
+    return NO_REFUSAL;
+}
+
+static struct refusal set_credential(struct controller *c, const upsertion *u, struct record_list *records)
+{
+    enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
     uint8_t salted[SCRAM_KEY_BYTES_MAX] = {0}; // Kafka accepts a short one, which HMAC pads like this
     memcpy(salted, u->salted_password.data, u->salted_password.len);
     struct scram_keys *keys = arena_alloc(c->arena, sizeof *keys);
@@ -108,21 +114,40 @@ static struct refusal check_request(struct controller *c, int32_t count)
     return controller__require(c, CAPABILITY_SECURITY, KE_UNSUPPORTED_VERSION);
 }
 
+static void set_result(user_result *result, struct refusal refusal)
+{
+    result->error_code = (int16_t)refusal.code;
+    result->error_message = refusal.text;
+}
+
 void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
                             struct record_list *records)
 {
     int32_t count = in->deletions_count + in->upsertions_count;
     user_result **results = list_users(in, c->arena, out);
     struct refusal of_all = check_request(c, count);
+    int32_t *changes = arena_zalloc(c->arena, ((size_t)out->results_count + 1) * sizeof *changes); // by user
+    for (int32_t i = 0; i < count; i++) { // a user's first error stands
+        bool repeated = changes[results[i] - out->results]++ > 0;
+        if (results[i]->error_code != KE_NONE)
+            continue;
+        if (of_all.code != KE_NONE)
+            set_result(results[i], of_all);
+        else if (repeated)
+            set_result(results[i],
+                       controller__refuse(c, KE_DUPLICATE_RESOURCE,
+                                          "A user credential cannot be altered twice in the same request"));
+        else
+            set_result(results[i], i < in->deletions_count
+                                       ? check_deletion(c, &in->deletions[i])
+                                       : check_upsertion(c, &in->upsertions[i - in->deletions_count]));
+    }
     for (int32_t i = 0; i < count; i++) {
         if (results[i]->error_code != KE_NONE)
             continue;
-        struct refusal refusal = of_all;
-        if (refusal.code == KE_NONE)
-            refusal = i < in->deletions_count
-                          ? delete_credential(c, &in->deletions[i], records)
-                          : set_credential(c, &in->upsertions[i - in->deletions_count], records);
-        results[i]->error_code = (int16_t)refusal.code;
-        results[i]->error_message = refusal.text;
+        if (i < in->deletions_count)
+            delete_credential(&in->deletions[i], records);
+        else
+            set_result(results[i], set_credential(c, &in->upsertions[i - in->deletions_count], records));
     }
 }

@@ -63,3 +63,23 @@ struct refusal drain__check_open(struct controller *c, struct broker_list broker
     }
     return NO_REFUSAL;
 }
+
+static bool all_cordoned(const struct image *img, struct broker_list brokers)
+{
+    for (int32_t i = 0; i < brokers.count; i++) {
+        const struct image_broker *b = image_broker(img, brokers.ids[i]);
+        if (!b || !fully_cordoned(img, b))
+            return false;
+    }
+    return true;
+}
+
+struct refusal drain__check_target(struct controller *c, struct broker_list now, struct broker_list target)
+{
+    struct refusal no = drain__check_open(c, broker_list_minus(c->arena, target, now));
+    if (no.code == KE_NONE && all_cordoned(c->image, target) && !all_cordoned(c->image, now))
+        return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
+                                  "The partition would be left only on brokers whose log directories are all "
+                                  "cordoned. Keep a replica elsewhere, or lift the cordon.");
+    return no;
+}

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 import kraft
+import messages
 import replicated
 import wire
 
@@ -155,6 +156,22 @@ def test_a_cordoned_directory_takes_no_new_replica(disks):
             assert (client.create_topics(['v'])[0][1] != wire.NONE) == refused
         assert disks.configure('cordoned.log.dirs', f'{disks.a},{disks.b}') == wire.NONE
         kraft.wait_for('refusal of new topics', lambda: client.create_topics([os.urandom(4).hex()])[0][1] != wire.NONE)
+
+
+def test_a_partition_is_not_left_on_cordoned_brokers_alone(cluster, disks):
+    disks.add_broker(cluster).create_topic('t', [[2, 1]])
+
+    def reassign(*replicas):
+        topics = [{'name': 't', 'partitions': [{'partitionIndex': 0, 'replicas': list(replicas)}]}]
+        connection = messages.Connection(disks.node.port)
+        answer = connection.call('AlterPartitionReassignments', 0, {'timeoutMs': 10000, 'topics': topics})
+        connection.close()
+        return answer['responses'][0]['partitions'][0]['errorCode']
+
+    assert disks.configure('cordoned.log.dirs', '*') == wire.NONE
+    assert [reassign(1), reassign(1, 2)] == [INVALID_REPLICA_ASSIGNMENT, wire.NONE]
+    assert disks.configure('cordoned.log.dirs', '') == wire.NONE
+    assert reassign(1) == wire.NONE
 
 
 def test_a_followers_repaired_directory_returns_to_the_isr(cluster, disks):

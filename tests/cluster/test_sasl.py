@@ -209,6 +209,12 @@ def test_bad_credentials_are_refused_one_by_one(node):
     connection = messages.Connection(node.port)
     results = connection.call('AlterUserScramCredentials', 0, request)['results']
     assert {r['user']: r['errorCode'] for r in results} == {name: code for name, (_, code) in cases.items()}
+    twice = [('', {}), ('', {}), ('first', {'mechanism': 3}), ('first', {}), ('second', {}), ('second', {'mechanism': 3})]
+    request = {'deletions': [], 'upsertions': [{**good, 'name': name, **change} for name, change in twice]}
+    results = connection.call('AlterUserScramCredentials', 0, request)['results']
+    assert {r['user']: r['errorCode'] for r in results} == {'': 93, 'first': 33, 'second': 92}  # a user's first error stands
+    results = connection.call('DescribeUserScramCredentials', 0, {'users': [{'name': 'first'}, {'name': 'second'}]})['results']
+    assert [r['errorCode'] for r in results] == [91, 91]
     results = connection.call('DescribeUserScramCredentials', 0, {'users': [{'name': name} for name in ('node', 'few', 'alice', 'node')]})['results']
     assert [(r['user'], r['errorCode'], len(r['credentialInfos'])) for r in results] == [('alice', 0, 2), ('few', 91, 0), ('node', 92, 0)]
     connection.close()
