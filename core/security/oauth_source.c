@@ -39,8 +39,6 @@ int oauth_source_open(const struct sasl_config *c, const char *key, const char *
                                option(c, "ssl.truststore.certificates")};
     if (strncmp(url, "https:", 6) != 0)
         trust = (struct sasl_trust){0};
-    else if (c->system->check_trust(&trust, msg) != 0)
-        return ERR_INVALID;
     struct oauth_source *s = *out = arena_alloc(c->arena, sizeof *s);
     *s = (struct oauth_source){.key = key,
                                .system = c->system,

@@ -82,7 +82,8 @@ static void check_file(struct server *s, struct oauth_source *source)
         log_warn(s->log, "sasl", "the node cannot start with this file as it is now", "%s", why.text);
 }
 
-// A bad file or a missing library stops the start. A provider that is down does not.
+// A bad file or a missing library stops the start. A provider that is down does not, nor does its
+// trust store, which each attempt reads again.
 static int keep_fresh(struct server *s, struct oauth_source *source, struct errmsg *msg)
 {
     if (!source)
@@ -90,8 +91,12 @@ static int keep_fresh(struct server *s, struct oauth_source *source, struct errm
     source->log = s->log;
     if (!s->node) { // see server_check_sasl
         check_file(s, source);
-        return 0;
+        return source->system->check_trust(&source->request.trust, msg);
     }
+    struct errmsg why = {""};
+    if (source->system->check_trust(&source->request.trust, &why) != 0)
+        log_error(s->log, "sasl", "the OAuth provider cannot be used until its trust store is readable",
+                  "error=\"%s\"", why.text);
     struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
     *r = (struct refresher){.server = s,
                             .source = source,
@@ -101,7 +106,6 @@ static int keep_fresh(struct server *s, struct oauth_source *source, struct errm
                             .next = s->sasl->refreshers};
     s->sasl->refreshers = r;
     source->request.canceled = &s->sasl->stopping;
-    struct errmsg why = {""};
     int err = refresh(r, &why);
     if (err != 0 && (source->is_file || err == ERR_UNSUPPORTED))
         return err_set(msg, err, "%s", why.text);

@@ -169,6 +169,21 @@ def test_the_certificate_of_the_provider_is_checked(cluster, tmp_path, store):
     assert ("the provider's trust store" in run(node, '--check-config').stderr) == (store == 'jks')
 
 
+def test_a_node_starts_without_the_trust_store_of_the_provider_and_waits_for_it(cluster, tmp_path):
+    authority, store = certificates.Authority(tmp_path), tmp_path / 'late'
+    jaas = sasl.jaas('OAUTHBEARER', **{'ssl.truststore.location': store, 'ssl.truststore.password': 'secret'})
+    with sasl.Provider(tmp_path, authority.issue('provider')) as provider:
+        settings = {**SETTINGS, **provider.settings, 'listener.name.sasl.oauthbearer.sasl.jaas.config': jaas}
+        node = monitoring.enable(sasl.single(cluster, settings, (), SASL='SASL_PLAINTEXT')).start()
+        kraft.wait_for('the reason', lambda: 'no OAuth key set' in monitoring.get(node, '/readyz')['reason'])
+        assert any('ERROR' in line and f'{store} cannot be read' in line for line in node.log_tail(500).splitlines())
+        check = run(node, '--check-config')
+        assert check.returncode == 2 and f'{store} cannot be read' in check.stderr
+        store.write_bytes(certificates.jks('secret', [authority.der]))
+        kraft.wait_for('readiness', lambda: monitoring.status(node.http_port, '/readyz') == 200)
+        assert accepts(node, provider.keys[0].token())
+
+
 def test_a_key_set_is_not_redirected_from_https_to_http(cluster, provider, tmp_path):
     authority = certificates.Authority(tmp_path)
     with sasl.Provider(tmp_path, authority.issue('provider')) as secure:
