@@ -60,6 +60,8 @@ struct vfs_ops {
     // reliable.
     int (*sync_fs_since)(struct vfs_file *held);
     int (*mkdir)(struct vfs *fs, const char *path);                  // ERR_EXISTS is an error
+    // Takes all access to a directory from users outside its group. NULL where there are no permissions.
+    int (*make_private)(struct vfs *fs, const char *path);
     int (*rename)(struct vfs *fs, const char *from, const char *to); // replaces `to`; also directories
     int (*unlink)(struct vfs *fs, const char *path);
     int (*rmdir)(struct vfs *fs, const char *path);
@@ -78,6 +80,13 @@ struct vfs {
 };
 
 struct vfs *vfs_posix(void); // the real disk; constant, no state
+
+// For a directory that holds secrets. Some file systems have no modes, so a failure is not an error.
+static inline void vfs_make_private(struct vfs *fs, const char *path)
+{
+    if (fs->ops->make_private)
+        (void)fs->ops->make_private(fs, path);
+}
 
 static inline void vfs_file_ref(struct vfs_file *f)
 {

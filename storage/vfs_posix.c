@@ -336,6 +336,16 @@ static int posix_mkdir(struct vfs *fs, const char *path)
     return mkdir(path, 0755) == 0 ? 0 : err_from_errno(errno);
 }
 
+static int posix_make_private(struct vfs *fs, const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) != 0)
+        return err_from_errno(errno);
+    if ((st.st_mode & S_IRWXO) && chmod(path, st.st_mode & ~(mode_t)(S_IFMT | S_IRWXO)) != 0)
+        return err_from_errno(errno);
+    return 0;
+}
+
 static int posix_rename(struct vfs *fs, const char *from, const char *to)
 {
     return rename(from, to) == 0 ? 0 : err_from_errno(errno);
@@ -445,6 +455,7 @@ static const struct vfs_ops posix_ops = {
     .sync_fs = posix_sync_fs,
     .sync_fs_since = posix_sync_fs_since,
     .mkdir = posix_mkdir,
+    .make_private = posix_make_private,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .rmdir = posix_rmdir,

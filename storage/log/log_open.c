@@ -299,6 +299,8 @@ int plog__create_dir(struct partition_log *log, struct errmsg *msg)
     rc = log->on_disk ? 0 : fs->ops->mkdir(fs, dir);
     if (rc && rc != ERR_EXISTS)
         return err_set(msg, rc, "cannot make the directory %s: %s", dir, err_text(rc));
+    if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords
+        vfs_make_private(fs, dir);
     if (!log->metadata_written && !uuid_is_zero(log->topic_id)) {
         rc = partition_metadata_write(fs, dir, log->topic_id, false, msg);
         if (rc) {

@@ -417,6 +417,7 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
     mf->image = image_empty();
     mf->timer.fire = timer_cb;
     mf->path = path_join(log_dir_path(opts->dir), "__cluster_metadata-0");
+    vfs_make_private(opts->fs, mf->path); // an older release left it open to all
     int err = load(mf, msg);
     if (err == ERR_CORRUPT && mf->plog)
         err = begin_anew(mf, msg);
