@@ -11,7 +11,7 @@ int raft_make_directory(struct vfs *fs, const char *dir, struct errmsg *msg)
     int err = fs->ops->mkdir(fs, dir);
     if (err && err != ERR_EXISTS)
         return err_set(msg, err, "%s: %s", dir, err_text(err));
-    vfs_make_private(fs, dir); // the log holds SCRAM keys and dynamic passwords
+    vfs_make_private(fs, dir);      // the log holds SCRAM keys and dynamic passwords
     char *parent = mem_strdup(dir); // also when it is there: who made it may have been killed before this
     char *slash = strrchr(parent, '/');
     err = 0;

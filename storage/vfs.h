@@ -59,7 +59,7 @@ struct vfs_ops {
     // writeback. ERR_UNSUPPORTED where it would not; sync each file instead. NULL if sync_fs is that
     // reliable.
     int (*sync_fs_since)(struct vfs_file *held);
-    int (*mkdir)(struct vfs *fs, const char *path);                  // ERR_EXISTS is an error
+    int (*mkdir)(struct vfs *fs, const char *path); // ERR_EXISTS is an error
     // Takes all access to a directory from users outside its group. NULL where there are no permissions.
     int (*make_private)(struct vfs *fs, const char *path);
     int (*rename)(struct vfs *fs, const char *from, const char *to); // replaces `to`; also directories

@@ -44,11 +44,11 @@ enum config_dynamic {
 };
 
 enum config_flag {
-    CONFIG_INTERNAL = 1,  // not listed and not documented by Kafka
-    CONFIG_REQUIRED = 2,  // has no default and must be given
-    CONFIG_OBEYED = 4,    // this release acts on it; without it the key is known, checked and has no effect
-    CONFIG_OURS = 8,      // Kafka has no such key
-    CONFIG_AT_START = 16, // may change while Kafka runs; this release reads it from the file, once
+    CONFIG_INTERNAL = 1,   // not listed and not documented by Kafka
+    CONFIG_REQUIRED = 2,   // has no default and must be given
+    CONFIG_OBEYED = 4,     // this release acts on it; without it the key is known, checked and has no effect
+    CONFIG_OURS = 8,       // Kafka has no such key
+    CONFIG_AT_START = 16,  // may change while Kafka runs; this release reads it from the file, once
     CONFIG_FILE_WINS = 32, // the same, but a dynamic value is stored with a warning instead of being refused
 };
 

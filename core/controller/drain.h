@@ -13,8 +13,8 @@ void drain__set_mark(const struct image *img, broker_id id, bool drained, struct
 const char *drain__why_closed(const struct image *img, broker_id id);
 // Refuses if one of the brokers takes no new replica.
 struct refusal drain__check_open(struct controller *c, struct broker_list brokers);
-// For a reassignment. It adds only open brokers. It may keep replicas on cordoned brokers, but must not give up
-// all others for them.
+// For a reassignment. It adds only open brokers. It may keep replicas on cordoned brokers, but must not give
+// up all others for them.
 struct refusal drain__check_target(struct controller *c, struct broker_list now, struct broker_list target);
 
 #endif

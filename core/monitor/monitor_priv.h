@@ -22,6 +22,7 @@ struct probe_state {
     bool started, live;        // every loop has run; none is stuck
     bool leaving, stopped;     // the broker is shutting down; the monitor has
     bool knows_leader;         // this controller knows the leader of the quorum
+    bool caught_up;            // see struct monitor; set only for a probe's handler
 };
 
 struct monitor {
@@ -31,6 +32,7 @@ struct monitor {
     struct server *server; // NULL during recovery
     struct broker *broker; // NULL then, and without the role
     time_ms started;
+    atomic_bool caught_up; // a probe has seen the running broker in all its ISRs; never cleared
     bool stopped;
     struct node_timer tick;
 

@@ -65,6 +65,20 @@ static struct readiness readiness_of(const struct monitor *m, const struct probe
     return (struct readiness){"running", NULL};
 }
 
+// A partition without a leader cannot be followed, and a replica that is being added is not missed yet.
+static bool is_in_sync(const struct image *image, broker_id id)
+{
+    for (struct image_walk w = {0}; image_walk_next(image, IMAGE_SET_REPLICA, id, &w);) {
+        const struct image_partition *p = w.partition;
+        bool excused = p->leader == LEADER_NONE;
+        for (uint16_t i = 0; i < p->adding_count; i++)
+            excused = excused || partition_adding(p)[i] == id;
+        if (!excused && !partition_in_isr(p, id))
+            return false;
+    }
+    return true;
+}
+
 static bool is_stuck(const struct monitor *m, const struct loop_watch *w)
 {
     return w && w->latest.taken && w->away_since && monitor_now(m) - w->away_since > STUCK_US;
@@ -104,6 +118,9 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
         s.server && m->config->is_broker && !s.stopped ? broker_image(&s.server->broker) : NULL;
     if (applied && image_offset(applied) > image_offset(published))
         s.image = applied;
+    if (applied && !m->caught_up && !readiness_of(m, &s, false).reason && is_in_sync(s.image, m->config->id))
+        m->caught_up = true;
+    s.caught_up = m->caught_up;
     if (s.stopped)
         reply_text(call, 503, "The node is stopping.\n");
     else
@@ -150,6 +167,10 @@ void probe_startup(const struct monitor *m, const struct probe_state *s, struct 
 void probe_ready(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
     struct readiness r = readiness_of(m, s, strcmp(http_parameter(call, "quorum", "0"), "1") == 0);
+    if (!r.reason && m->config->is_broker && !s->caught_up &&
+        strcmp(http_parameter(call, "replicas", "0"), "1") == 0)
+        r = (struct readiness){"catching_up", "the broker's replicas have not all been in sync since it "
+                                              "started; see kraft-admin topics describe --unhealthy"};
     reply_json(call, r.reason ? 503 : 200,
                json_pack("{s:b, s:s, s:s*}", "ready", !r.reason, "state", r.state, "reason", r.reason));
 }

@@ -26,6 +26,7 @@ spec:
             - {name: http, containerPort: 9404}
           resources:
             requests: {cpu: 100m, memory: 128Mi}
+            limits: {memory: 2Gi} # the memory budget is sized from this; it also bounds the page cache
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -38,10 +39,10 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: "/readyz?replicas=1", port: http} # a rolling update waits for the replicas
             periodSeconds: 2
           lifecycle:
-            preStop: # in a rolling update, wait until the previous pod has caught up
+            preStop: # wait while stopping would cost a partition or the quorum
               exec:
                 command: [timeout, "120", sh, -c, "until wget -q -O /dev/null http://127.0.0.1:9404/can-restart; do sleep 1; done"]
           volumeMounts:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an installation relies on: systemd notifications, man pages and bash completion."""
+"""What an installation relies on: systemd notifications, permissions, man pages and bash completion."""
 import os
 import re
 import socket
@@ -8,6 +8,8 @@ import subprocess
 import pytest
 
 import kraft
+import quorum
+import replicated
 
 
 def output(program, *args):
@@ -29,6 +31,30 @@ def test_systemd_is_notified_when_the_node_serves_and_stops(cluster, abstract):
         node.stop()
         assert systemd.recv(200).startswith(b'STOPPING=1\n')
     assert 'Transitioning from RECOVERY to RUNNING' in node.log_tail(200)
+
+
+@pytest.mark.slow
+def test_a_node_without_a_quorum_does_not_hold_up_the_boot(cluster):
+    path = os.path.join(cluster.root, 'notify')
+    (node, *_), _ = quorum.build(cluster)
+    node.env = {'NOTIFY_SOCKET': path}
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path)
+        systemd.settimeout(60)
+        node.start(wait=False)
+        assert [systemd.recv(200) for _ in range(3)][1:] == [b'STATUS=Waiting for the controller quorum', b'READY=1']
+
+
+def test_other_users_cannot_read_the_metadata_log(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    for node in (*brokers.nodes, *brokers.controllers):
+        directory = os.path.join(node.data, '__cluster_metadata-0')
+        assert os.stat(directory).st_mode & 0o007 == 0
+        node.stop()
+        os.chmod(directory, 0o2775)  # as an older release left it on a volume that a group shares
+        node.start(wait=False)
+        kraft.wait_for('a narrower mode', lambda directory=directory: os.stat(directory).st_mode & 0o7777 == 0o2770)
+        node.wait_answer()
 
 
 @pytest.mark.parametrize('command', ['kraft-server', 'kraft-format format', 'kraft-dump log', 'kraft-admin topics create'])

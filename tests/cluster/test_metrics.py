@@ -223,6 +223,24 @@ def test_readiness_does_not_wait_for_a_quorum(cluster):
     assert Metrics(controller, broker).values('kafka_server_raft_metrics_current_leader') == [-1, -1]
 
 
+def test_a_restarted_broker_can_be_ready_only_once_it_is_in_sync(cluster):
+    (controller,), nodes = quorum.build(cluster, 1, 2, extra={**replicated.SETTINGS, 'broker.session.timeout.ms': 60000})
+    for node in (controller, *nodes):
+        monitoring.enable(node).start(wait=False)
+    leader, follower = nodes
+    until('both brokers', lambda: all(status(node.http_port, '/readyz?replicas=1') == 200 for node in nodes))
+    brokers = replicated.Brokers(nodes, [controller])
+    brokers.create_topic('t', [[leader.id, follower.id]])
+    follower.stop()
+    brokers.wait_isr('t', {leader.id})
+    leader.signal(signal.SIGSTOP)
+    follower.start(wait=False)
+    until('plain readiness', lambda: status(follower.http_port, '/readyz') == 200)
+    assert get(follower, '/readyz', replicas=1)['state'] == 'catching_up'
+    leader.signal(signal.SIGCONT)
+    until('readiness', lambda: status(follower.http_port, '/readyz?replicas=1') == 200)
+
+
 @pytest.mark.slow
 def test_failures_show_and_block_restarts(cluster):
     brokers = monitoring.trio(cluster)

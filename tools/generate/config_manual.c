@@ -100,7 +100,8 @@ static void print_obeyed(enum config_kind kind, const char *title)
         }
         printf(" | %s | ", k->valid ? k->valid : "");
         if (broker) {
-            fputs(dynamics[k->flags & (CONFIG_AT_START | CONFIG_FILE_WINS) ? CONFIG_READ_ONLY : k->dynamic], stdout);
+            fputs(dynamics[k->flags & (CONFIG_AT_START | CONFIG_FILE_WINS) ? CONFIG_READ_ONLY : k->dynamic],
+                  stdout);
         }
         for (int b = 0; b < CONFIG_BROKER_KEYS_MAX && k->broker_keys[b]; b++) {
             printf("%s`%s`", b ? ", " : "", k->broker_keys[b]);

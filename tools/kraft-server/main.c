@@ -13,6 +13,7 @@
 
 #include "core/base/budget.h"
 #include "core/base/hmap.h"
+#include "core/base/list.h"
 #include "core/base/loggers.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
@@ -39,22 +40,28 @@
 // A connection to another node whose bytes nobody takes for this long is closed and dialled again: left to
 // the kernel, a link stays dead for as long again as a cut lasted.
 #define LINK_DEAD_MS 3000
+// systemd holds up the boot until a service is ready. A recovered node that still has no quorum after this
+// long reports that it is.
+#define QUORUM_WAIT_MS 10000
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct program {
-    struct options options;       // command line
-    struct log_lines log;         // where lines go
-    struct loggers loggers;       // filters them
-    struct server_config *config; // configuration
-    struct meta_dirs *dirs;       // what the directories say
-    struct tls_provider *tls;     // certificates; NULL without TLS
-    struct node *node;            // the world
-    struct server *server;        // the assembly
-    struct http http;             // metrics, probes and console
-    struct node_task reopen;      // of SIGHUP
-    atomic_bool stopped;          // the server has stopped its work
-    bool restart;                 // it asked to be started again
+    struct options options;        // command line
+    struct log_lines log;          // where lines go
+    struct loggers loggers;        // filters them
+    struct server_config *config;  // configuration
+    struct meta_dirs *dirs;        // what the directories say
+    struct tls_provider *tls;      // certificates; NULL without TLS
+    struct node *node;             // the world
+    struct server *server;         // the assembly
+    struct http http;              // metrics, probes and console
+    struct node_task reopen;       // of SIGHUP
+    struct node_task recovered;    // starts `quorum_wait`
+    struct node_timer quorum_wait; // of QUORUM_WAIT_MS
+    atomic_bool announced;         // systemd waits for no READY any more
+    atomic_bool stopped;           // the server has stopped its work
+    bool restart;                  // it asked to be started again
 };
 
 static struct program program; // one a process
@@ -147,7 +154,22 @@ static void on_running(void *data)
     if (p->config->is_broker) // Testcontainers and many scripts wait for one of these two messages of Kafka
         log_info(&p->loggers.sink, "server", "Transitioning from RECOVERY to RUNNING: Kafka Server started",
                  "%s", "");
+    atomic_store(&p->announced, true);
     systemd_notify("READY=1\nSTATUS=Serving");
+}
+
+static void quorum_wait_cb(struct node_timer *t)
+{
+    struct program *p = LIST_ENTRY(t, struct program, quorum_wait);
+    if (!atomic_exchange(&p->announced, true))
+        systemd_notify("READY=1"); // the status still says what the node waits for
+}
+
+static void recovered_task(struct node_task *t)
+{
+    struct program *p = LIST_ENTRY(t, struct program, recovered);
+    p->quorum_wait = (struct node_timer){.fire = quorum_wait_cb};
+    node_timer_start(server_signal_loop(p->server), &p->quorum_wait, QUORUM_WAIT_MS);
 }
 
 static void on_stopped(void *data)
@@ -250,7 +272,11 @@ static int run(struct program *p)
     certificates_watch(p->tls, server_signal_loop(p->server));
     p->reopen.run = reopen_task;
     node_on_signal(p->node, SIGHUP, server_signal_loop(p->server), &p->reopen);
+    p->recovered = (struct node_task){.run = recovered_task};
+    node_loop_post(server_signal_loop(p->server), &p->recovered);
     int sig = node_run_until_signal(p->node);
+    if (sig != 0)
+        atomic_store(&p->announced, true);
     log_info(&p->loggers.sink, "server", "stopping", "signal=%d", sig);
     certificates_stop(p->tls);
     systemd_notify(sig == 0 ? "STATUS=Restarting" : "STOPPING=1\nSTATUS=Shutting down");
