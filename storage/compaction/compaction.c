@@ -46,6 +46,22 @@ static void note_producers(struct compaction *c, const struct producer_states *s
     }
 }
 
+// Damage below the log start is never repaired. The pass drops it, and all that precedes it: the markers of
+// those batches may be in the damage.
+static void skip_trimmed_damage(struct compaction *c, const struct partition_log *log)
+{
+    bool found = false;
+    for (unsigned i = c->sources_count; i-- > 0;) {
+        const struct segment *s = log->loaded->segments[i];
+        c->sources[i].first_pos = found ? s->size : 0;
+        for (unsigned k = s->holes_count; !found && k-- > 0;) {
+            found = s->holes[k].to <= plog_start_offset(log);
+            c->sources[i].first_pos = found ? s->holes[k].end : 0;
+        }
+        c->sources[i].given_up = found;
+    }
+}
+
 struct compaction *compaction_begin(const struct compaction_plan *plan, const struct compaction_options *o)
 {
     struct partition_log *log = *o->log;
@@ -61,9 +77,13 @@ struct compaction *compaction_begin(const struct compaction_plan *plan, const st
     c->sources = mem_calloc(c->sources_count, sizeof *c->sources);
     for (unsigned i = 0; i < c->sources_count; i++) {
         const struct segment *s = l->segments[i];
-        c->sources[i] = (struct compaction_source){s->base, plog__segment_end(log, i), s->size,
-                                                   s->has_aborted, segment_checksum(s, LAYOUT_TXNINDEX)};
+        c->sources[i] = (struct compaction_source){.base = s->base,
+                                                   .end = plog__segment_end(log, i),
+                                                   .size = s->size,
+                                                   .has_aborted = s->has_aborted,
+                                                   .aborted_crc = segment_checksum(s, LAYOUT_TXNINDEX)};
     }
+    skip_trimmed_damage(c, log);
     note_producers(c, l->producers);
     note_aborted(c, &l->aborted);
     c->source = plog__segment_index(log, plan->first_dirty);
@@ -144,7 +164,7 @@ static int source_open(struct compaction *c, struct errmsg *msg)
     int rc = c->at.fs->ops->open(c->at.fs, path, VFS_READ, &file, msg);
     if (rc)
         return rc;
-    batch_scan_init(&c->scan, file, 0, s->size, NULL, c->options.buffer_bytes);
+    batch_scan_init(&c->scan, file, s->first_pos, s->size, NULL, c->options.buffer_bytes);
     c->source_cached = c->phase == COMPACTION_COPY && s->size && c->at.fs->ops->cached(file, 0, s->size);
     c->next_offset = s->base;
     return 0;
@@ -259,6 +279,7 @@ static int advance_copy(struct compaction *c, struct plog_doomed *replaced, stru
     if (c->scan.pos < c->scan.end)
         return process_batch(c, msg);
     source_close(c);
+    c->output.differs |= c->sources[c->source].given_up;
     c->stats.bytes_before += c->sources[c->source++].size;
     if (sources_left(c) && source_fits(c))
         return 0;

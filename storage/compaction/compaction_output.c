@@ -15,6 +15,7 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/compaction/compaction_impl.h"
+#include "storage/log/log_holes.h"
 
 #define UNSYNCED_BYTES_MAX (64u << 20) // bounds the writeback that other syncs, and a shutdown, wait behind
 
@@ -243,7 +244,9 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
 
     *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->dir), .count = count};
     replaced->bases = mem_calloc(count, sizeof *replaced->bases);
+    bool had_holes = false;
     for (unsigned i = 0; i < count; i++) {
+        had_holes |= old[i]->holes_count > 0;
         replaced->bases[i] = old[i]->base;
         replaced->bytes += old[i]->size;
         segment_free(old[i], c->at.files);
@@ -261,6 +264,9 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     fresh->pin = NULL;
     segment_index_drop(fresh);
     mutex_unlock(c->options.lock);
+    struct plog_owner owner = {c->options.io_lock, c->options.lock, c->options.log};
+    if (rc == 0 && had_holes) // an outdated file only makes each load read the segment
+        (void)plog__holes_store_owned(&owner, NULL);
     release(&c->output);
     return rc;
 }

@@ -66,6 +66,8 @@ bool compaction_is_due(struct partition_log *log, time_ms now, log_offset high_w
     out->first_uncleanable = l->segments[limit]->base;
     uint64_t all_bytes = 0, dirty_bytes = 0;
     for (unsigned i = 0; i < limit; i++) {
+        if (l->segments[i]->patch) // of damage that has been trimmed since; it may still replace the file
+            return false;
         all_bytes += l->segments[i]->size;
         dirty_bytes += i >= dirty ? l->segments[i]->size : 0;
     }

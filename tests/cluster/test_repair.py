@@ -214,6 +214,23 @@ def test_a_coordinator_without_a_good_copy_loads_what_follows_a_trim(cluster):
         assert member.committed('read') == (wire.NONE, 5)
 
 
+def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(brokers):
+    def write(key):
+        return brokers.produce('trimmed', wire.batch(records=wire.record(0, b'v' * 30, key)))
+    node = brokers[11]
+    brokers.create_topic('trimmed', [[11]], {'cleanup.policy': 'compact', 'internal.segment.bytes': 1024, 'min.cleanable.dirty.ratio': 0})
+    for key in (b'before', b'hit', b'behind', b'old'):
+        write(key)
+    flip(node, 'trimmed', 1)
+    read_until('failed repair', node, 'trimmed', 1, lambda: logged(node, 'cannot repair the log', 'trimmed'))
+    kraft.admin(node.address, 'topics', 'trim', '--topic', 'trimmed', '--partition', '0', '--before', '2')
+    last = [write(b'old') for _ in range(BATCHES)][-1]
+    kraft.wait_for('compaction', lambda: not glob.glob(os.path.join(node.data, 'trimmed-0', 'damaged-ranges')))
+    offsets = [base for _, base in batches(replicated.log_bytes(node.data, 'trimmed'))]
+    assert offsets[0] == 2 and 3 not in offsets and offsets[-1] == last
+    assert b'behind' in fetch(node, 'trimmed', 2)[1]
+
+
 def test_a_compacted_log_that_has_dropped_a_tombstone_is_copied_whole(brokers):
     def write(key, value):
         body = b'\0\0\0' + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'
