@@ -114,13 +114,28 @@ struct aside_item *aside_list_find(const struct aside_list *list, struct slice n
                    compare_names);
 }
 
+static int refuse_dir(void *data, const char *name, bool is_dir)
+{
+    return is_dir ? ERR_EXISTS : 0;
+}
+
+// Of a symbolic link, only the link goes: the files behind it may be in use elsewhere.
+static int remove_stray(struct log_dir *d, const char *name, const char *path)
+{
+    if (d->fs->ops->unlink(d->fs, path) == 0)
+        return 0;
+    int rc = d->fs->ops->list(d->fs, path, refuse_dir, NULL);
+    return rc ? rc : log_dir__remove(d, name, NULL);
+}
+
 int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, item->name, path);
-    int rc =
-        item->reason == ASIDE_STRAY ? log_dir__remove(d, item->name, NULL) : d->fs->ops->unlink(d->fs, path);
+    int rc = item->reason == ASIDE_STRAY ? remove_stray(d, item->name, path) : d->fs->ops->unlink(d->fs, path);
     item->removed = item->removed || rc == 0;
+    if (rc == ERR_EXISTS)
+        return err_set(msg, rc, "%s holds a directory that the broker did not create; remove it by hand", path);
     return rc ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
 }
 

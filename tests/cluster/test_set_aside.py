@@ -101,8 +101,9 @@ def test_replay_leaves_out_damage_and_what_was_not_committed(shared_node, tmp_pa
     kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'replayed')
     command = ('replay', '--topic', 'replayed')
     assert admin_json(shared_node, *command, '--dry-run', '--include-undecided', '--from', '2', first, second)['records'] == 3
-    for files in ([second, first], [tmp_path], [tmp_path / 'missing'], []):
-        assert kraft.admin(shared_node.address, *command, *files, check=False).returncode == 2
+    (tmp_path / 'text').write_text('not a segment')
+    for mistake in ([second, first], [tmp_path], [tmp_path / 'missing'], [tmp_path / 'text'], [], ['--from', '3', '--to', '2', first]):
+        assert kraft.admin(shared_node.address, *command, *mistake, check=False).returncode == 2
     assert admin_json(shared_node, *command, first, second) == {
         'topic': 'replayed', 'dry_run': False, 'records': 2, 'aborted': 1, 'undecided': 2, 'damaged_bytes': len(marker(5, 3, 0))}
     assert kraft.admin(shared_node.address, 'consume', '--topic', 'replayed', '--from-beginning', '--exit-eof').stdout.split() == ['committed', 'after']
@@ -117,6 +118,16 @@ def test_the_bound_evicts_the_oldest_and_never_what_recovery_kept(cluster):
         kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', f'kraft.log.cutoff.max.bytes={limit}')
         kraft.wait_for('eviction', lambda dropped=dropped: monitoring.Metrics(node).values('kraft_cutoff_dropped_bytes_total') == [dropped])
         assert not gone.exists() and recovered.exists() and stray.exists()
+
+
+def test_removal_leaves_what_an_operator_has_linked_or_put_into_a_stray(cluster):
+    node = monitoring.single(cluster)
+    nested = plant(node, 'u-0.0123-stray/file', 1), plant(node, 'u-0.0123-stray/backup/file', 1)
+    target, link = plant(node, '../elsewhere/file', 1), pathlib.Path(node.data, 'v-0.0123-stray')
+    link.symlink_to(target.parent)
+    done = kraft.admin(node.address, 'log-dirs', 'remove', '--broker', '1', '--all', check=False)
+    assert done.returncode == 1 and 'remove it by hand' in done.stderr
+    assert all(path.exists() for path in (*nested, target)) and not link.is_symlink()
 
 
 def test_removal_needs_the_right_and_reaches_only_what_is_listed(cluster):

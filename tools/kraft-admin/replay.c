@@ -82,13 +82,16 @@ static int replay(struct admin *a)
         !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
         !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
         return admin_usage(a, "%s", a->args.error);
+    if (c.from > c.to)
+        return admin_usage(a, "--from is greater than --to");
     if (a->args.words_count == 0)
         return admin_usage(a, "no file was given");
     c.producer.only = (int32_t)partition;
     struct batch_files files;
-    int status = batch_files_open(&files, a->args.words, a->args.words_count, &a->err) == 0
-                     ? producer_open(&c.producer)
-                     : admin_usage(a, "%s", a->err.text);
+    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
+    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
+        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
+    int status = err == 0 ? producer_open(&c.producer) : admin_usage(a, "%s", a->err.text);
     if (status == ADMIN_OK) {
         c.codecs = codec_cache_create();
         status = replay_files(&c, &files);
