@@ -82,7 +82,11 @@ groups:
           runbook: List the files with `kraft-admin log-dirs`, produce their records again with `kraft-admin replay`, then delete them with `kraft-admin log-dirs remove`.
 
       - alert: KraftUnconfirmedRecordsSetAside
-        expr: delta(kraft_log_dir_set_aside_bytes{reason="unconfirmed"}[30m]) > 0
+        # A broker sets them aside right after its start, so the comparison must reach back over its outage.
+        expr: |
+          kraft_log_dir_set_aside_bytes{reason="unconfirmed"}
+            > (last_over_time(kraft_log_dir_set_aside_bytes[1d] offset 30m) or 0 * kraft_log_dir_set_aside_bytes)
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has set aside records that may have been committed'

@@ -122,6 +122,37 @@ def test_prometheus_alerts_on_damage_from_before_the_first_scrape(brokers, backg
     until('the alerts', lambda: {('KraftDamageFound', instance, 'firing'), ('KraftReplicaDamaged', instance, 'pending')} <= alerts())
 
 
+@needs('prometheus')
+def test_prometheus_alerts_on_records_that_were_set_aside(cluster, background, tmp_path):
+    node = monitoring.single(cluster)
+    Path(node.data, 't-0').mkdir()
+    for reason in ('committed', 'unconfirmed'):
+        Path(node.data, 't-0', f'{0:020}.{reason}-1.cutoff').write_bytes(wire.batch())
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'kraft.log.cutoff.max.bytes=100000')  # makes it look
+    prometheus = start_prometheus(background, tmp_path, [node])
+    until('the alerts', lambda: {'KraftCommittedRecordsSetAside', 'KraftUnconfirmedRecordsSetAside'}
+          <= {a['labels']['alertname'] for a in get(prometheus, '/api/v1/alerts')['data']['alerts']})
+
+
+UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="unconfirmed"}'
+
+
+@needs('promtool')
+@pytest.mark.parametrize(('alert', 'series', 'values', 'firing', 'quiet'), [  # one value a minute; _ is a failed scrape
+    (*UNCONFIRMED, '0x59 100x60', [62, 85], [59, 95]),
+    (*UNCONFIRMED, '0x9 _x50 100x60', [62, 85], [95]),
+    (*UNCONFIRMED, '100x49 _x10 0 100x60', [], [62, 70, 90, 91]),
+    ('KraftCommittedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="committed"}', '_x10 100x60 0x10', [10, 70], [72]),
+    ('KraftClockAhead', 'kraft_clock_ahead_seconds', '0x9 90x9 0x9', [16], [12, 21]),
+], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'clock'])
+def test_when_an_alert_fires(tmp_path, alert, series, values, firing, quiet):
+    checks = [{'expr': f'count(ALERTS{{alertname="{alert}", alertstate="firing"}}) or vector(0)', 'eval_time': f'{minute}m',
+               'exp_samples': [{'labels': '{}', 'value': int(minute in firing)}]} for minute in firing + quiet]
+    (tmp_path / 'test.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': [
+        {'interval': '1m', 'input_series': [{'series': series, 'values': values}], 'promql_expr_test': checks}]}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'test.yml'], check=True)
+
+
 @needs('chromedriver')
 def test_the_console_shows_repairs_and_damage(brokers, background):
     pictures = Path(kraft.BUILD, 'test-logs')
