@@ -132,10 +132,12 @@ int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *
 {
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, item->name, path);
-    int rc = item->reason == ASIDE_STRAY ? remove_stray(d, item->name, path) : d->fs->ops->unlink(d->fs, path);
+    int rc =
+        item->reason == ASIDE_STRAY ? remove_stray(d, item->name, path) : d->fs->ops->unlink(d->fs, path);
     item->removed = item->removed || rc == 0;
     if (rc == ERR_EXISTS)
-        return err_set(msg, rc, "%s holds a directory that the broker did not create; remove it by hand", path);
+        return err_set(msg, rc, "%s holds a directory that the broker did not create; remove it by hand",
+                       path);
     return rc ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
 }
 

@@ -195,7 +195,7 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     }
     if (p->manager != NULL) {
         log_error(
-            p->manager->broker->log, "log", "log had damage after a clean stop, cut there",
+            p->manager->broker->log, "log", "truncated a corrupt log after a clean shutdown",
             "log=%s-%d segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",
             plog_topic(p->log), p->index, (long long)r.cut_segment, (unsigned long long)r.cut_pos,
             (unsigned long long)r.cut_bytes, r.batches_after, r.kept_as, (long long)r.end_offset);

@@ -281,8 +281,8 @@ static struct partition *create(struct applying *a, const struct delta_partition
             char text[UUID_TEXT_BYTES];
             uuid_format(wanted, text);
             log_error(m->broker->log, "log",
-                      "log was in a directory that this broker no longer has, begins empty: records that it "
-                      "held are lost unless another replica has them",
+                      "the replica's log directory is missing; it starts empty, and its records are lost "
+                      "unless another replica has them",
                       "log=%s-%d directory.id=%s", name, d->index, text);
         }
     }

@@ -50,7 +50,7 @@ static void report_recovery(struct replica_manager *m, const struct log_dir_entr
 {
     if (r->cut) {
         log_warn(m->broker->log, "log",
-                 r->unreadable ? "log had damage, cut there" : "log had a torn tail, cut there",
+                 r->unreadable ? "truncated a corrupt log" : "truncated the torn tail of a log",
                  "log=%s segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",
                  e->name, (long long)r->cut_segment, (unsigned long long)r->cut_pos,
                  (unsigned long long)r->cut_bytes, r->batches_after, r->kept_as, (long long)r->end_offset);
@@ -147,13 +147,14 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
         return err;
     }
     if (*log_dir_warning(m->dirs[i].dir)) {
-        log_warn(m->broker->log, "log", "log directory is not as it was left", "dir=%s reason=%s",
-                 s->log_dirs[i], log_dir_warning(m->dirs[i].dir));
+        log_warn(m->broker->log, "log", "log directory was changed or damaged since its last use",
+                 "dir=%s reason=%s", s->log_dirs[i], log_dir_warning(m->dirs[i].dir));
     }
     if (log_dir_is_full(m->dirs[i].dir)) {
-        log_error(m->broker->log, "log",
-                  "the disk is full: the reserve is given up, produce is refused until space is freed",
-                  "dir=%s", s->log_dirs[i]);
+        log_error(
+            m->broker->log, "log",
+            "the disk is full; released the reserve, and refusing produce requests until space is freed",
+            "dir=%s", s->log_dirs[i]);
     }
     log_dir_set_id(m->dirs[i].dir, s->log_dir_ids[i]);
     (void)log_dir_remove_doomed(m->dirs[i].dir, NULL, NULL);

@@ -488,7 +488,7 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
     // What a broker finds no more when it starts may have been in a directory that could not be opened.
     if (directory && strstr(n->text, "offline"))
         harm(l, n, HARM_MACHINE);
-    else if (strstr(n->text, "that this broker no longer has") && !plan_is_replicated(l->sim->plan))
+    else if (strstr(n->text, "replica's log directory is missing") && !plan_is_replicated(l->sim->plan))
         harm(l, n, HARM_DISK);
     for (size_t i = 0; i < l->count; i++) {
         struct ledger_partition *p = l->list[i];

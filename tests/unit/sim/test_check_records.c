@@ -323,7 +323,7 @@ static void loss_by_a_wrong_read_may_not_be_silent(void **state)
 
 static void loss_that_its_broker_told_of_is_fine(void **state)
 {
-    static const char *const lines[] = {"log: log had damage, cut there log=t-0 segment=0",
+    static const char *const lines[] = {"log: truncated a corrupt log log=t-0 segment=0",
                                         "log: log directory is offline dir=/data reason=input/output error"};
     for (unsigned i = 0; i < 2; i++) {
         struct check_fixture f;
@@ -343,7 +343,7 @@ static void a_line_of_other_logs_tells_of_no_loss(void **state)
     WITH(f, check_acked_is_durable)
     {
         lose_half(&f);
-        says(&f, 0, "log: log had damage, cut there log=t-01 segment=0");
+        says(&f, 0, "log: truncated a corrupt log log=t-01 segment=0");
         says(&f, 0, "metadata: the metadata directory could not be closed cleanly");
         says(&f, 1, "log: log directory is offline dir=/data reason=input/output error");
         check_read(&f, -1, 3, 0, 2, 0, 1);

@@ -169,7 +169,7 @@ static unsigned lines_of_loss;
 
 static void count_loss(struct log_sink *s, const struct log_line *line)
 {
-    if (line->level == LOG_LEVEL_ERROR && strstr(line->message, "a directory that this broker no longer has"))
+    if (line->level == LOG_LEVEL_ERROR && strstr(line->message, "log directory is missing"))
         lines_of_loss++;
 }
 
