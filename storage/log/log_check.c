@@ -103,6 +103,7 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
     for (unsigned k = 0; k < l->epochs.count; k++)
         c->epochs.list[k] = l->epochs.list[k];
     c->walk.epochs = &c->epochs;
+    c->walk.history = l->segments[i]->holes_count ? &c->epochs : NULL;
     if (rc == 0)
         choose_anchors(c, log, i);
     return 0;

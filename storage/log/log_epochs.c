@@ -57,6 +57,18 @@ int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errm
     return rc;
 }
 
+void plog__read_verified_epochs(const struct partition_log *log, struct epoch_cache *out)
+{
+    char *text;
+    size_t len;
+    epoch_cache_init(out);
+    if (plog__read_file(log, EPOCH_CACHE_NAME, &text, &len, NULL))
+        return;
+    if (crc32c(text, len) == log->loaded->checksums.recorded.epochs)
+        (void)epoch_cache_parse(out, slice_of(text, len), NULL);
+    mem_free(text);
+}
+
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;

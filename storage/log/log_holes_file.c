@@ -104,7 +104,11 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
         return rc;
     struct segment_walk w;
     plog__walk_init(&w, log, i, file);
+    struct epoch_cache history; // the log's own is not loaded yet
+    plog__read_verified_epochs(log, &history);
+    w.history = &history;
     bool whole = index_batches(log, s, &w, tail_is_suspect) == 0;
+    epoch_cache_fini(&history);
     batch_scan_fini(&w.scan);
     vfs_file_unref(file);
     sparse_index_close(s->index, s->base);

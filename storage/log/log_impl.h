@@ -204,6 +204,8 @@ int plog__purge_load(struct partition_log *log, const struct checksums *recorded
 void plog__note_purge(struct partition_log *log, log_offset below); // 0: nothing was purged
 
 // ---- leader epochs (log_epochs.c) -------------------------------------------------------------------------
+// During a load: initializes `out` with the file's entries, or with none unless it matches its checksum.
+void plog__read_verified_epochs(const struct partition_log *log, struct epoch_cache *out);
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
 

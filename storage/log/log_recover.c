@@ -88,6 +88,8 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
     plog__walk_init(&w, r->log, i, file);
     log_offset end = w.end;
     w.end = end <= r->durable ? end : -1;
+    w.history = s->holes_count ? &r->log->loaded->epochs : NULL;
+    w.history_below = r->durable;
     w.next = r->next;
     w.epoch = r->epoch;
     w.sparse = r->sparse;

@@ -85,6 +85,12 @@ static bool epoch_fits(const struct segment_walk *w, const uint8_t *b, const uin
     return behind < 0 || behind > epoch || behind < w->epoch;
 }
 
+static bool was_truncated(const struct segment_walk *w, const uint8_t *b)
+{
+    return w->history && batch_base_offset(b) < w->history_below &&
+           batch_leader_epoch(b) < epoch_cache_at(w->history, batch_base_offset(b));
+}
+
 static int read_batch(struct segment_walk *w, const uint8_t **batch, size_t *size, bool after_hole)
 {
     struct batch_scan *scan = &w->scan;
@@ -99,7 +105,7 @@ static int read_batch(struct segment_walk *w, const uint8_t **batch, size_t *siz
     rc = batch_scan_whole(scan, batch, size);
     if (rc)
         return rc;
-    if (batch_check_crc(*batch, NULL) != 0 || !is_in_segment(w, *batch))
+    if (batch_check_crc(*batch, NULL) != 0 || !is_in_segment(w, *batch) || was_truncated(w, *batch))
         return ERR_CORRUPT;
     if (batch_base_offset(*batch) == w->next && batch_leader_epoch(*batch) == w->epoch)
         return 0;

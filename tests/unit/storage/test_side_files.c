@@ -357,6 +357,36 @@ static void no_flipped_bit_raises_the_log_start(void **state)
     world_fini(&w);
 }
 
+static void a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment(void **state)
+{
+    const char *path = DIR "/00000000000000000000.log";
+    for (int run = 0; run < 4; run++) {
+        struct world w;
+        world_init(&w, false);
+        store_fill(&w.store, w.log, 3, 1);
+        struct slice old = copy_file(&w, path);
+        assert_int_equal(plog_truncate_to(w.log, 2, NULL), 0);
+        w.epoch = 1;
+        for (int i = 0; i < 3; i++)
+            write_as(&w, 0);
+        roll(&w);
+        if (run / 2) // recovery does not read the first segment then
+            write_as(&w, 0);
+        stop(&w, run % 2);
+        put_file(&w, path, old);
+        batch_free(old);
+        for (int again = 0; again < 2; again++) {
+            struct plog_damage damage;
+            start(&w);
+            assert_int_equal(plog_damage_list(w.log, &damage, 1), 1);
+            assert_int_equal(damage.from, 2);
+            assert_int_equal(damage.to, 5);
+            stop(&w, run % 2);
+        }
+        world_fini(&w);
+    }
+}
+
 static int recognized_retries(struct world *w)
 {
     int count = 0;
@@ -636,6 +666,7 @@ int main(void)
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
         cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
         cmocka_unit_test(no_flipped_bit_raises_the_log_start),
+        cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
         cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
