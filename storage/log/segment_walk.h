@@ -18,13 +18,13 @@ struct segment_walk {
     leader_epoch epoch;               // of that batch; -1 if there was none
     leader_epoch epoch_behind;        // of the first batch of the next segment; -1 if not known
     const struct epoch_cache *epochs; // the log's history; NULL if it may be outdated
-    // In a segment that may be an old copy, a batch below `history_below` is bad if `history` has a later epoch
-    // for its offset: the log was truncated there since. NULL: not checked.
+    // In a segment that may be an old copy, a batch below `history_below` is bad if `history` has a later
+    // epoch for its offset: the log was truncated there since. NULL: not checked.
     const struct epoch_cache *history;
     log_offset history_below;
-    bool dense;                       // the log is not known to be compacted
-    bool sparse;                      // out: offsets are missing among the good batches
-    uint64_t doubtful_end;            // the batch at this position may be the bad one instead; 0 none
+    bool dense;            // the log is not known to be compacted
+    bool sparse;           // out: offsets are missing among the good batches
+    uint64_t doubtful_end; // the batch at this position may be the bad one instead; 0 none
 };
 
 // The current batch, valid until the next call. A batch is read twice before it counts as bad.
