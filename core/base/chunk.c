@@ -500,6 +500,16 @@ void chunk_keep_large(size_t bytes)
     mutex_unlock(&pool.mutex);
 }
 
+void chunk_release_excess(void)
+{
+    (void)pthread_once(&pool.once, pool_init);
+    mutex_lock(&pool.mutex);
+    bool excess = atomic_load(&pool.held_bytes) > atomic_load(&pool.used_bytes) + pool.large_bytes_max;
+    mutex_unlock(&pool.mutex);
+    if (excess)
+        trim(0);
+}
+
 void chunk_release_all(void)
 {
     trim(0);

@@ -22,6 +22,7 @@ void chunk_stats(struct chunk_stats *out); // any thread
 // owner of the process (net/ does). Any thread.
 void chunk_trim(void);
 void chunk_keep_large(size_t bytes); // lowers how much of the freed chunks above 2 MiB is kept for reuse
+void chunk_release_excess(void);     // gives back all that is unused if that is more than the same amount
 void chunk_release_all(void);        // gives back all that is unused at once (tests, after a peak)
 
 #endif

@@ -83,6 +83,12 @@ def test_waiting_requests_are_charged_and_end_when_their_client_hangs_up(node):
     assert growth_mib(node, before) < 256
 
 
+@pytest.mark.skipif(kraft.SANITIZED, reason='sanitizers reserve memory of their own')
+def test_an_idle_node_leaves_its_data_limit_to_the_budget(node):
+    with open(f'/proc/{node.process.pid}/status') as f:
+        assert next(int(line.split()[1]) for line in f if line.startswith('VmData')) < 48 << 10
+
+
 def test_frames_that_only_begin_reserve_little(node):
     with crowd(node, struct.pack('>i', 100 * MIB) + bytes(32 << 10), 50):
         assert_serves(node)

@@ -5,6 +5,7 @@
 // Reading order: main, run, then core/server/server.h.
 #include <errno.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,8 +33,9 @@
 #include "tools/kraft-server/options.h"
 #include "tools/kraft-server/systemd.h"
 
-#define FLUSH_MS 1000              // what is queued for clients gets this long at the end
-#define OPEN_FILES_MAX 8192        // descriptors of partitions kept open without being in use
+#define FLUSH_MS 1000       // what is queued for clients gets this long at the end
+#define OPEN_FILES_MAX 8192 // descriptors of partitions kept open without being in use
+#define THREAD_STACK_BYTES ((2 << 20) - (64 << 10)) // too small for a huge page, which would all be resident
 #define MALLOC_MAP_BYTES (4 << 20) // larger allocations go back to the kernel when they are freed
 #define FILES_SHARE 8              // ... and at most this part of the limit of open files
 #define OTHER_FILES 40 // descriptors of loops, pools, logs, the metadata log, files written now and then
@@ -298,6 +300,17 @@ static void flush_log(void)
     log_lines_flush(&program.log);
 }
 
+// `ulimit -d` counts whole stacks, and the usual 8 MiB each would take a quarter of a small node.
+static void limit_thread_stacks(void)
+{
+    pthread_attr_t attr;
+    if (pthread_attr_init(&attr) != 0)
+        return;
+    if (pthread_attr_setstacksize(&attr, THREAD_STACK_BYTES) == 0)
+        (void)pthread_setattr_default_np(&attr);
+    (void)pthread_attr_destroy(&attr);
+}
+
 int main(int argc, char **argv)
 {
     struct program *p = &program;
@@ -307,6 +320,7 @@ int main(int argc, char **argv)
     // Left alone, glibc raises both after each large request and keeps its memory.
     (void)mallopt(M_MMAP_THRESHOLD, MALLOC_MAP_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, 2 * MALLOC_MAP_BYTES);
+    limit_thread_stacks();
     enum options_verdict v = options_parse(argc, argv, &p->options);
     if (v != OPTIONS_RUN)
         return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;

@@ -3,6 +3,7 @@
 #include "core/server/request/request_memory.h"
 
 #include "core/base/budget.h"
+#include "core/base/chunk.h"
 
 #define SWEEP_MS 10                     // how often connections that hold memory are looked at under pressure
 #define SWEEP_IDLE_MS 100               // and without pressure
@@ -283,6 +284,8 @@ static void sweep(struct node_timer *t)
             list_remove(it);
         pause_or_resume(c);
     }
+    if (m->pressed) // arenas cannot reuse what responses have left in the pool of chunks
+        chunk_release_excess();
     m->taken_at_sweep = m->taken;
     mono_us until = node_clock(node_loop_node(l->loop)) + REQUEST_TURN_US;
     while (!list_is_empty(&m->deferred) && !must_wait(m) && node_clock(node_loop_node(l->loop)) < until) {

@@ -148,6 +148,24 @@ static void four_threads_share_the_pool(void **state)
     assert_int_equal(after.chunks_used, before.chunks_used);
 }
 
+static void an_excess_of_unused_memory_is_given_back_at_once(void **state)
+{
+    struct chunk *all[64];
+    struct chunk_stats after;
+    chunk_release_all();
+    for (int i = 0; i < 64; i++)
+        all[i] = chunk_alloc(1000000);
+    for (int i = 0; i < 64; i++)
+        chunk_unref(all[i]);
+    chunk_release_excess();
+    chunk_stats(&after);
+    size_t kept = after.held_bytes;
+    chunk_keep_large(16 << 20);
+    chunk_release_excess();
+    chunk_stats(&after);
+    assert_true(after.held_bytes + (48 << 20) <= kept || kept == 0); // sanitizer builds keep no pool
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -158,6 +176,7 @@ int main(void)
         cmocka_unit_test(a_steady_load_takes_no_memory_and_no_faults),
         cmocka_unit_test(idle_memory_is_given_back),
         cmocka_unit_test(four_threads_share_the_pool),
+        cmocka_unit_test(an_excess_of_unused_memory_is_given_back_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
