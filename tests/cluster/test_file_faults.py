@@ -220,9 +220,9 @@ def apply_faults(victim, files, cells):
     return names
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize('end', ['stop', 'kill'])
-@pytest.mark.parametrize('role', ['leader', 'follower'])
+@pytest.mark.parametrize('role, end', [
+    pytest.param('leader', 'stop', marks=pytest.mark.slow), pytest.param('leader', 'kill', marks=pytest.mark.extended),
+    pytest.param('follower', 'stop', marks=pytest.mark.extended), pytest.param('follower', 'kill', marks=pytest.mark.slow)])
 @pytest.mark.parametrize('files', [PARTITION_FILES, DIRECTORY_FILES], ids=['partition', 'directory'])
 def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one(cluster, files, role, end):
     cells = [(kind, fault) for kind in files for fault in FAULTS if not (kind in LEFTOVERS and fault is deleted)]
