@@ -59,6 +59,14 @@ int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpo
     return rc ? rc : walk(text, each, data, msg);
 }
 
+bool checkpoint_lacks_checksum(struct slice text)
+{
+    struct slice version, count, first;
+    struct checkpoint_entry e;
+    return text_line(&text, &version) && text_line(&text, &count) && text_line(&text, &first) &&
+           parse_entry(first, &e) && !slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC));
+}
+
 void checkpoint_begin(struct checkpoint_writer *w)
 {
     strbuf_init(&w->lines);

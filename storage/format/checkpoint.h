@@ -30,6 +30,8 @@ struct checkpoint_entry {
 // or checksum, or a line that cannot be read; no entry was given then.
 int checkpoint_parse(struct slice text, int (*each)(void *data, const struct checkpoint_entry *e), void *data,
                      struct errmsg *msg);
+// Whether a valid text has entries but no checksum, and so was written by other software.
+bool checkpoint_lacks_checksum(struct slice text);
 
 struct checkpoint_writer {
     struct strbuf lines; // entries so far

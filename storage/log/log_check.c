@@ -174,7 +174,8 @@ static bool forget_good_holes(const struct check *c, struct partition_log *log, 
     for (unsigned k = s->holes_count; k-- > 0;) {
         const struct batch_hole *h = &s->holes[k];
         bool is_tail = h->end == s->size && k + 1 == s->holes_count;
-        if (h->pos >= c->good_from && h->end <= good_to && h->undecided < 0 && !(is_tail && c->found))
+        bool was_read = h->pos >= c->good_from && h->end <= good_to && h->to <= c->walk.next;
+        if (was_read && h->undecided < 0 && !(is_tail && c->found))
             plog__hole_remove(log, s, h);
     }
     return s->holes_count < before;

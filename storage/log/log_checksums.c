@@ -5,7 +5,6 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_impl.h"
-#include "storage/small_file.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
 
@@ -58,12 +57,6 @@ int plog__checksums_load(struct partition_log *log, const struct log_files *file
     return 0;
 }
 
-const struct checksums_segment *plog__recorded_segments(const struct partition_log *log, unsigned *count)
-{
-    *count = log->loaded->checksums.recorded.count;
-    return log->loaded->checksums.recorded.segments;
-}
-
 // Recovery has compared the indexes of the closed segments that it read with their batches.
 static void adopt_recovered_indexes(struct partition_log *log, struct segment *s)
 {
@@ -114,6 +107,9 @@ int plog__checksums_settle(struct partition_log *log, struct errmsg *msg)
         if (rc == ERR_CORRUPT || rc == ERR_NOSPACE) // only the reads that need this index fail
             rc = 0;
     }
+    // Once this file exists, a load replays the active segment if that of the recent batches is missing.
+    if (rc == 0 && !l->checksums.found && l->producers && l->producers_saved == plog_end_offset(log))
+        rc = plog__write_recent_batches(log, l->producers, msg);
     mem_free(l->checksums.recorded.segments);
     l->checksums.recorded = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
     return rc ? rc : plog__checksums_write(log, msg);
@@ -152,10 +148,7 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
         l->checksums.names = l->names_changed;
     }
     // An outdated list of segments would make the next load miss those that were removed on purpose.
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    if (rc && layout_join(path, dir, CHECKSUMS_NAME) &&
-        small_file_remove(log_dir_fs(log->dir), path, NULL) == 0)
+    if (rc && plog__remove_file(log, CHECKSUMS_NAME, NULL) == 0)
         l->checksums.written = CHECKSUM_UNKNOWN;
     return rc == ERR_NOSPACE ? 0 : rc;
 }
@@ -174,4 +167,22 @@ int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)
     if (rc && rc != ERR_NOTFOUND)
         return err_set(msg, rc, "cannot sync %s/%s: %s", at->dir, CHECKSUMS_NAME, err_text(rc));
     return segment_sync_names(at, msg);
+}
+
+int log_dir__forget_checksums(struct log_dir *d, struct errmsg *msg)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&d->saved, &at)) != NULL;) {
+        const struct log_dir_saved *s = slot->value;
+        char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+        if (strchr(s->name, '/') || !layout_join(dir, d->path, s->name) ||
+            !layout_join(path, dir, CHECKSUMS_NAME))
+            continue;
+        int rc = d->fs->ops->unlink(d->fs, path);
+        if (rc == 0)
+            rc = d->fs->ops->sync_dir(d->fs, dir);
+        if (rc == ERR_IO) // a partition that is unusable for another reason fails alone, when it is opened
+            return err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc));
+    }
+    return 0;
 }

@@ -2,7 +2,8 @@
 // Keeps a log's `checksums` file (format/checksums.h), by which damaged and stale side files are noticed.
 //
 // A line applies to a segment only while the .log has the recorded size. The file may be out of date after a
-// crash or after other software has used the directory; that costs a rebuild at worst.
+// crash. It is removed when other software has used the directory, whose retention and compaction would look
+// like lost segments.
 #ifndef KRAFT_STORAGE_LOG_CHECKSUMS_H
 #define KRAFT_STORAGE_LOG_CHECKSUMS_H
 
@@ -23,13 +24,13 @@ struct log_checksums {
 // First step of a load, once the segments are listed: gives them their checksums.
 int plog__checksums_load(struct partition_log *log, const struct log_files *files, bool clean,
                          struct errmsg *msg);
-// The segments that the file lists. Valid between the two steps.
-const struct checksums_segment *plog__recorded_segments(const struct partition_log *log, unsigned *count);
 // Last step of a load: verifies and rebuilds the transaction indexes, and brings the file up to date.
 int plog__checksums_settle(struct partition_log *log, struct errmsg *msg);
 // Writes the file if it is out of date. The next flush syncs it; a full disk is no error.
 int plog__checksums_write(struct partition_log *log, struct errmsg *msg);
 // Syncs the file and its name now. No lock; slow.
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg);
+// For log_dir_open: removes the files of all partitions that the checkpoints name, durably.
+int log_dir__forget_checksums(struct log_dir *d, struct errmsg *msg);
 
 #endif

@@ -375,6 +375,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         rc = log_dir__read_checkpoints(d, &sums);
     if (rc == 0)
         rc = log_foreign__hold(d, opts->tiering, msg);
+    if (rc == 0 && d->used_by_others)
+        rc = log_dir__forget_checksums(d, msg);
     if (rc == 0)
         rc = take_mark(d, msg);
     if (rc == 0)

@@ -114,6 +114,7 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         struct reading r = {d, field};
         *sum = crc32c(text, len);
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
+        d->used_by_others |= rc == 0 && checkpoint_lacks_checksum(slice_of(text, len));
         mem_free(text);
         if (rc)
             (void)err_set(&d->warning, rc, "%s cannot be read (%s): it counts as empty", path, why.text);

@@ -61,6 +61,7 @@ struct log_dir {
     bool has_manifest;         // `saved` has what its partitions hold: no need to look at them
     bool in_doubt;             // the page cache may hold what the disk never got
     bool checkpoint_bad;       // the recovery points could not be read
+    bool used_by_others;       // Kafka or an older release has written a checkpoint
     bool loaded;               // log_dir_loaded was called
     bool close_unsynced;       // closed logs wrote files that were not synced
     bool close_failed;         // a log was not closed cleanly

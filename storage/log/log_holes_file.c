@@ -9,16 +9,6 @@
 #include "storage/format/text_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
-#include "storage/small_file.h"
-
-static int file_path(const struct partition_log *log, char path[LAYOUT_PATH_BYTES], struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    return layout_join(path, dir, LOG_DAMAGE_NAME)
-               ? 0
-               : err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
-}
 
 // ---- writing ----------------------------------------------------------------------------------------------
 static void format_holes(const struct partition_log *log, struct strbuf *text)
@@ -34,12 +24,8 @@ static void format_holes(const struct partition_log *log, struct strbuf *text)
 
 static int write_text(const struct partition_log *log, struct strbuf *text, struct errmsg *msg)
 {
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs *fs = log_dir_fs(log->dir);
-    int rc = file_path(log, path, msg);
-    if (rc == 0)
-        rc = text->len ? small_file_replace(fs, path, strbuf_slice(text), true, msg)
-                       : small_file_remove(fs, path, msg);
+    int rc = text->len ? plog__replace_file(log, LOG_DAMAGE_NAME, strbuf_slice(text), true, msg)
+                       : plog__remove_file(log, LOG_DAMAGE_NAME, msg);
     strbuf_fini(text);
     return rc;
 }
@@ -64,17 +50,20 @@ int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
 }
 
 // ---- reading ----------------------------------------------------------------------------------------------
-static int index_batches(struct partition_log *log, struct segment *s, struct segment_walk *w,
-                         bool tail_is_suspect)
+// Adds the holes that the walk finds, and the good batches to `index` unless it is NULL. Returns whether any
+// hole is new; *bad_end: the active segment ends in something that is no batch.
+static bool walk_segment(struct partition_log *log, struct segment *s, struct segment_walk *w,
+                         struct sparse_index *index, bool tail_is_suspect, bool *bad_end)
 {
-    struct sparse_index *index = segment_index_make(s);
+    bool added = false;
     for (;;) {
         const uint8_t *b;
         size_t size;
         int rc = segment_walk_batch(w, &b, &size);
         if (rc == 0) {
-            sparse_index_note(index, s->base, log->config->index_interval_bytes, w->scan.pos, size,
-                              batch_last_offset(b), batch_max_timestamp(b));
+            if (index)
+                sparse_index_note(index, s->base, log->config->index_interval_bytes, w->scan.pos, size,
+                                  batch_last_offset(b), batch_max_timestamp(b));
             segment_walk_accept(w, b);
             continue;
         }
@@ -84,10 +73,25 @@ static int index_batches(struct partition_log *log, struct segment *s, struct se
         bool is_gap = rc == ERR_NOTFOUND && !tail_is_suspect && hole.to > hole.from &&
                       plog__gap_is_valid(log, hole.from, hole.to, w->sparse);
         if (hole.to > hole.from && !is_gap)
-            (void)plog__hole_add(log, s, hole);
-        if (w->scan.pos == w->scan.end) // a bad end of the active segment is left to recovery
-            return hole.to < 0 && rc != ERR_NOTFOUND ? ERR_CORRUPT : 0;
+            added |= plog__hole_add(log, s, hole);
+        *bad_end = hole.to < 0 && rc != ERR_NOTFOUND;
+        if (w->scan.pos == w->scan.end)
+            return added;
     }
+}
+
+bool plog__holes_discover(struct partition_log *log, unsigned i)
+{
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    if (plog__open(log, s, &file, NULL))
+        return false;
+    struct segment_walk w;
+    plog__walk_init(&w, log, i, file);
+    bool bad_end, added = walk_segment(log, s, &w, NULL, false, &bad_end);
+    batch_scan_fini(&w.scan);
+    vfs_file_unref(file);
+    return added;
 }
 
 // Reads all of segment `i`, adds the holes that it has and rebuilds its indexes. `tail_is_suspect`: a gap
@@ -107,12 +111,13 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
     struct epoch_cache history; // the log's own is not loaded yet
     plog__read_verified_epochs(log, &history);
     w.history = &history;
-    bool whole = index_batches(log, s, &w, tail_is_suspect) == 0;
+    bool bad_end; // is left to recovery
+    (void)walk_segment(log, s, &w, segment_index_make(s), tail_is_suspect, &bad_end);
     epoch_cache_fini(&history);
     batch_scan_fini(&w.scan);
     vfs_file_unref(file);
     sparse_index_close(s->index, s->base);
-    if (whole && segment_write_indexes(s, &at, NULL) == 0)
+    if (!bad_end && segment_write_indexes(s, &at, NULL) == 0)
         log->loaded->names_changed++;
     log->changed = true;
     segment_index_drop(s);
@@ -183,11 +188,9 @@ static void drop_unnamed_holes(struct slice text, struct partition_log *log, str
 
 static int find_stored(struct partition_log *log, log_offset *outdated, struct errmsg *msg)
 {
-    char path[LAYOUT_PATH_BYTES], *data = NULL;
+    char *data = NULL;
     size_t len;
-    int rc = file_path(log, path, msg);
-    if (rc == 0)
-        rc = small_file_read(log_dir_fs(log->dir), path, &data, &len, msg);
+    int rc = plog__read_file(log, LOG_DAMAGE_NAME, &data, &len, msg);
     if (rc)
         return rc;
     bool tail;

@@ -113,6 +113,7 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
                     struct errmsg *msg);
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,
                        struct errmsg *msg);
+int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg);
 // Replaces one of the files that the next flush syncs by name.
 int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg);
 int plog__need(struct partition_log *log, struct errmsg *msg); // loaded and online, or why not

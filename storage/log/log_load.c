@@ -4,7 +4,6 @@
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
-#include "storage/small_file.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
@@ -189,8 +188,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (plog__load(&log->recovery) < end)
         l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
     rc = plog__checksums_settle(log, msg);
-    char path[LAYOUT_PATH_BYTES];
-    if (rc == 0 && unsettled && layout_join(path, dir, LOG_UNSETTLED_NAME))
-        (void)small_file_remove(log_dir_fs(log->dir), path, NULL);
+    if (rc == 0 && unsettled)
+        (void)plog__remove_file(log, LOG_UNSETTLED_NAME, NULL);
     return rc;
 }

@@ -39,7 +39,7 @@ struct plog_patch {
     log_offset next;              // behind the last fetched batch
     leader_epoch epoch, epoch_to; // of that batch; of the first one behind the hole
     struct epoch_cache epochs;    // of the fetched batches
-    bool has_producers, has_markers;
+    bool has_producers, has_transactions;
 };
 
 // The segment, or NULL if the patch is outdated. Under `lock`.
@@ -221,7 +221,7 @@ static void accept_batch(struct plog_patch *p, const uint8_t *b)
     p->epoch = batch_leader_epoch(b);
     p->written += batch_size(b);
     p->has_producers = p->has_producers || batch_has_producer(b);
-    p->has_markers = p->has_markers || batch_is_control(b);
+    p->has_transactions = p->has_transactions || batch_is_transactional(b);
     if (p->epoch >= 0)
         (void)epoch_cache_observe(&p->epochs, p->epoch, batch_base_offset(b));
 }
@@ -403,15 +403,22 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     return i;
 }
 
-static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i, bool skipped,
+// Marks the hole if the transaction indexes lack the patch's transactions although no replay has passed it:
+// the index was lost with its segment, or compaction has dropped the entries of aborted records that the
+// source still has. The mark is stored, so a load completes what a crash interrupts.
+static void mark_unindexed(const struct plog_patch *p, struct batch_hole *hole)
+{
+    if (p->has_transactions && (p->sparse || hole->pos == hole->end))
+        (void)plog__hole_passed(hole, NULL, p->sparse);
+}
+
+static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i,
                          struct errmsg *msg)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
-    if (skipped && p->has_producers)
+    if (hole->skipped && p->has_producers)
         return plog__rebuild_transactions(log, i, msg);
-    return p->has_markers && (hole->undecided >= 0 || hole->pos == hole->end)
-               ? plog__rebuild_aborted(log, i, msg)
-               : 0;
+    return hole->undecided >= 0 && p->has_transactions ? plog__rebuild_aborted(log, i, msg) : 0;
 }
 
 static int sync_side_files(struct plog_patch *p, const struct segment_place *at, struct errmsg *msg)
@@ -447,17 +454,16 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     }
     struct segment *s = *fresh;
     *fresh = NULL;
-    bool skipped = old->holes[p->hole].skipped;
     unsigned i = exchange(p, log, s);
     rc = segment_write_indexes(s, &at, msg);
     if (rc == 0)
-        rc = rebuild_state(p, log, i, skipped, msg);
+        rc = rebuild_state(p, log, i, msg);
     if (rc == 0)
         rc = plog__checksums_write(log, msg);
     mutex_unlock(p->owner.lock);
     if (rc == 0)
         rc = sync_side_files(p, &at, msg);
-    if (rc == 0 && skipped) { // the stored holes say that the producer state on disk is outdated
+    if (rc == 0 && p->holes[p->hole].skipped) { // the stored holes say that the state on disk is outdated
         mutex_lock(p->owner.lock);
         rc = plog_flush_all(log, msg);
         mutex_unlock(p->owner.lock);
@@ -475,12 +481,16 @@ int plog_patch_commit(struct plog_patch *p, struct errmsg *msg)
         return 0;
     }
     struct segment *fresh = segment_new(p->base);
+    mark_unindexed(p, &p->holes[p->hole]);
     int rc = finish_file(p, fresh, msg);
     if (rc == ERR_CORRUPT)
         rc = check_segment(p, msg);
     mutex_lock(p->owner.io_lock);
     mutex_lock(p->owner.lock);
-    if (rc == 0 && !find_segment(p))
+    struct segment *old = find_segment(p);
+    if (rc == 0 && old)
+        mark_unindexed(p, &old->holes[p->hole]);
+    else if (rc == 0)
         rc = err_set(msg, ERR_CANCELED, "the log has changed");
     mutex_unlock(p->owner.lock);
     if (rc == 0)

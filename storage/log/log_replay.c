@@ -124,10 +124,12 @@ static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_
     for (; *next < s->holes_count && s->holes[*next].from < below; ++*next) {
         struct batch_hole *hole = &s->holes[*next];
         bool kept =
-            r->states == r->log->loaded->producers || r->renew_snapshots ||
+            r->renew_from > s->base || r->renew_snapshots ||
             !plog__has_snapshot(r->log, plog__segment_end(r->log, plog__segment_index(r->log, s->base)));
-        if (hole->to > r->from && plog__hole_passed(hole, r->states, kept))
+        if (hole->to > r->from && plog__hole_passed(hole, r->states, kept)) {
             r->holes_changed = true;
+            s->patch = NULL; // it has a copy of the holes
+        }
     }
 }
 
@@ -197,7 +199,7 @@ static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
     int rc = feed_segment(r, i, renew ? &aborted : NULL, msg);
     if (rc == 0 && r->holes_changed) // before any file that lacks their batches
         rc = plog__holes_store(log, msg);
-    r->holes_changed = false;
+    r->holes_changed = r->holes_changed && rc != 0;
     if (rc == 0 && renew)
         rc = keep_aborted(log, i, &aborted, msg);
     txn_index_fini(&aborted);
@@ -213,14 +215,28 @@ static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
     return 0;
 }
 
-static int replay(struct replay *r, log_offset base, struct errmsg *msg)
+// ERR_AGAIN: it has met damage that was not known, and has recorded it.
+static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
 {
     const struct log_loaded *l = r->log->loaded;
     int rc = begin(r, base, msg);
     for (unsigned i = plog__segment_index(r->log, r->from);
-         rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++)
+         rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
         rc = replay_segment(r, i, msg);
+        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i)) {
+            r->holes_changed = true;
+            return ERR_AGAIN;
+        }
+    }
     return rc;
+}
+
+static int replay(struct replay *r, log_offset base, struct errmsg *msg)
+{
+    int rc = ERR_AGAIN;
+    for (unsigned left = r->log->loaded->count + 1; rc == ERR_AGAIN && left > 0; left--)
+        rc = try_replay(r, base, msg);
+    return rc == ERR_AGAIN ? ERR_CORRUPT : rc;
 }
 
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg)

@@ -154,7 +154,6 @@ static int take_out(struct partition_log *log, unsigned count, struct plog_doome
         plog_doomed_fini(out);
         return plog__failed(log, rc, msg, "retention failed");
     }
-    (void)plog__checksums_write(log, NULL); // else a load after a crash would miss these segments
     return 0;
 }
 

@@ -27,6 +27,13 @@ int plog__replace_file(const struct partition_log *log, const char *name, struct
     return rc ? rc : small_file_replace(log_dir_fs(log->dir), path, bytes, durable, msg);
 }
 
+int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    int rc = path_of(log, name, path, msg);
+    return rc ? rc : small_file_remove(log_dir_fs(log->dir), path, msg);
+}
+
 int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg)
 {
     int rc = plog__replace_file(log, name, bytes, false, msg);

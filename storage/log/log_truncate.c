@@ -95,6 +95,15 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     return rc == 0 && *end < plog__load(&log->start) ? ERR_RANGE : rc;
 }
 
+// A load would take a gap that compaction leaves later for damage that is still stored.
+static void forget_cut_holes(struct partition_log *log)
+{
+    bool was_damaged = plog_is_damaged(log);
+    plog__holes_changed(log);
+    if (was_damaged)
+        (void)plog__holes_store(log, NULL);
+}
+
 static int cut_back(struct partition_log *log, log_offset offset, struct plog_keep *keep, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
@@ -125,7 +134,6 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);
-    plog__holes_changed(log);
     plog__store(&log->end, end);
     if (plog__load(&log->recovery) > end)
         plog__store(&log->recovery, end);
@@ -134,6 +142,8 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     epoch_cache_truncate_end(&l->epochs, end);
     txn_index_truncate(&l->aborted, end);
     rc = plog__snapshots_remove_above(log, end, msg);
+    if (rc == 0)
+        forget_cut_holes(log);
     return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
 }
 
@@ -208,7 +218,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         rc = ERR_IO; // half done, it cannot go on from here
     if (rc)
         return plog__failed(log, rc, msg, "cannot empty the log");
-    plog__holes_changed(log);
+    forget_cut_holes(log);
     epoch_cache_clear(&l->epochs);
     l->purge.below = 0;
     txn_index_fini(&l->aborted);
@@ -227,8 +237,9 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
         plog__segment_add(log, s);
-        rc = at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
-        if (rc == 0)                           // the log itself may be new
+        (void)plog__checksums_write(log, NULL); // segments that it still lists would count as lost
+        rc = at.fs->ops->sync_dir(at.fs, dir);  // its name is all that tells where the log goes on
+        if (rc == 0)                            // the log itself may be new
             rc = at.fs->ops->sync_dir(at.fs, log_dir_path(log->dir));
         if (rc)
             (void)err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));

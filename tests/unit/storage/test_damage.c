@@ -9,7 +9,9 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/format/checkpoint.h"
 #include "storage/log/log_check.h"
+#include "storage/log/log_files.h"
 #include "storage/log/log_patch.h"
 #include "storage/log/log_purge.h"
 #include "tests/unit/storage/compaction_fixture.h"
@@ -342,6 +344,71 @@ static void segments_that_retention_removed_are_not_missed_after_a_crash(void **
     replica_fini(&r);
 }
 
+static void segments_that_other_software_removed_are_not_missed(void **state)
+{
+    for (enum restart how = STOPPED; how < RESTARTS; how++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        r.store.config.cleanup_compact = true;
+        go_down(&r, how);
+        remove_segment(&r, 0);  // its retention
+        remove_segment(&r, 32); // its cleaner
+        vfs_faulty_replace(r.store.disk, "/data/" CHECKPOINT_RECOVERY_POINT, SLICE_LIT("0\n1\nt 0 80\n"));
+        come_up(&r, how);
+        (void)check_all(&r, UINT64_MAX);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(plog_start_offset(r.locks.log), 16);
+        assert_int_equal(plog_purged_below(r.locks.log), 48);
+        replica_fini(&r);
+    }
+}
+
+static void init_compacted_without_segment(struct replica *r, log_offset base)
+{
+    replica_init(r, NULL, true);
+    r->store.config.cleanup_compact = true;
+    go_down(r, STOPPED);
+    remove_segment(r, base);
+    come_up(r, STOPPED);
+    assert_int_equal(plog_load(r->locks.log, NULL), 0);
+    assert_int_equal(only_damage(r).from, base);
+}
+
+static void a_check_that_ends_in_front_of_missing_records_does_not_forget_them(void **state)
+{
+    struct replica r;
+    struct plog_check_result result;
+    init_compacted_without_segment(&r, 32);
+    struct plog_check_args args = {.from = 16, .bound = 32, .max_bytes = UINT64_MAX};
+    assert_int_equal(plog_check(&r.owner, &args, &result, NULL), 0);
+    assert_int_equal(only_damage(&r).from, 32);
+    replica_fini(&r);
+}
+
+// The next load would take a gap that compaction has left there for the old damage.
+static void a_truncation_removes_the_stored_damage(void **state)
+{
+    for (int fully = 0; fully < 2; fully++) {
+        struct replica r;
+        init_compacted_without_segment(&r, 32);
+        assert_true(vfs_faulty_exists(r.store.disk, "/data/t-0/" LOG_DAMAGE_NAME));
+        assert_int_equal((fully ? plog_truncate_fully : plog_truncate_to)(r.locks.log, 20, NULL), 0);
+        assert_false(vfs_faulty_exists(r.store.disk, "/data/t-0/" LOG_DAMAGE_NAME));
+        replica_fini(&r);
+    }
+}
+
+static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    assert_int_equal(plog_truncate_fully(r.locks.log, 32, NULL), 0);
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    assert_false(plog_is_damaged(r.locks.log));
+    replica_fini(&r);
+}
+
 static void damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading(void **state)
 {
     struct replica r;
@@ -511,6 +578,110 @@ static void a_lost_abort_marker_never_exposes_its_records(void **state)
     }
 }
 
+static void damage_that_a_replay_meets_is_recorded_and_patched_too(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, false);
+    go_down(&r, KILLED);
+    flip(&r, 17, 65, 1);
+    come_up(&r, KILLED);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(47, ".log"), 70, 1), 0);
+    assert_int_equal(try_patch(&r, 34, 100), 0);
+    assert_false(log_dir_is_offline(r.store.dir));
+    assert_int_equal(only_damage(&r).from, 47);
+    patch_all(&r);
+    assert_int_equal(aborted_in(&r, 28, 32), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+// The index is rebuilt while the first batch of the transaction is unreadable, before or during the patch.
+static void a_patch_restores_the_beginning_of_an_aborted_transaction(void **state)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS};
+    for (int i = 9; i <= 11; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS,
+                                       .producer = 8,
+                                       .transactional = true,
+                                       .sequence = i * RECORDS,
+                                       .marker = i == 11};
+    for (int during = 0; during < 2; during++) {
+        struct replica r;
+        struct plog_patch *patch = NULL;
+        replica_init(&r, specs, true);
+        flip(&r, 9, 70, 1);
+        (void)check_all(&r, UINT64_MAX);
+        if (during)
+            assert_int_equal(plog_patch_begin(&r.owner, 18, 0, &patch, NULL), 0);
+        vfs_faulty_replace(r.store.disk, segment_path(16, ".txnindex"), SLICE_NULL);
+        assert_int_equal(aborted_in(&r, 20, 22), 1);
+        if (during) {
+            assert_int_equal(plog_patch_add(patch, fetch(&r, 18, 1), NULL), 0);
+            assert_int_equal(plog_patch_commit(patch, NULL), ERR_CANCELED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 18, 20), 1);
+        replica_fini(&r);
+    }
+}
+
+// The first pass removes the aborted records, and the second one their index entry.
+static void init_with_forgotten_abort(struct replica *r)
+{
+    init_with_abort(r, true);
+    r->store.config.cleanup_compact = true;
+    r->store.config.min_cleanable_ratio = 0;
+    go_down(r, STOPPED);
+    come_up(r, STOPPED);
+    for (int pass = 0; pass < 2; pass++) {
+        assert_int_equal(pass ? plog_roll(r->locks.log, r->store.now, NULL) : plog_load(r->locks.log, NULL),
+                         0);
+        assert_true(owner_begin(&r->locks, r->store.now, plog_end_offset(r->locks.log)));
+        assert_int_equal(owner_finish(&r->locks), 0);
+    }
+    assert_int_equal(aborted_in(r, 0, END), 0);
+}
+
+static void aborted_records_from_a_less_compacted_source_stay_hidden(void **state)
+{
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        struct replica r;
+        init_with_forgotten_abort(&r);
+        flip(&r, 0, 65, 1);
+        (void)check_all(&r, UINT64_MAX);
+        vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+        (void)try_patch(&r, 0, 100);
+        failed = vfs_faulty_failed(r.store.disk) > 0;
+        vfs_faulty_heal(r.store.disk);
+        if (failed) {
+            go_down(&r, KILLED);
+            vfs_faulty_crash(r.store.disk, n);
+            come_up(&r, KILLED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 28, 32), 1);
+        replica_fini(&r);
+    }
+}
+
+// Without that file, every later load would read the whole active segment.
+static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, true);
+    go_down(&r, STOPPED);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/producer-batches", SLICE_NULL);
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_true(vfs_faulty_exists(r.store.disk, "/data/t-0/producer-batches"));
+    replica_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -522,12 +693,20 @@ int main(void)
         cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),
         cmocka_unit_test(a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed),
         cmocka_unit_test(segments_that_retention_removed_are_not_missed_after_a_crash),
+        cmocka_unit_test(segments_that_other_software_removed_are_not_missed),
+        cmocka_unit_test(a_check_that_ends_in_front_of_missing_records_does_not_forget_them),
+        cmocka_unit_test(a_truncation_removes_the_stored_damage),
+        cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
+        cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
+        cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
+        cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
+        cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
