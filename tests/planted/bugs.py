@@ -30,6 +30,9 @@ REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
+DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
+WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
+HOLES = 'tests/unit/storage/test_storage_damage'
 
 STATE = 'core/replica/partition_state.c'
 
@@ -113,6 +116,15 @@ BUGS = [
     Bug('recovery-cutoff-evicted', 'storage/log/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage_aside'),
     Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
+
+    # Damage
+    Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
+        'return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));', 'return false;', DAMAGE),
+    Bug('patch-never-completes', 'storage/log/log_patch.c', 'p->written == 0 && !is_complete(p)', 'true', DAMAGE),
+    Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
+        'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
+    Bug('patch-not-synced', 'storage/log/log_patch.c', 'if (rc == 0) rc = fs->ops->sync(p->file);', '', HOLES),
+    Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Consumer groups
     Bug('commit-of-former-member', 'core/group/offset_requests.c',
