@@ -20,6 +20,7 @@ struct damage_state {
     mono_us quiet_until;     // suspicions are ignored until then
     struct repair *repair;   // the repairer's entry; used on its loop only, without the lock
     unsigned ranges;         // damaged ranges that were reported
+    leader_epoch epoch;      // in which the repairer last heard of them
     bool suspected;          // a check is queued or running
     bool in_repair;          // the repairer has the partition
     bool no_good_copy;       // its last attempt found none

@@ -184,6 +184,11 @@ static void report(struct partition *p, const struct plog_damage *fresh)
         for (unsigned i = 0; news && i < count; i++)
             log_damage(p, &ranges[i]);
     mem_free(ranges);
+    // A new leader changes what a repair can do, and a damaged one should hand over without a backoff.
+    bool elected = count > 0 && p->damage.in_repair && p->damage.epoch != p->state.epoch;
+    p->damage.epoch = p->state.epoch;
+    if (elected && !news && t->listener != NULL)
+        t->listener->found(t->listener, p);
     if (!news)
         return;
     (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
