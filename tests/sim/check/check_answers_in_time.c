@@ -15,11 +15,14 @@
 #include "core/base/assert.h"
 #include "core/protocol/gen/apis.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/cluster/replica.h"
 
 #define NAME "answers-in-time"
 #define ELECTION_MS 1000         // where the plan leaves it to the default
 #define FETCH_BACKOFF_US 1000000 // replica.fetch.backoff.ms
 #define LATE_ELECTIONS 4u        // so many election timeouts after the last faults
+#define BACKLOG_OFFSETS 500      // that a follower lacks before acks=all may have to wait for it
 
 struct bound {
     uint32_t pause_ms; // whatever the world's times are
@@ -34,6 +37,7 @@ struct in_time {
     mono_us well_us;   // since when everything is well; 0: it is not
     mono_us leader_us; // the same for the quorum
     mono_us disks_us;  // when the last call of a disk that was slow is over
+    bool backlog;      // some follower was far behind when everything was well
 };
 
 static void *make(struct sim *s)
@@ -68,7 +72,7 @@ static void check(const struct in_time *t, const struct sim_note *n)
     const struct plan *p = t->sim->plan;
     const struct bound *b = bound_of(p, n->request->api);
     mono_us since = b == &by_controller ? t->leader_us : t->well_us;
-    if (since == 0 || n->request->since_us < since)
+    if (since == 0 || n->request->since_us < since || (t->backlog && n->request->api == KP_API_PRODUCE))
         return;
     mono_us slowest = (mono_us)p->net_us_max + p->disk_us_max;
     mono_us most = (b->pause_ms + n->request->wait_ms) * 1000ull + b->calls * slowest;
@@ -99,9 +103,28 @@ static void begin_calm(struct in_time *t)
     t->disks_us = t->calm_us + (mono_us)slowest;
 }
 
+// Below min.insync.replicas the high watermark stands still while acks=1 writes go on. A follower joins the
+// ISR there, and has all of those still to copy.
+static bool has_backlog(const struct sim *s)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(s->checks);
+    for (size_t i = 0; i < sim_ledger_count(ledger) && plan_is_replicated(s->plan); i++) {
+        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        const struct partition *leader =
+            p->replicas.leader > 0
+                ? sim_node_replica(sim_broker(s, p->replicas.leader), p->topic_id, p->partition)
+                : NULL;
+        if (leader && leader->state.log_end - leader->state.high_watermark > BACKLOG_OFFSETS)
+            return true;
+    }
+    return false;
+}
+
 static void note(void *state, const struct sim_note *n)
 {
     struct in_time *t = state;
+    if (n->kind == NOTE_WELL)
+        t->backlog = has_backlog(t->sim);
     if (n->kind == NOTE_CALM)
         begin_calm(t);
     else if (n->kind == NOTE_WELL)
