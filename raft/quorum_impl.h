@@ -14,6 +14,7 @@
 #include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/node.h"
+#include "core/base/strbuf.h"
 #include "raft/checkpoint.h"
 #include "raft/limits.h"
 #include "raft/message.h"
@@ -91,7 +92,10 @@ struct snapshot_fetch {
     raft_id from;                // who offered it
     struct wire_install offer;   // the message; owns offer.voters
     struct vfs_file *part;       // file being filled
-    uint64_t pos;                // bytes that are there
+    uint64_t pos;                // bytes received
+    struct strbuf unwritten;     // the last of them, which wait for `write` to end; under two chunks
+    bool asked;                  // a request for the chunk at `pos` is out
+    struct chunk_write *write;   // in progress on the short pool, also after its fetch was dropped; or NULL
     struct manifest begun;       // partial file that a later offer may go on with; size 0: none
     struct checkpoint_info info; // result of the check
     struct image *image;         // the same

@@ -7,6 +7,8 @@
 //                 | link lost, offer of a later term, bad answer: the message is forgotten, the partial file
 //                 stays, and the next offer of the same snapshot goes on with it
 //
+// Chunks are written on the pool while the next ones arrive. No other fetch begins during a write.
+//
 // A file that did not pass CHECKING is begun again from nothing. After a failed sync that is the only way:
 // the kernel counts the pages that it could not write as written, so that a second sync would prove nothing.
 // What was offered in a term that is over by then is not told to the library.
@@ -39,6 +41,8 @@ void quorum__fetch_drop(struct quorum *q)
     if (f->part)
         vfs_file_unref(f->part);
     voter_set_unref(f->offer.voters);
+    strbuf_fini(&f->unwritten);
+    strbuf_init(&f->unwritten);
     f->part = NULL;
     f->offer.voters = NULL;
     f->link = NULL;
@@ -187,7 +191,74 @@ static void ask_next(struct quorum *q)
                                                                              : RAFT_SNAPSHOT_CHUNK_BYTES_MAX};
     rope_init(&frame);
     wire_put_snapshot_read(&frame, &r);
+    f->asked = true;
     transport_send_link(f->link, &frame);
+}
+
+struct chunk_write {
+    struct node_job job;
+    struct quorum *q;      // owner
+    struct vfs_file *file; // one reference
+    uint64_t pos;          // in the file
+    struct strbuf bytes;   // to write
+    int err;               // result
+};
+
+static void write_work(struct node_job *j)
+{
+    struct chunk_write *w = LIST_ENTRY(j, struct chunk_write, job);
+    struct iovec iov = {(void *)(uintptr_t)strbuf_text(&w->bytes), w->bytes.len};
+    w->err = w->q->opts.fs->ops->pwritev(w->file, &iov, 1, w->pos);
+}
+
+static void write_done(struct node_job *j);
+
+static void start_write(struct quorum *q)
+{
+    struct snapshot_fetch *f = &q->fetch;
+    struct chunk_write *w = f->write = mem_alloc(sizeof *w);
+    *w = (struct chunk_write){.job = {.work = write_work, .done = write_done, .loop = q->opts.loop},
+                              .q = q,
+                              .file = f->part,
+                              .pos = f->pos - f->unwritten.len,
+                              .bytes = f->unwritten};
+    strbuf_init(&f->unwritten);
+    vfs_file_ref(w->file);
+    q->close_waits++;
+    node_pool_run(q->opts.short_pool, &w->job);
+}
+
+// Takes the next step, after an offer, a chunk or a write.
+static void advance(struct quorum *q)
+{
+    struct snapshot_fetch *f = &q->fetch;
+    bool complete = f->pos == f->offer.manifest.size;
+    if (!f->write && f->unwritten.len > 0)
+        start_write(q);
+    if (complete && !f->write)
+        start_check(q);
+    else if (!complete && !f->asked && f->unwritten.len < RAFT_SNAPSHOT_CHUNK_BYTES_MAX)
+        ask_next(q);
+}
+
+static void write_done(struct node_job *j)
+{
+    struct chunk_write *w = LIST_ENTRY(j, struct chunk_write, job);
+    struct quorum *q = w->q;
+    int err = w->err;
+    vfs_file_unref(w->file);
+    strbuf_fini(&w->bytes);
+    mem_free(w);
+    q->fetch.write = NULL;
+    q->close_waits--;
+    if (q->closing) {
+        quorum__close_settle(q);
+    } else if (err) {
+        log_error(q->log, "raft", "snapshot could not be written", "why=%s", err_text(err));
+        quorum__fetch_drop(q);
+    } else if (q->fetch.state == FETCH_READING) {
+        advance(q);
+    }
 }
 
 static int open_part(struct quorum *q, const struct manifest *m)
@@ -225,7 +296,7 @@ int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *o
     q->heard_leader_at = node_clock(q->opts.node);
     q->heard_term = offer->term;
     bool repeat = f->state != FETCH_NONE && (f->state == FETCH_CHECKING || offer->term <= f->offer.term);
-    if (repeat || library_is_busy(q) || q->closing) {
+    if (repeat || f->write || library_is_busy(q) || q->closing) {
         voter_set_unref(offer->voters);
         return 0;
     }
@@ -239,7 +310,8 @@ int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *o
         return 0;
     }
     f->state = FETCH_READING;
-    ask_next(q);
+    f->asked = false;
+    advance(q); // the file can be complete, if the link was lost during the last write
     return 0;
 }
 
@@ -247,7 +319,7 @@ int quorum__fetch_data(struct quorum *q, struct link *l, const struct wire_snaps
 {
     struct snapshot_fetch *f = &q->fetch;
     const struct manifest *want = &f->offer.manifest;
-    if (f->state != FETCH_READING || f->link != l || d->file.end_offset != want->end_offset ||
+    if (f->state != FETCH_READING || f->link != l || !f->asked || d->file.end_offset != want->end_offset ||
         d->file.epoch != want->epoch)
         return 0; // an answer to what was forgotten
     if (d->file.size != want->size || d->pos != f->pos || d->bytes.len == 0) {
@@ -256,18 +328,10 @@ int quorum__fetch_data(struct quorum *q, struct link *l, const struct wire_snaps
         quorum__fetch_drop(q);
         return 0;
     }
-    struct iovec iov = {(void *)(uintptr_t)d->bytes.data, d->bytes.len};
-    int err = q->opts.fs->ops->pwritev(f->part, &iov, 1, f->pos);
-    if (err) {
-        log_error(q->log, "raft", "snapshot could not be written", "why=%s", err_text(err));
-        quorum__fetch_drop(q);
-        return 0;
-    }
+    strbuf_add(&f->unwritten, d->bytes.data, d->bytes.len);
     f->pos += d->bytes.len;
-    if (f->pos == want->size)
-        start_check(q);
-    else
-        ask_next(q);
+    f->asked = false;
+    advance(q);
     return 0;
 }
 

@@ -72,7 +72,7 @@ bool quorum__snapshot_allowed(struct quorum *q)
 {
     struct raft *r = &q->raft;
     const struct set_at *change = quorum__change_at(q, r->commit_index);
-    return !q->closing && q->take.image == NULL && q->fetch.state == FETCH_NONE &&
+    return !q->closing && q->take.image == NULL && q->fetch.state == FETCH_NONE && !q->fetch.write &&
            r->last_applied == r->commit_index && r->configuration_committed_index <= r->last_applied &&
            r->last_stored >= r->commit_index && r->commit_index >= 2 && r->commit_index > q->current.index &&
            change != NULL && r->configuration_committed_index >= change->index &&

@@ -570,7 +570,7 @@ static void a_snapshot_that_is_fetched_in_a_later_term_is_not_answered(void **st
     struct raft_message m = vote_request(c, 2, w.term + 1);
     send_small(p, &m);
     assert_true(raw_peer_hear(p, WIRE_VOTE_RESULT, 40, NULL));
-    assert_int_equal(q->fetch.state, FETCH_CHECKING);
+    assert_non_null(q->fetch.write); // the vote was answered while the pool wrote the chunk
     assert_true(q->raft.current_term > w.term);
     if (raw_peer_hear(p, WIRE_APPEND_RESULT, 500, NULL))
         cluster_fail("answers-are-set", "a snapshot of a term that is over by then is answered");
