@@ -348,3 +348,12 @@ def test_deleting_an_internal_topic_warns_of_what_is_lost(cluster):
         done = admin(node, 'topics', 'delete', '--topic', topic)
         assert done.stdout == f'deleted topic {topic}\n'
         assert ('committed offsets' in done.stderr) == warns
+
+
+def test_refusals_name_their_subject_and_cause(shared_node):
+    def refusal(line):
+        return kraft.admin(shared_node.address, *line.split(), check=False).stderr
+
+    assert 'configs alter: all brokers: INVALID_' in refusal('configs alter --all-brokers --set node.id=5')
+    kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'untrimmed', '--config', 'cleanup.policy=compact')
+    kraft.wait_for('the cause', lambda: 'cleanup.policy' in refusal('topics trim --topic untrimmed --partition 0 --before 0'))

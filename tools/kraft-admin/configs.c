@@ -69,7 +69,8 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r->results_count; i++)
         if (r->results[i].error_code)
-            return admin_refusal(a, name, r->results[i].error_code, r->results[i].error_message);
+            return admin_refusal(a, name.len ? name : SLICE_LIT("all brokers"), r->results[i].error_code,
+                                 r->results[i].error_message);
     if (r->results_count != 1)
         return admin_refused(a, SLICE_FMT ": the server does not tell about it", SLICE_ARG(name));
     return ADMIN_OK;
@@ -214,7 +215,8 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r.responses_count; i++)
         if (r.responses[i].error_code)
-            return admin_refusal(a, slice_str(name), r.responses[i].error_code, r.responses[i].error_message);
+            return admin_refusal(a, slice_str(*name ? name : "all brokers"), r.responses[i].error_code,
+                                 r.responses[i].error_message);
     if (!a->json)
         printf("%s %s: %d config%s\n", q.validate_only ? "would change" : "changed",
                *name ? name : "all brokers", resource.configs_count, resource.configs_count == 1 ? "" : "s");

@@ -137,7 +137,11 @@ static int topics_trim(struct admin *a)
         return admin_refused(a, "the server does not tell what became of it");
     const struct kp_delete_records_response_delete_records_partition_result *p = &r.topics[0].partitions[0];
     if (p->error_code)
-        return admin_refusal(a, topic.name, p->error_code, SLICE_NULL);
+        return admin_refusal(
+            a, topic.name, p->error_code,
+            p->error_code == KE_POLICY_VIOLATION
+                ? SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete")
+                : SLICE_NULL);
     static const struct view view = {.line = "{topic}-{partition} starts at offset {start_offset} now"};
     return admin_print(a,
                        json_pack("{s:s, s:i, s:I}", "topic", name, "partition", partition, "start_offset",
