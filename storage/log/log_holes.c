@@ -139,6 +139,9 @@ void plog__holes_lost_markers(struct partition_log *log, unsigned i)
     bool has_producers = l->producers && producer_states_count(l->producers) > 0;
     for (unsigned k = 0; k < l->count; k++)
         has_producers = has_producers || l->segments[k]->has_aborted;
+    for (unsigned k = 0; k < l->checksums.recorded.count; k++) // during a load, this includes lost segments
+        has_producers =
+            has_producers || l->checksums.recorded.segments[k].indexes[LAYOUT_TXNINDEX - LAYOUT_INDEX] != 0;
     if (has_producers && last && last->end == s->size && last->undecided < 0 && i + 1 < l->count &&
         plog__rebuild_aborted(log, i, NULL) != 0)
         s->holes[s->holes_count - 1].undecided = l->segments[0]->base;

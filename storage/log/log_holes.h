@@ -41,8 +41,9 @@ void plog__walk_init(struct segment_walk *w, const struct partition_log *log, un
 // *outdated: the producer state must be rebuilt from this offset, whose batch is readable again; or -1. Slow.
 int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
                      struct errmsg *msg);
-// Reads all of segment `i` and adds the holes that it has. Returns whether any is new. Slow.
-bool plog__holes_discover(struct partition_log *log, unsigned i);
+// Reads all of segment `i` and adds the holes that it has. Returns whether any is new. `active_end`: the
+// offset at which the active segment ends; with -1 a bad end of it is no hole. Slow.
+bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end);
 // Writes LOG_DAMAGE_NAME durably, or removes it.
 int plog__holes_store(struct partition_log *log, struct errmsg *msg);
 // The same under the owner's io_lock alone.

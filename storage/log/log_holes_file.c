@@ -80,7 +80,7 @@ static bool walk_segment(struct partition_log *log, struct segment *s, struct se
     }
 }
 
-bool plog__holes_discover(struct partition_log *log, unsigned i)
+bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end)
 {
     struct segment *s = log->loaded->segments[i];
     struct vfs_file *file;
@@ -88,6 +88,7 @@ bool plog__holes_discover(struct partition_log *log, unsigned i)
         return false;
     struct segment_walk w;
     plog__walk_init(&w, log, i, file);
+    w.end = w.end < 0 ? active_end : w.end;
     bool bad_end, added = walk_segment(log, s, &w, NULL, false, &bad_end);
     batch_scan_fini(&w.scan);
     vfs_file_unref(file);

@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "storage/log/log_aside.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
 
 #define NAME_TRIES_MAX 1000 // a clock that was set back can repeat a name
@@ -56,8 +56,14 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     if (l->count == 0 || k->offset >= k->end)
         return 0;
     unsigned first = plog__segment_index(log, k->offset);
-    if (!k->restart && k->offset > plog__load(&log->start) && k->offset > l->segments[first]->base)
-        rc = find_tail(log, k, first++, msg);
+    if (!k->restart && k->offset > plog__load(&log->start) && k->offset > l->segments[first]->base) {
+        rc = find_tail(log, k, first, msg);
+        if (rc == ERR_CORRUPT && plog__holes_discover(log, first, k->end)) {
+            plog_range_release(&k->tail);
+            rc = find_tail(log, k, first, msg);
+        }
+        first++;
+    }
     k->unsynced = mem_calloc(l->count, sizeof(struct vfs_file *));
     for (unsigned i = first; i < l->count && rc == 0; i++) {
         if (l->segments[i]->synced >= l->segments[i]->size)

@@ -223,7 +223,7 @@ static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
     for (unsigned i = plog__segment_index(r->log, r->from);
          rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
         rc = replay_segment(r, i, msg);
-        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i)) {
+        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, -1)) {
             r->holes_changed = true;
             return ERR_AGAIN;
         }

@@ -95,6 +95,13 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     return rc == 0 && *end < plog__load(&log->start) ? ERR_RANGE : rc;
 }
 
+static int cut_last(struct partition_log *log, const struct segment_place *at, bool was_closed,
+                    log_offset offset, log_offset *end, struct errmsg *msg)
+{
+    int rc = make_active(log, at, was_closed, msg);
+    return rc ? rc : cut_active(log, at, offset, end, msg);
+}
+
 // A load would take a gap that compaction leaves later for damage that is still stored.
 static void forget_cut_holes(struct partition_log *log)
 {
@@ -126,11 +133,12 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }
-    if (rc == 0)
-        rc = make_active(log, &at, closed, msg);
+    if (rc)
+        return rc;
     log_offset end = offset;
-    if (rc == 0)
-        rc = cut_active(log, &at, offset, &end, msg);
+    rc = cut_last(log, &at, closed, offset, &end, msg);
+    if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, last_end))
+        rc = cut_last(log, &at, closed, offset, &end, msg);
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);

@@ -12,6 +12,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_check.h"
 #include "storage/log/log_files.h"
+#include "storage/log/log_keep.h"
 #include "storage/log/log_patch.h"
 #include "storage/log/log_purge.h"
 #include "tests/unit/storage/compaction_fixture.h"
@@ -398,6 +399,40 @@ static void a_truncation_removes_the_stored_damage(void **state)
     }
 }
 
+static int truncate_and_keep(struct replica *r, log_offset offset)
+{
+    struct plog_keep keep = {.reason = ASIDE_UNCONFIRMED, .offset = offset};
+    int rc = plog_keep_begin(r->locks.log, &keep, NULL);
+    if (rc == 0)
+        rc = plog_keep_run(&keep, NULL);
+    if (rc == 0)
+        rc = plog_keep_cut(r->locks.log, &keep, NULL);
+    plog_keep_fini(&keep);
+    return rc;
+}
+
+// The bad header is in a closed or the active segment, and in front of, at or behind the cut.
+static void a_truncation_that_meets_unknown_damage_keeps_the_directory_online(void **state)
+{
+    for (int keep = 0; keep < 2; keep++) {
+        for (int bad = 24; bad < BATCHES; bad++) {
+            for (int cut = bad; cut <= bad + 2 && cut < BATCHES; cut++) {
+                struct replica r;
+                replica_init(&r, NULL, true);
+                flip(&r, bad, 16, 1);
+                log_offset offset = (log_offset)cut * RECORDS;
+                assert_int_equal(
+                    keep ? truncate_and_keep(&r, offset) : plog_truncate_to(r.locks.log, offset, NULL), 0);
+                assert_in_range(plog_end_offset(r.locks.log), bad * RECORDS, offset);
+                (void)check_all(&r, UINT64_MAX);
+                patch_all(&r);
+                assert_int_equal(store_verify(r.locks.log), plog_end_offset(r.locks.log) / RECORDS);
+                replica_fini(&r);
+            }
+        }
+    }
+}
+
 static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
 {
     struct replica r;
@@ -578,6 +613,18 @@ static void a_lost_abort_marker_never_exposes_its_records(void **state)
     }
 }
 
+static void a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, true);
+    assert_int_equal(plog_expire_producers(r.locks.log, r.store.now), 1);
+    go_down(&r, STOPPED);
+    remove_segment(&r, 32);
+    come_up(&r, STOPPED);
+    assert_int_equal(aborted_in(&r, 28, 32), -1);
+    replica_fini(&r);
+}
+
 static void damage_that_a_replay_meets_is_recorded_and_patched_too(void **state)
 {
     struct replica r;
@@ -696,6 +743,7 @@ int main(void)
         cmocka_unit_test(segments_that_other_software_removed_are_not_missed),
         cmocka_unit_test(a_check_that_ends_in_front_of_missing_records_does_not_forget_them),
         cmocka_unit_test(a_truncation_removes_the_stored_damage),
+        cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
         cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
@@ -703,6 +751,7 @@ int main(void)
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
+        cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
         cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
         cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
