@@ -108,6 +108,42 @@ def test_a_short_log_that_shows_only_when_it_is_loaded_truncates_nobody(cluster)
     assert replicated.log_bytes(brokers[12].data, 't').startswith(stored)
 
 
+def test_an_idle_follower_copies_again_what_a_load_has_cut_off(cluster):
+    brokers = start(cluster, **{'kraft.log.scrub.bytes.per.second': 0})
+    stored = brokers.wait_equal('t', [11, 12])
+    brokers[12].stop()
+    os.truncate(Path(brokers[12].data, SEGMENT), len(stored) - 1)
+    brokers[12].start()
+    brokers.wait_isr('t', [11, 12])
+    assert replicated.log_bytes(brokers[12].data, 't') == stored[:-1]  # nothing has loaded it yet
+    with wire.Client(brokers[12].port) as client:
+        client.fetch('t', 0)
+    assert brokers.wait_equal('t', [11, 12]) == stored
+    brokers.wait_isr('t', [11, 12])
+
+
+def test_a_hung_directory_does_not_hold_up_the_elections_of_another(cluster):
+    brokers = start(cluster, **{'kraft.log.dir.stall.timeout.ms': 600000})
+    node, second = brokers[12], Path(cluster.root, 'second')
+    node.stop()
+    node.extra = {**node.extra, 'log.dirs': f'{node.data},{second}'}
+    node.format(cluster.cluster_id, '--no-initial-controllers', '--ignore-formatted')
+    node.start()
+    brokers.wait_isr('t', [11, 12])
+    brokers.create_topic('hung', [[11, 12]])
+    brokers.produce('hung', wire.batch())
+    node.stop()
+    epochs = second / 'hung-0' / 'leader-epoch-checkpoint'
+    epochs.unlink()
+    os.mkfifo(epochs)  # loading the log blocks
+    brokers[11].kill()
+    brokers[11].start()
+    assert replicated.partitions(brokers[11], 't')[0].leader == -1
+    node.start(wait=False)
+    kraft.wait_for('leader', lambda: replicated.partitions(brokers[11], 't')[0].leader == 11)
+    assert replicated.partitions(brokers[11], 'hung')[0].leader == -1
+
+
 def test_a_requested_unclean_election_takes_the_longer_log(cluster):
     brokers = start(cluster, (11, 12, 13))
     for node_id in (12, 13):

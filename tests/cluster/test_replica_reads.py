@@ -21,7 +21,7 @@ def log_start(node):
 
 
 def test_an_acknowledged_deletion_survives_a_new_leader_and_its_kill(cluster):
-    brokers = replicated.start(cluster, brokers=2)
+    brokers = replicated.start(cluster, brokers=2, extra={'kraft.election.recovery.wait.ms': 200})  # 11 never returns
     brokers.create_topic('t', [[11, 12]])
     brokers.produce('t', wire.batch([b'a', b'b', b'c']))
     with wire.Client(brokers[11].port) as client:

@@ -81,6 +81,29 @@ def test_nodes_and_kraft_admin_renew_tokens_and_sessions(cluster, tmp_path, back
     assert [line for line in logs(cluster).splitlines() if 'authentication failed' in line and 'witness' not in line] == []
 
 
+@pytest.mark.slow
+def test_cluster_action_is_enough_to_compare_and_repair_logs(cluster, tmp_path):
+    extra = {**certificates.Authority(tmp_path).issue('node').properties(), **AUTHORIZER, 'kraft.election.recovery.wait.ms': 600000}
+    brokers = start(cluster, 'SCRAM-SHA-512', 'SASL_SSL', extra, controllers=1, brokers=2)
+    kraft.admin(brokers[11].address, 'acls', 'add', '--principal', 'User:node', '--operation', 'cluster-action', '--cluster')
+    brokers.create_topic('events', [[11, 12]])
+    for _ in range(3):
+        brokers.produce('events', wire.batch([b'r' * 100]))
+    stored = brokers.wait_equal('events', [11, 12])
+    for node in cluster.nodes:
+        node.kill()
+        node.extra['super.users'] = 'User:ANONYMOUS'
+        node.write_config()
+    damaged = bytearray(stored)
+    damaged[len(stored) // 2] ^= 1
+    pathlib.Path(brokers[11].data, 'events-0', f'{0:020}.log').write_bytes(damaged)
+    start_all(cluster)
+    kraft.wait_for('repair', lambda: 'repaired a damaged range' in logs(cluster))
+    brokers.wait_isr('events', [11, 12])
+    assert brokers.wait_equal('events', [11, 12]) == stored
+    assert "compared the replicas' logs" in logs(cluster)
+
+
 def test_a_scram_quorum_restarts_with_the_credentials_of_its_log(cluster):
     mechanism = 'SCRAM-SHA-256'
     brokers = start(cluster, mechanism, combined=True)

@@ -6,6 +6,7 @@
 // loads and describes the logs that are wanted. Failures:
 //  - the partition has changed since the loss was read: the next round reports it again, if it still holds;
 //  - another controller becomes active: it wants the logs again;
+//  - a directory is slow or hangs: the job is abandoned, and rounds skip that directory until it returns;
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
 #include "core/server/controller_client/log_reports.h"
 
@@ -21,12 +22,15 @@
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/stall_guard.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 
 #define PAUSE_MS_MIN 10    // after a round without progress; it doubles
 #define PAUSE_MS_MAX 500   // a requested election waits about this long for its answers
 #define LOADING_MS_MAX 200 // of one job, so that slow logs hold up neither the pool nor a loss
+#define WATCHDOG_TICK_MS 200
+#define STEP_TICKS_MAX 5 // after which the other directories no longer wait for a step
 #define REQUEST_TIMEOUT_MS 10000
 
 typedef struct kp_report_logs_request_log log_description;
@@ -46,8 +50,19 @@ struct loss {
     struct log_reports *owner; // whose
     struct partition_key key;  // which replica
     enum loss_state state;     // what the next job does
-    uint32_t count;            // the partition's loss.count when it was read
-    int32_t partition_epoch;   // at that time
+    struct loss_report report; // as it was last read
+    bool sent;                 // the request of this round has it
+};
+
+// One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be abandoned.
+struct gathering {
+    struct node_job job;       // on the short pool
+    struct log_reports *owner; // whose
+    struct stall_guard guard;  // where it is now
+    struct list_node link;     // in `abandoned`
+    struct log_dir *stalled;   // where it was abandoned
+    unsigned skipped_count;    // of the directories in which earlier runs are stuck
+    struct log_dir *skipped[]; // those
 };
 
 struct log_reports {
@@ -62,25 +77,38 @@ struct log_reports {
     bool busy;                          // the job or the request is under way
     bool woken;                         // something changed meanwhile
     bool stopped;                       // no more rounds
-    struct node_job job;                // owns the fields below while it runs
+    struct node_timer watchdog;         // ticks while the job runs
+    struct list abandoned;              // at most one gathering for each directory
+    struct gathering *running;          // NULL none; it owns the fields below
     struct channel_request request;     // carries `out`
     struct list round;                  // at most LOG_SURVEY_BATCH_MAX losses
     struct arena arena;                 // of `out`
-    struct kp_report_logs_request out;  // its losses are the due ones of `round`, in order
+    struct kp_report_logs_request out;  // its losses are the sent ones of `round`, in order
     wanted_log *wanted;                 // of the last response
     int32_t wanted_count;               // of them
 };
 
 // ---- the job --------------------------------------------------------------------------------------------
 // Takes no lock of a partition on a failed disk, where a stuck thread may hold it.
-static struct partition *find_online(const struct log_reports *r, struct uuid topic_id, partition_id index)
+static struct partition *find_online(const struct log_reports *r, struct uuid topic_id, partition_id index,
+                                     struct log_dir **dir)
 {
     struct partition *p = replica_manager_find(r->broker->replicas, &topic_id, index);
-    const struct log_dir *dir = p ? atomic_load(&p->dir) : NULL;
-    if (dir && !log_dir_is_offline(dir))
+    *dir = p ? atomic_load(&p->dir) : NULL;
+    if (*dir && !log_dir_is_offline(*dir))
         return p;
     partition_unref(p);
     return NULL;
+}
+
+// False: the directory is skipped.
+static bool begin_step(struct gathering *g, struct log_dir *dir)
+{
+    for (unsigned i = 0; i < g->skipped_count; i++)
+        if (g->skipped[i] == dir)
+            return false;
+    stall_guard_enter(&g->guard, dir);
+    return true;
 }
 
 // 0 while the first image is being applied.
@@ -94,8 +122,8 @@ static int published_version(struct broker *b)
 
 static enum loss_state advance_locked(const struct log_reports *r, struct loss *l, struct partition *p)
 {
-    if (l->state == LOSS_TAKEN && l->count == p->loss.count)
-        partition_loss_taken_locked(p, l->partition_epoch);
+    if (l->state == LOSS_TAKEN)
+        partition_loss_taken_locked(p, &l->report);
     int version = l->state == LOSS_REFUSED ? published_version(r->broker) : 0;
     if (version > 0 && version < METADATA_VERSION_DIRECTORIES)
         partition_loss_abandon_locked(p);
@@ -109,39 +137,62 @@ static enum loss_state advance_locked(const struct log_reports *r, struct loss *
         partition_loss_assign_locked(p);
         return LOSS_ASSIGNED;
     }
-    l->count = p->loss.count;
-    l->partition_epoch = p->state.partition_epoch;
+    l->report = partition_loss_report_locked(p);
     return LOSS_DUE;
 }
 
-static void gather_losses(struct log_reports *r)
+// Like the other gather functions, returns false if the job was abandoned.
+static bool gather_loss(struct gathering *g, struct loss *l)
 {
+    struct log_reports *r = g->owner;
+    struct log_dir *dir;
+    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
+    if (!p) // a failed directory keeps its losses for the next start
+        l->state = LOSS_ENDED;
+    struct loss next = {.state = l->state, .report = l->report};
+    if (l->state == LOSS_ENDED || !begin_step(g, dir)) {
+        partition_unref(p);
+        return true;
+    }
+    mutex_lock(&p->lock);
+    next.state = advance_locked(r, &next, p);
+    mutex_unlock(&p->lock);
+    partition_unref(p);
+    if (!stall_guard_leave(&g->guard))
+        return false;
+    l->state = next.state;
+    l->report = next.report;
+    l->sent = l->state == LOSS_DUE;
+    if (l->sent)
+        r->out.losses[r->out.losses_count++] =
+            (struct kp_report_logs_request_loss){.topic_id = l->key.topic_id,
+                                                 .partition_index = l->key.index,
+                                                 .partition_epoch = l->report.partition_epoch};
+    return true;
+}
+
+static bool gather_losses(struct gathering *g)
+{
+    struct log_reports *r = g->owner;
     r->out.losses = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.losses);
     LIST_FOR_EACH(node, &r->round)
     {
-        struct loss *l = LIST_ENTRY(node, struct loss, link);
-        struct partition *p = find_online(r, l->key.topic_id, l->key.index);
-        if (!p) { // a failed directory keeps its losses for the next start
-            l->state = LOSS_ENDED;
-            continue;
-        }
-        mutex_lock(&p->lock);
-        l->state = advance_locked(r, l, p);
-        mutex_unlock(&p->lock);
-        partition_unref(p);
-        if (l->state == LOSS_DUE)
-            r->out.losses[r->out.losses_count++] =
-                (struct kp_report_logs_request_loss){.topic_id = l->key.topic_id,
-                                                     .partition_index = l->key.index,
-                                                     .partition_epoch = l->partition_epoch};
+        if (!gather_loss(g, LIST_ENTRY(node, struct loss, link)))
+            return false;
     }
     struct replica_manager *m = r->broker->replicas;
-    for (unsigned i = 0; i < replica_manager_dirs(m); i++)
-        if (replica_manager_dir_is_online(m, i))
-            (void)log_dir_save_losses(replica_manager_dir(m, i), NULL); // else the next checkpoint does
+    for (unsigned i = 0; i < replica_manager_dirs(m); i++) {
+        if (!replica_manager_dir_is_online(m, i) || !begin_step(g, replica_manager_dir(m, i)))
+            continue;
+        (void)log_dir_save_losses(replica_manager_dir(m, i), NULL); // else the next checkpoint does
+        if (!stall_guard_leave(&g->guard))
+            return false;
+    }
+    return true;
 }
 
-static void describe_locked(struct partition *p, struct arena *arena, log_description *out)
+// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
+static void describe_locked(struct partition *p, log_description *out)
 {
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
@@ -150,7 +201,6 @@ static void describe_locked(struct partition *p, struct arena *arena, log_descri
     unsigned ranges = plog_is_damaged(p->log) ? plog_damage_list(p->log, damage, PLOG_DAMAGE_MAX) : 0;
     for (unsigned i = 0; i < ranges && i < PLOG_DAMAGE_MAX; i++)
         out->damaged_offsets += damage[i].to > damage[i].from ? damage[i].to - damage[i].from : 1;
-    out->epochs = arena_alloc(arena, LOG_SURVEY_EPOCHS_MAX * sizeof *out->epochs);
     for (log_offset end = out->end_offset;
          end > plog_start_offset(p->log) && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
         leader_epoch epoch = plog_epoch_of(p->log, end - 1);
@@ -169,38 +219,52 @@ static bool may_answer_locked(struct partition *p, const wanted_log *w)
            !partition_loss_is_due_locked(p);
 }
 
-static void gather_log(struct log_reports *r, const wanted_log *w)
+static bool gather_log(struct gathering *g, wanted_log w)
 {
-    struct partition *p = find_online(r, w->topic_id, w->partition_index);
-    if (!p)
-        return;
+    struct log_reports *r = g->owner;
+    struct log_dir *dir;
+    struct partition *p = find_online(r, w.topic_id, w.partition_index, &dir);
+    if (!p || !begin_step(g, dir)) {
+        partition_unref(p);
+        return true;
+    }
+    struct kp_report_logs_request_epoch epochs[LOG_SURVEY_EPOCHS_MAX] = {0};
+    log_description out = {.topic_id = w.topic_id,
+                           .partition_index = w.partition_index,
+                           .leader_epoch = w.leader_epoch,
+                           .epochs = epochs};
     if (partition_needs_load(p))
         (void)partition_load(p); // the partition keeps the error
     mutex_lock(&p->lock);
-    if (may_answer_locked(p, w)) {
-        log_description *out = &r->out.logs[r->out.logs_count++];
-        *out = (log_description){
-            .topic_id = w->topic_id, .partition_index = w->partition_index, .leader_epoch = w->leader_epoch};
-        if (partition_needs_load(p))
-            out->error_code = KE_KAFKA_STORAGE_ERROR;
-        else
-            describe_locked(p, &r->arena, out);
-    }
+    bool answers = may_answer_locked(p, &w);
+    if (answers && partition_needs_load(p))
+        out.error_code = KE_KAFKA_STORAGE_ERROR;
+    else if (answers)
+        describe_locked(p, &out);
     mutex_unlock(&p->lock);
     partition_unref(p);
+    if (!stall_guard_leave(&g->guard))
+        return false;
+    if (answers) {
+        out.epochs = arena_dup(&r->arena, epochs, sizeof epochs);
+        r->out.logs[r->out.logs_count++] = out;
+    }
+    return true;
 }
 
 static void gather(struct node_job *job)
 {
-    struct log_reports *r = LIST_ENTRY(job, struct log_reports, job);
+    struct gathering *g = LIST_ENTRY(job, struct gathering, job);
+    struct log_reports *r = g->owner;
     arena_reset(&r->arena);
     kp_report_logs_request_init(&r->out);
-    if (!list_is_empty(&r->round))
-        gather_losses(r);
+    if (!list_is_empty(&r->round) && !gather_losses(g))
+        return;
     r->out.logs = arena_alloc(&r->arena, (size_t)r->wanted_count * sizeof *r->out.logs + 1);
     mono_us until = node_clock(r->broker->node) + (mono_us)LOADING_MS_MAX * 1000;
     for (int32_t i = 0; i < r->wanted_count && (i == 0 || node_clock(r->broker->node) < until); i++)
-        gather_log(r, &r->wanted[i]);
+        if (!gather_log(g, r->wanted[i]))
+            return;
     r->wanted_count = 0;
 }
 
@@ -231,7 +295,7 @@ static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_res
     LIST_FOR_EACH(node, &r->round)
     {
         struct loss *l = LIST_ENTRY(node, struct loss, link);
-        if (l->state != LOSS_DUE)
+        if (!l->sent)
             continue;
         if (!in)
             l->state = LOSS_REFUSED;
@@ -284,9 +348,10 @@ static void send_request(struct log_reports *r)
 }
 
 // ---- rounds ---------------------------------------------------------------------------------------------
-static void gather_cb(struct node_job *job)
+static void end_gathering(struct log_reports *r)
 {
-    struct log_reports *r = LIST_ENTRY(job, struct log_reports, job);
+    r->running = NULL;
+    node_timer_stop(r->loop, &r->watchdog);
     LIST_FOR_EACH_SAFE(node, &r->round)
     {
         struct loss *l = LIST_ENTRY(node, struct loss, link);
@@ -299,6 +364,49 @@ static void gather_cb(struct node_job *job)
     }
     if (!r->stopped)
         send_request(r);
+}
+
+static void gather_cb(struct node_job *job)
+{
+    struct gathering *g = LIST_ENTRY(job, struct gathering, job);
+    if (g->stalled)
+        log_reports_wake(g->owner);
+    else
+        end_gathering(g->owner);
+    list_remove(&g->link);
+    mutex_fini(&g->guard.lock);
+    mem_free(g);
+}
+
+static void watchdog_cb(struct node_timer *timer)
+{
+    struct log_reports *r = LIST_ENTRY(timer, struct log_reports, watchdog);
+    r->running->stalled = stall_guard_tick(&r->running->guard, STEP_TICKS_MAX);
+    if (!r->running->stalled) {
+        node_timer_start(r->loop, &r->watchdog, WATCHDOG_TICK_MS);
+        return;
+    }
+    list_add_tail(&r->abandoned, &r->running->link);
+    end_gathering(r); // with what it has so far, or a slow disk would never get an answer out
+}
+
+static void start_gathering(struct log_reports *r)
+{
+    unsigned dirs = replica_manager_dirs(r->broker->replicas);
+    struct gathering *g = mem_alloc(sizeof *g + dirs * sizeof(struct log_dir *));
+    *g = (struct gathering){.job = {.work = gather, .done = gather_cb, .loop = r->loop}, .owner = r};
+    mutex_init(&g->guard.lock);
+    LIST_FOR_EACH(node, &r->abandoned)
+    {
+        g->skipped[g->skipped_count++] = LIST_ENTRY(node, struct gathering, link)->stalled;
+    }
+    LIST_FOR_EACH(node, &r->round)
+    {
+        LIST_ENTRY(node, struct loss, link)->sent = false;
+    }
+    r->running = g;
+    node_timer_start(r->loop, &r->watchdog, WATCHDOG_TICK_MS);
+    node_pool_run(r->broker->pool_short, &g->job);
 }
 
 static bool has_leaderless_replica(struct broker *b)
@@ -324,8 +432,7 @@ static void start_round(struct node_timer *timer)
         list_add_tail(&r->round, list_pop(&r->losses));
     if (count > 0 || r->wanted_count > 0) {
         r->busy = true;
-        r->job = (struct node_job){.work = gather, .done = gather_cb, .loop = r->loop};
-        node_pool_run(r->broker->pool_short, &r->job);
+        start_gathering(r);
     } else if (has_leaderless_replica(r->broker)) {
         r->busy = true;
         arena_reset(&r->arena);
@@ -374,6 +481,8 @@ struct log_reports *log_reports_start(struct broker *b, struct node_loop *loop, 
     r->ch = ch;
     r->dirs = dirs;
     r->timer.fire = start_round;
+    r->watchdog.fire = watchdog_cb;
+    list_init(&r->abandoned);
     list_init(&r->losses);
     list_init(&r->round);
     arena_init(&r->arena);
@@ -384,6 +493,7 @@ void log_reports_stop(struct log_reports *r)
 {
     r->stopped = true;
     node_timer_stop(r->loop, &r->timer);
+    node_timer_stop(r->loop, &r->watchdog);
 }
 
 void log_reports_free(struct log_reports *r)

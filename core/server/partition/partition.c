@@ -328,6 +328,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
     }
+    partition_loss_rejoined_locked(p);
     if (change == PARTITION_CHANGE_LEADER) {
         partition_loss_elected_locked(p);
     }

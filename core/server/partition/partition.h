@@ -28,10 +28,9 @@ struct partition_loss {
     log_offset former_end; // where the log ended before the last loss; 0 none
     uint32_t count;        // of reports so far
     int32_t taken_epoch;   // partition epoch of the last report that the controller took
-    bool repeated;         // that was the second report of one loss
     bool pending;          // the controller may not know yet
     bool was_short;        // the log was cut already when the loss was reported
-    bool unrefilled;       // the controller has the loss, and no fetch has reached the high watermark since
+    bool unrefilled;       // no fetch has reached the high watermark since the loss
 };
 
 struct partition {

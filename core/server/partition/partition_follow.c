@@ -85,7 +85,8 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
     bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
-    p->loss.unrefilled = p->loss.unrefilled && s->log_end < a->high_watermark;
+    if (a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark)
+        p->loss.unrefilled = false;
     if (p->lost_end > 0 && caught_up && a->step == FOLLOWER_APPEND)
         partition_clear_loss_locked(p);
     traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);

@@ -22,7 +22,7 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
     p->loss.former_end = p->lost_end;
     p->loss.was_short = plog_end_offset(p->log) < p->lost_end;
     p->loss.count++;
-    p->loss.repeated = false;
+    p->loss.unrefilled = true;
     p->resigned = p->resigned || p->state.role == REPLICA_LEADER;
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
     if (!p->loss.pending) {
@@ -37,27 +37,37 @@ void partition_clear_loss_locked(struct partition *p)
     p->loss.unrefilled = false;
 }
 
-// The leader may have taken the replica back for a fetch from before the loss. By the time of a second report
-// its fetcher has the new log end.
+// The report took the replica out of the ISR, and no unclean election has put it back. So a leader has, for a
+// fetch from before the loss. That leader may be gone already.
+static bool is_readmitted(const struct partition *p)
+{
+    const struct partition_state *s = &p->state;
+    return p->loss.unrefilled && s->partition_epoch > p->loss.taken_epoch + 1 && !s->recovering &&
+           partition_state_in_isr(s, s->self);
+}
+
+// Once is enough: by now the fetcher has the new log end.
+static void report_again(struct partition *p)
+{
+    partition_report_loss_locked(p, p->loss.former_end);
+    p->loss.unrefilled = false;
+}
+
 void partition_loss_rejoined_locked(struct partition *p)
 {
-    if (p->loss.unrefilled && !p->loss.pending && p->state.partition_epoch > p->loss.taken_epoch + 1 &&
-        partition_state_in_isr(&p->state, p->state.self) && p->state.isr_count > 1) {
-        partition_report_loss_locked(p, p->loss.former_end);
-        p->loss.repeated = true;
+    if (!p->loss.pending && is_readmitted(p)) {
+        report_again(p);
     }
 }
 
 void partition_loss_elected_locked(struct partition *p)
 {
-    partition_loss_rejoined_locked(p);
-    p->loss.unrefilled = false;
     if (partition_loss_is_due_locked(p)) {
         p->resigned = true;
     } else if (p->lost_end > 0 && !p->resigned && partition_has_successor_locked(p)) {
         partition_report_loss_locked(p, p->lost_end); // a directory assignment is not tied to an epoch
     } else if (!p->resigned) {
-        p->lost_end = 0; // nobody is known to have more
+        partition_clear_loss_locked(p); // nobody is known to have more
     }
 }
 
@@ -69,14 +79,30 @@ bool partition_loss_is_due_locked(struct partition *p)
     return p->loss.pending;
 }
 
-// The controller knew of the loss in every election since.
-void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch)
+struct loss_report partition_loss_report_locked(const struct partition *p)
 {
-    p->loss.unrefilled = p->loss.was_short && p->lost_end > 0 && !p->loss.repeated;
-    p->loss.taken_epoch = partition_epoch;
+    const struct partition_state *s = &p->state;
+    return (struct loss_report){.count = p->loss.count,
+                                .partition_epoch = s->partition_epoch,
+                                .was_last = s->isr_count == 1 && partition_state_in_isr(s, s->self)};
+}
+
+// The controller knew of the loss in every election since. The metadata may have overtaken its response.
+void partition_loss_taken_locked(struct partition *p, const struct loss_report *report)
+{
+    if (report->count != p->loss.count) {
+        return;
+    }
+    p->loss.taken_epoch = report->partition_epoch;
+    p->loss.unrefilled = p->loss.unrefilled && !report->was_last;
+    if (is_readmitted(p)) {
+        report_again(p);
+        return;
+    }
+    p->loss.unrefilled = p->loss.unrefilled && p->state.role != REPLICA_LEADER;
     p->loss.pending = false;
     p->lost_end = 0;
-    if (p->state.partition_epoch > partition_epoch || p->state.replicas_count == 1) {
+    if (p->state.partition_epoch > report->partition_epoch || p->state.replicas_count == 1) {
         p->resigned = false;
     }
 }
@@ -88,7 +114,7 @@ void partition_loss_assign_locked(struct partition *p)
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
     b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
     b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
-    p->loss.pending = false;
+    p->loss.pending = p->loss.unrefilled = false;
     if (p->lost_end == LOG_LOST_WHOLE && !p->resigned) {
         p->lost_end =
             0; // no log end would ever clear it, and the broker is fenced until the controller knows
@@ -98,7 +124,7 @@ void partition_loss_assign_locked(struct partition *p)
 void partition_loss_abandon_locked(struct partition *p)
 {
     p->loss.pending = false;
-    p->lost_end = 0;
+    partition_clear_loss_locked(p);
     p->resigned = false;
 }
 

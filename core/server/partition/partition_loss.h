@@ -22,10 +22,17 @@ void partition_loss_rejoined_locked(struct partition *p);
 void partition_loss_elected_locked(struct partition *p);
 
 // ---- for whoever carries the reports (broker_ops.report_loss) -------------------------------------------
+struct loss_report {
+    uint32_t count;          // partition_loss.count; a later loss needs a report of its own
+    int32_t partition_epoch; // the report holds for this one only
+    bool was_last;           // the replica was the whole ISR, which it does not leave without ELR
+};
+
 // Whether the controller still has to be told. Ends the pending loss of a replica that has caught up.
 bool partition_loss_is_due_locked(struct partition *p);
-// The controller has taken a report that was made at this partition epoch.
-void partition_loss_taken_locked(struct partition *p, int32_t partition_epoch);
+struct loss_report partition_loss_report_locked(const struct partition *p);
+// The controller has taken the report. The loss may be due again.
+void partition_loss_taken_locked(struct partition *p, const struct loss_report *report);
 // Reports the loss to a controller that does not serve ReportLogs, through a directory assignment.
 void partition_loss_assign_locked(struct partition *p);
 // The controller cannot be told in any way, so the replica goes on with what it has.

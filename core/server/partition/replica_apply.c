@@ -503,9 +503,6 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);
     enum partition_change change = partition_apply(p, &to, node_wall(m->broker->node), &a->wl);
-    mutex_lock(&p->lock);
-    partition_loss_rejoined_locked(p);
-    mutex_unlock(&p->lock);
     if (step_end(a) && to.leader == m->broker->settings.id && to.replicas_count > 1) {
         set_brokers(a, p);
     }

@@ -502,6 +502,95 @@ static void a_damaged_leader_does_not_serve_when_elected_again(void **state)
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
 }
 
+static void count_report(struct broker *b, const struct uuid *topic, partition_id index)
+{
+    losses_reported++;
+}
+
+static void set_isr(struct kp_partition_change_record *p, broker_id first, broker_id second)
+{
+    p->isr = arena_dup(&f.arena, (broker_id[]){first, second}, 2 * sizeof(broker_id));
+    p->isr_count = second < 0 ? 1 : 2;
+}
+
+static void leave_isr(struct record_list *l)
+{
+    set_isr(elect(l, LEADER_NO_CHANGE), FOLLOWER, -1);
+}
+
+static void leave_and_rejoin(struct record_list *l)
+{
+    leave_isr(l);
+    set_isr(elect(l, LEADER_NO_CHANGE), 1, FOLLOWER);
+}
+
+static void rejoin_and_outlive_the_leader(struct record_list *l)
+{
+    leave_and_rejoin(l);
+    set_isr(elect(l, 1), 1, -1);
+}
+
+static void leave_and_lead_uncleanly(struct record_list *l)
+{
+    leave_isr(l);
+    struct kp_partition_change_record *p = elect(l, 1);
+    set_isr(p, 1, -1);
+    p->leader_recovery_state = RECOVERY_RECOVERING;
+}
+
+static void stay_as_last_member(struct record_list *l)
+{
+    set_isr(elect(l, LEADER_NONE), 1, -1);
+}
+
+static void wait_and_lead(struct record_list *l)
+{
+    (void)elect(l, LEADER_NO_CHANGE);
+    lead_again(l);
+}
+
+// What happens around a loss report that the controller takes.
+struct loss_case {
+    void (*before)(struct record_list *l), (*after)(struct record_list *l);
+    bool response_is_late; // it arrives after the metadata
+    bool due_again;
+    bool serves;
+};
+
+static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(void **state)
+{
+    static const struct loss_case cases[] = {
+        {hand_over, leave_isr, false, false, false},
+        {hand_over, leave_and_rejoin, false, true, false},
+        {hand_over, leave_and_rejoin, true, true, false},
+        {hand_over, rejoin_and_outlive_the_leader, false, true, false},
+        {hand_over, rejoin_and_outlive_the_leader, true, true, false},
+        {hand_over, leave_and_lead_uncleanly, false, false, true},
+        {hand_over, leave_and_lead_uncleanly, true, false, true},
+        {stay_as_last_member, wait_and_lead, false, false, true},
+        {stay_as_last_member, wait_and_lead, true, false, true},
+    };
+    for (const struct loss_case *c = cases; c < cases + sizeof cases / sizeof *cases; c++) {
+        assert_int_equal(teardown(state), 0);
+        assert_int_equal(setup(state), 0);
+        restart_with_damage();
+        f.ops.report_loss = count_report;
+        fixture_change(&f, c->before);
+        assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
+        assert_int_equal(losses_reported, 1);
+        struct partition *p = replica_manager_find(f.broker.replicas, &TOPIC_ID, 0);
+        struct loss_report report = partition_loss_report_locked(p);
+        if (!c->response_is_late)
+            partition_loss_taken_locked(p, &report);
+        fixture_change(&f, c->after);
+        if (c->response_is_late)
+            partition_loss_taken_locked(p, &report);
+        assert_int_equal(partition_loss_is_due_locked(p), c->due_again);
+        assert_int_equal(try_produce(), c->serves ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER);
+        partition_unref(p);
+    }
+}
+
 static void lead_alone(struct record_list *l, int32_t eligible_count)
 {
     static int32_t isr[] = {1}, elr[] = {FOLLOWER};
@@ -589,6 +678,7 @@ int main(void)
         LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
+        LEADER_TEST(a_replica_that_is_back_in_the_isr_without_its_records_reports_again),
         LEADER_TEST(a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election),
         LEADER_TEST(a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
