@@ -54,7 +54,8 @@ struct loss {
     bool sent;                 // the request of this round has it
 };
 
-// One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be abandoned.
+// One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
+// abandoned.
 struct gathering {
     struct node_job job;       // on the short pool
     struct log_reports *owner; // whose

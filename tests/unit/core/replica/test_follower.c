@@ -110,6 +110,23 @@ static void a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over(void
     assert_int_equal(follower_on_fetch(&at, &response, NULL).offset, 9);
 }
 
+static void a_purge_does_not_restart_the_log_at_an_impossible_offset(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 10, 4);
+    struct follower_response response = {.diverging_epoch = -1,
+                                         .high_watermark = INT64_MAX,
+                                         .purged_below = 13,
+                                         .records = slice_of(all.bytes, all.len)};
+    const log_offset starts[] = {-1, 0, at.log_end, at.log_end + 1, INT64_MAX};
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        response.log_start = starts[i];
+        struct follower_action a = follower_on_fetch(&at, &response, NULL);
+        follower_check_purged(&(struct follower_source){0}, &at, &response, &a);
+        assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_RESTART : FOLLOWER_REJECT);
+    }
+}
+
 static void one_bad_checksum_drops_all_batches(void **state)
 {
     struct batches all = {.len = 0};
@@ -193,6 +210,7 @@ int main(void)
         cmocka_unit_test(records_without_progress_make_the_follower_wait),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
+        cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),
         cmocka_unit_test(offsets_that_fall_or_overflow_are_rejected),
         cmocka_unit_test(an_empty_log_restarts_at_a_batch_that_spans_its_start),
