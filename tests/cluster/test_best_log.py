@@ -115,6 +115,9 @@ def test_an_idle_follower_copies_again_what_a_load_has_cut_off(cluster):
     os.truncate(Path(brokers[12].data, SEGMENT), len(stored) - 1)
     brokers[12].start()
     brokers.wait_isr('t', [11, 12])
+    brokers.create_topic('other', [[11, 12]])
+    for _ in range(2):  # afterwards the fetch session has nothing left to say about 't'
+        brokers.produce('other', wire.batch())
     assert replicated.log_bytes(brokers[12].data, 't') == stored[:-1]  # nothing has loaded it yet
     with wire.Client(brokers[12].port) as client:
         client.fetch('t', 0)

@@ -113,7 +113,8 @@ static void acknowledge(void)
 {
     struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
     mutex_lock(&p->lock);
-    partition_loss_taken_locked(p, p->state.partition_epoch);
+    struct loss_report report = partition_loss_report_locked(p);
+    partition_loss_taken_locked(p, &report);
     partition_loss_unstore_locked(p);
     mutex_unlock(&p->lock);
     assert_int_equal(log_dir_save_losses(p->dir, NULL), 0);
