@@ -65,8 +65,9 @@ struct consumer_group {
     time_ms target_time;        // when the assignor last ran; 0 unknown
     int64_t topics_hash;        // of the subscribed topics' ids and partition counts at `epoch`
     log_offset topics_version;  // the shard's topics_version when that was last checked
-    struct hmap subscribers;    // topic id -> int32_t: the members and expressions that name it
-    uint64_t topics_sum;        // hash of these topics
+    struct hmap subscribers;    // topic id -> struct subscribed_topic
+    int64_t subscribers_hash;   // of these topics
+    bool hash_is_stale;         // topics have come or gone since
     log_offset counted_version; // the shard's topics_version at which they were counted; -1: not counted
     bool target_is_stale;       // taken over in mid-rebalance: the same step must bump the epoch
 };

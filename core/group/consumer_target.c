@@ -2,7 +2,6 @@
 // The group epoch and the target assignment: what a consumer group subscribes to and who should own it.
 #include <stdlib.h>
 
-#include "core/base/hash.h"
 #include "core/group/footprint.h"
 
 #define PARTITIONS_PER_MEMBER_FREE 8 // are assigned even if the memory budget is used up
@@ -59,23 +58,9 @@ static void list_topics(struct consumer_group *c, struct assignor_group *out)
     qsort(out->topics, (size_t)out->topics_count, sizeof *out->topics, compare_topics);
 }
 
-// The hash that release 0.1 stored.
-static int64_t hash_in_order(struct consumer_group *c)
-{
-    struct assignor_group spec = {0};
-    list_topics(c, &spec);
-    uint64_t hash = 0;
-    for (int32_t i = 0; i < spec.topics_count; i++)
-        hash = hash_bytes_seeded(spec.topics[i].id.b, sizeof(struct uuid),
-                                 hash + (uint64_t)spec.topics[i].partitions_count);
-    return (int64_t)hash;
-}
-
 void consumer_update_epoch(struct consumer_group *c, bool changed)
 {
     int64_t hash = consumer_hash_topics(c);
-    if (c->topics_version < 0 && !changed && hash != c->topics_hash && hash_in_order(c) == c->topics_hash)
-        c->topics_hash = hash;
     c->topics_version = group_shard_of(c->group->shard)->topics_version;
     if (!changed && !c->target_is_stale && hash == c->topics_hash)
         return;
