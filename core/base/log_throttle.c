@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 
 #define PRINCIPAL_SHARES 16 // one user's resets do not use up the others' lines
+#define RARE_LINES 3 // of a kind's burst
 
 struct allowance {
     uint64_t burst;
@@ -74,6 +75,12 @@ bool log_throttle_allow(struct log_throttle *t, const struct log_line *line, mon
     k->suppressed++;
     k->level = line->level;
     return false;
+}
+
+bool log_throttle_is_rare(struct log_throttle *t, const struct log_line *line, mono_us now)
+{
+    struct allowance a = allowance_of(line);
+    return a.interval_us > 0 && kind_of(t, line, now)->regained <= now + RARE_LINES * a.interval_us;
 }
 
 bool log_throttle_take_report(struct log_throttle *t, struct log_kind *out)

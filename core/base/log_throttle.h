@@ -34,6 +34,8 @@ struct log_losses {
 };
 
 bool log_throttle_allow(struct log_throttle *t, const struct log_line *line, mono_us now);
+// For a line that was allowed: whether few of its kind came shortly before it.
+bool log_throttle_is_rare(struct log_throttle *t, const struct log_line *line, mono_us now);
 // Copies a kind that has suppressed lines, and resets its count. False if there is none.
 bool log_throttle_take_report(struct log_throttle *t, struct log_kind *out);
 

@@ -69,11 +69,14 @@ def test_a_blocked_log_stops_neither_the_node_nor_its_stop(piped):
     assert b'server: stopped' not in piped.pipe.read()
 
 
-def test_a_blocked_log_drops_audit_lines_last_and_says_how_many(piped):
+def test_a_blocked_log_drops_audit_lines_and_rare_ones_last_and_says_how_many(piped):
     create_acls(piped, 4000)
-    send_malformed(piped, 10)
+    send_malformed(piped, 50)
     assert (lost(piped, 'dropped') >= 10, lost(piped, 'dropped_audit')) == (True, 0)
     create_acls(piped, 10000, first=4000)
+    with socket.create_connection((kraft.HOST, piped.port), timeout=60) as connection:  # a rare line
+        connection.sendall(b'GET ')
+        assert connection.recv(1) == b''
     dropped, lines = lost(piped, 'dropped_audit'), []
     os.set_blocking(piped.pipe.fileno(), True)
     reader = threading.Thread(target=lambda: lines.extend(piped.pipe), daemon=True)
@@ -81,6 +84,7 @@ def test_a_blocked_log_drops_audit_lines_last_and_says_how_many(piped):
     kraft.wait_for('the queued lines', lambda: sum(b'audit: ACL created' in line for line in list(lines)) == 14000 - dropped, step=0.1)
     piped.stop()
     reader.join()
+    assert b'the peer speaks HTTP' in b''.join(lines)
     assert dropped > 0 and re.findall(rb'audit: lines were dropped .* audit_lines=(\d+)', b''.join(lines)) == [b'%d' % dropped]
 
 

@@ -3,7 +3,7 @@
 //
 // A caller queues its line and waits briefly for the writer, so that a crash right afterwards loses nothing.
 // When the log is slow, callers stop waiting. When it is blocked, the queue fills and lines are dropped,
-// audit lines last. Once it moves again, a line says how many are missing.
+// audit lines and rare ones last. Once it moves again, a line says how many are missing.
 #include "tools/kraft-server/log_lines.h"
 
 #include <errno.h>
@@ -17,8 +17,10 @@
 #include <unistd.h>
 
 #define LINE_BYTES 1536                  // time, level, component, message, fields, newline
-#define QUEUE_BYTES ((size_t)4 << 20)    // only the pages in use are resident
-#define ORDINARY_BYTES (QUEUE_BYTES / 4) // beyond this, only audit lines are queued
+#define ORDINARY_BYTES ((size_t)1 << 20) // beyond this, only audit lines and rare ones are queued
+#define AUDIT_BYTES ((size_t)4 << 20) // beyond this, only rare ones
+#define RARE_BYTES ((size_t)256 << 10) // of those, so that a flood of one message loses no other
+#define QUEUE_BYTES (AUDIT_BYTES + RARE_BYTES) // only the pages in use are resident
 #define RESIDENT_BYTES 16384             // of an empty queue
 #define WAIT_US 50000                    // for one line
 #define WAIT_SHARE 100                   // over time, callers wait for at most one part in so many
@@ -78,7 +80,15 @@ static bool enqueue(struct log_lines *l, const struct log_line *line)
     char buf[LINE_BYTES];
     size_t len = format_line(line, buf);
     bool audit = buf[len - 1] == AUDIT_END;
-    if (l->used + len > (audit ? QUEUE_BYTES : ORDINARY_BYTES)) {
+    bool fits = l->used + len <= (audit ? AUDIT_BYTES : ORDINARY_BYTES);
+    if (l->used + len <= ORDINARY_BYTES) {
+        l->rare_bytes = 0;
+    } else if (!audit && l->rare_bytes + len <= RARE_BYTES && l->used + len <= QUEUE_BYTES &&
+               log_throttle_is_rare(&l->throttle, line, now_us())) {
+        l->rare_bytes += len;
+        fits = true;
+    }
+    if (!fits) {
         note_loss(l, audit ? &l->losses.dropped_audit : &l->losses.dropped);
         return false;
     }

@@ -18,6 +18,7 @@ struct log_lines {
     struct log_throttle throttle;   // decides what is queued
     char *queue;                    // a ring of lines
     size_t head, used, touched;     // its oldest byte; its length; the end of the pages in use
+    size_t rare_bytes;              // of rare lines queued since it last had room for all
     uint64_t queued, done;          // lines that were ever put into it, and taken out
     int64_t told, told_audit;       // dropped lines that have been reported
     int64_t telling, telling_audit; // the same once line number `report_line` is written
