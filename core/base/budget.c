@@ -14,10 +14,10 @@ static const struct {
 } uses[BUDGET_USES] = {
     [BUDGET_FRAMES] = {"frames", 20},
     [BUDGET_REQUESTS] = {"requests", 40},
-    [BUDGET_SESSIONS] = {"fetch_sessions", 15},
+    [BUDGET_SESSIONS] = {"fetch_sessions", 10},
     [BUDGET_GROUPS] = {"groups", 15},
     [BUDGET_TRANSACTIONS] = {"transactions", 5},
-    [BUDGET_PRODUCERS] = {"producers", 5},
+    [BUDGET_PRODUCERS] = {"producers", 10},
 };
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)

@@ -19,12 +19,16 @@ enum budget_use {
     BUDGET_USES
 };
 
+#define BUDGET_CREATORS 256 // users whose names hash alike count as one
+
 // Any thread. The functions below take NULL for a share without a limit.
 struct budget_share {
     _Atomic int64_t used;     // bytes
     int64_t limit;            // bytes; constant
     _Atomic int64_t refusals; // what was refused, closed or dropped at the limit
     char padding[40];         // keeps the shares' counters in different cache lines
+    _Atomic int64_t
+        created[BUDGET_CREATORS]; // bytes of the ids that each user has created; see shard_may_grow
 };
 
 struct budget {

@@ -7,7 +7,7 @@
 #include "core/base/hash.h"
 
 #define PRINCIPAL_SHARES 16 // one user's resets do not use up the others' lines
-#define RARE_LINES 3 // of a kind's burst
+#define RARE_LINES 3        // of a kind's burst
 
 struct allowance {
     uint64_t burst;

@@ -58,7 +58,20 @@ struct uuid shard_random_id(struct shard *s)
     return id;
 }
 
-// The last quarter of the share is kept for ordinary clients, and the last eighth for ids that exist.
+// Stored state does not say whose it is, so this counts what the caller has created, deleted or not. The
+// count starts over while most of the share is free. Anonymous clients are told apart by their address.
+static _Atomic int64_t *created_by_caller(const struct shard *s)
+{
+    bool anonymous = slice_equal_str(s->caller->principal_name, "ANONYMOUS");
+    struct slice user = anonymous ? s->caller->client_host : s->caller->principal_name;
+    _Atomic int64_t *created = &s->budget->created[hash_bytes(user.data, user.len) % BUDGET_CREATORS];
+    if (budget_has_room(s->budget, s->budget->limit / 4 * 3))
+        *created = 0;
+    return created;
+}
+
+// The last third of the share is kept from users that have created very many ids, the last quarter for
+// ordinary clients, and the last eighth for ids that exist.
 bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
 {
     if (!s->budget || bytes <= 0)
@@ -66,8 +79,14 @@ bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
     int64_t limit = s->budget->limit;
     bool is_large = bytes > LARGE_GROWTH_BYTES || id_bytes > limit / 16;
     int64_t reserve = is_large ? limit / 4 : id_bytes == 0 ? limit / 8 : 0;
-    if (budget_has_room(s->budget, bytes + reserve))
+    _Atomic int64_t *created = id_bytes == 0 && s->caller ? created_by_caller(s) : NULL;
+    if (created && *created > limit / 8)
+        reserve = limit / 3;
+    if (budget_has_room(s->budget, bytes + reserve)) {
+        if (created && !is_large)
+            *created += bytes;
         return true;
+    }
     // Stored ids stay usable even if loading them has exceeded the share.
     if (id_bytes > 0 && s->bytes + bytes <= s->loaded_bytes + s->loaded_bytes / 4 + limit / 256)
         return true;

@@ -62,15 +62,16 @@ struct shard_action {
 
 struct shard {
     // Inputs.
-    const struct image *image;          // borrowed for the step
-    const struct config_values *config; // the broker's static configuration; may be NULL
-    struct log_sink *log;               // may be NULL
-    node_id broker;                     // this broker
-    int64_t now;                        // monotonic milliseconds
-    time_ms wall;                       // wall clock
-    uint64_t random[2];                 // seed of generated ids
-    struct budget_share *budget;        // shared by the node's shards of this type; NULL: no limit
-    int64_t loaded_bytes;               // `bytes` after loading
+    const struct image *image;            // borrowed for the step
+    const struct config_values *config;   // the broker's static configuration; may be NULL
+    struct log_sink *log;                 // may be NULL
+    node_id broker;                       // this broker
+    int64_t now;                          // monotonic milliseconds
+    time_ms wall;                         // wall clock
+    uint64_t random[2];                   // seed of generated ids
+    struct budget_share *budget;          // shared by the node's shards of this type; NULL: no limit
+    const struct request_context *caller; // of the call that runs now; NULL in other steps
+    int64_t loaded_bytes;                 // `bytes` after loading
 
     // Outputs.
     int64_t bytes;               // memory of the state; the state machine keeps it up to date

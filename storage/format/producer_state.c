@@ -11,6 +11,7 @@ struct producer_slot {
     struct producer_entry e; // first: the public part
     unsigned index;          // in `list`
     struct list_node open;   // in the list of open transactions
+    time_ms silent_since;    // the first sweep after its last batch; ACTIVE until then
 };
 
 // A producer whose first batch of a transaction awaits the coordinator's confirmation.
@@ -26,9 +27,11 @@ struct verification {
 #define PRODUCER_BYTES 320      // of a slot, with its places in the map and the array
 #define VERIFICATION_BYTES 128  // the same
 #define PRODUCERS_FEW 32        // a partition can have this many whatever the budget says
-#define PRODUCERS_MANY 1024     // with more, the oldest gives way even if it is not idle
-#define PRODUCERS_MAX 250000    // with more, it gives way even if there is memory
+#define PRODUCERS_MANY 1024     // a partition with so many leaves the last quarter of the share to others
+#define PRODUCERS_MAX 250000    // of a partition, even if there is memory
 #define IDLE_MS 600000          // five times the default delivery.timeout.ms
+#define ACTIVE INT64_MAX        // see silent_since
+#define SWEEP_MS 10000          // between the sweeps that refusals cause
 #define OLDEST_SAMPLES 32       // producers compared to find an old one
 #define VERIFICATIONS_KEPT 8192 // the newest ones, once there are twice as many
 
@@ -49,6 +52,7 @@ struct producer_states {
     unsigned decided_count, decided_cap;
     struct budget_share *budget; // NULL: no limit
     uint64_t replaced;           // producers that gave way; moves the samples on
+    time_ms swept;               // when idle producers were last looked for
     log_offset end;              // everything below is in the state
 };
 
@@ -139,6 +143,7 @@ static struct producer_entry *obtain(struct producer_states *p, int64_t producer
     s->e.coordinator_epoch = -1;
     s->e.txn_first_offset = -1;
     s->e.last_timestamp = -1;
+    s->silent_since = ACTIVE;
     p->list[p->count++] = s;
     (void)hmap_put_u64(&p->by_id, (uint64_t)producer_id, s);
     return &s->e;
@@ -160,11 +165,17 @@ static log_offset last_offset_of(const struct producer_slot *s)
     return s->e.batches_count > 0 ? s->e.batches[s->e.batches_count - 1].last_offset : INT64_MAX;
 }
 
-// The producer that gives way to the new one of `b`; NULL if none has to or can. Age is judged by offsets,
-// which clients cannot choose.
-static struct producer_slot *find_victim(const struct producer_states *p, const struct producer_batch *b)
+static bool is_crowded(const struct producer_states *p)
 {
-    if (p->count < PRODUCERS_FEW || (p->count < PRODUCERS_MAX && !is_short_of_memory(p)))
+    return p->count >= PRODUCERS_MAX || (p->count >= PRODUCERS_FEW && is_short_of_memory(p));
+}
+
+// Followers and replay cannot refuse. Far beyond what a leader admits, an old producer gives way to a new
+// one.
+static struct producer_slot *find_victim(const struct producer_states *p)
+{
+    bool over_budget = p->budget && !budget_has_room(p->budget, -p->budget->limit);
+    if (p->count < (over_budget ? PRODUCERS_MANY : 2 * PRODUCERS_MAX))
         return NULL;
     struct producer_slot *oldest = NULL;
     for (uint64_t i = 0; i < OLDEST_SAMPLES; i++) {
@@ -172,14 +183,12 @@ static struct producer_slot *find_victim(const struct producer_states *p, const 
         if (s->e.txn_first_offset < 0 && (!oldest || last_offset_of(s) < last_offset_of(oldest)))
             oldest = s;
     }
-    bool is_idle =
-        oldest && b->max_timestamp >= IDLE_MS && oldest->e.last_timestamp <= b->max_timestamp - IDLE_MS;
-    return is_idle || p->count >= PRODUCERS_MANY ? oldest : NULL;
+    return oldest;
 }
 
 static struct producer_entry *add_producer(struct producer_states *p, const struct producer_batch *b)
 {
-    struct producer_slot *victim = find_victim(p, b);
+    struct producer_slot *victim = find_victim(p);
     if (victim) {
         budget_count_refusal(p->budget);
         forget(p, victim);
@@ -190,8 +199,8 @@ static struct producer_entry *add_producer(struct producer_states *p, const stru
 
 static bool has_room(const struct producer_states *p, const struct producer_batch *b)
 {
-    return budget_has_room(p->budget, PRODUCER_BYTES) || p->count < PRODUCERS_FEW || b->producer_id < 0 ||
-           producer_states_find(p, b->producer_id) || find_victim(p, b);
+    return !is_crowded(p) || (p->count < PRODUCERS_MANY && budget_has_room(p->budget, PRODUCER_BYTES)) ||
+           b->producer_id < 0 || producer_states_find(p, b->producer_id);
 }
 
 unsigned producer_states_count(const struct producer_states *p)
@@ -205,22 +214,32 @@ const struct producer_entry *producer_states_at(const struct producer_states *p,
     return &p->list[i]->e;
 }
 
+// Records can carry any timestamp, so a shortage goes by how long the sweeps have seen a producer silent.
 unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
 {
     unsigned gone = 0;
-    if (expiration_ms > IDLE_MS && p->count > PRODUCERS_FEW && is_short_of_memory(p))
-        expiration_ms = IDLE_MS;
-    drop_verifications(p, now - expiration_ms, PRODUCER_GUARD_NONE);
+    bool crowded = is_crowded(p);
+    p->swept = now;
+    drop_verifications(p, now - (crowded && expiration_ms > IDLE_MS ? IDLE_MS : expiration_ms),
+                       PRODUCER_GUARD_NONE);
     for (unsigned i = 0; i < p->count;) {
-        const struct producer_entry *e = &p->list[i]->e;
-        if (e->txn_first_offset < 0 && now - e->last_timestamp >= expiration_ms) {
-            forget(p, p->list[i]);
+        struct producer_slot *s = p->list[i];
+        if (s->silent_since > now)
+            s->silent_since = now;
+        bool expired = s->e.last_timestamp <= now - expiration_ms;
+        if (s->e.txn_first_offset < 0 && (expired || (crowded && s->silent_since <= now - IDLE_MS))) {
+            forget(p, s);
             gone++;
         } else {
             i++;
         }
     }
     return gone;
+}
+
+bool producer_states_make_room(struct producer_states *p, time_ms now)
+{
+    return (now < p->swept || now - p->swept >= SWEEP_MS) && producer_states_expire(p, now, INT64_MAX) > 0;
 }
 
 log_offset producer_states_end(const struct producer_states *p)
@@ -322,6 +341,7 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
         .timestamp = b->max_timestamp,
     };
     e->last_timestamp = b->max_timestamp;
+    LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
     if (b->transactional && e->txn_first_offset < 0)
         open_transaction(p, e, b->base_offset);
     if (b->transactional)
@@ -338,6 +358,7 @@ void producer_states_restore(struct producer_states *p, int64_t producer_id, int
         e->batches_count = 1;
     }
     e->last_timestamp = last->timestamp;
+    LIST_ENTRY(e, struct producer_slot, e)->silent_since = last->timestamp; // all that a snapshot knows
     e->coordinator_epoch = coordinator_epoch;
     if (txn_first_offset >= 0)
         open_transaction(p, e, txn_first_offset);
@@ -366,6 +387,7 @@ void producer_states_replace(struct producer_states *p, struct producer_states *
         const struct producer_entry *old = &from->list[i]->e;
         struct producer_entry *e = obtain(p, old->producer_id, old->producer_epoch);
         *e = *old;
+        LIST_ENTRY(e, struct producer_slot, e)->silent_since = from->list[i]->silent_since;
         if (old->txn_first_offset >= 0)
             open_transaction(p, e, old->txn_first_offset);
     }
@@ -388,6 +410,7 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     set_epoch(e, b->producer_epoch);
     e->coordinator_epoch = coordinator_epoch;
     e->last_timestamp = b->max_timestamp;
+    LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
     // In version 2 the next transaction has the marker's epoch, and its verification may have begun.
     const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
     if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))

@@ -5,9 +5,9 @@
 // partition's mutex.
 //
 // Producer ids cost a client nothing, so they are charged to the memory budget. When three quarters of their
-// share are used, a new producer takes the place of an old one without an open transaction, provided that the
-// old one has been silent for ten minutes or that the partition has over a thousand. When all is used, a
-// leader refuses the others. Followers and replay never refuse, and a partition can always have a few.
+// share are used, those that have been silent for ten minutes are forgotten unless a transaction is open, and
+// the leader of a partition with over a thousand refuses new ones. When all is used, other leaders refuse
+// them too. Followers and replay never refuse, and a partition can always have a few.
 #ifndef KRAFT_STORAGE_PRODUCER_STATE_H
 #define KRAFT_STORAGE_PRODUCER_STATE_H
 
@@ -109,7 +109,9 @@ unsigned producer_states_count(const struct producer_states *p);
 const struct producer_entry *producer_states_at(const struct producer_states *p,
                                                 unsigned i); // in no order, i < count
 unsigned producer_states_expire(struct producer_states *p, time_ms now,
-                                int64_t expiration_ms);          // not while a transaction is open
+                                int64_t expiration_ms); // not while a transaction is open
+// After PRODUCER_NO_ROOM: whether it has forgotten idle producers. Most calls of a series do nothing.
+bool producer_states_make_room(struct producer_states *p, time_ms now);
 log_offset producer_states_end(const struct producer_states *p); // everything below is in the state
 void producer_states_set_end(struct producer_states *p, log_offset end);
 log_offset producer_states_first_open(

@@ -144,7 +144,8 @@ UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{
     (*UNCONFIRMED, '100x49 _x10 0 100x60', [], [62, 70, 90, 91]),
     ('KraftCommittedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="committed"}', '_x10 100x60 0x10', [10, 70], [72]),
     ('KraftClockAhead', 'kraft_clock_ahead_seconds', '0x9 90x9 0x9', [16], [12, 21]),
-], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'clock'])
+    ('KraftMemoryRefusals', 'kraft_memory_refusals_total{use="groups"}', '3x19 4x30', [21, 30], [19, 40]),
+], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'clock', 'memory'])
 def test_when_an_alert_fires(tmp_path, alert, series, values, firing, quiet):
     checks = [{'expr': f'count(ALERTS{{alertname="{alert}", alertstate="firing"}}) or vector(0)', 'eval_time': f'{minute}m',
                'exp_samples': [{'labels': '{}', 'value': int(minute in firing)}]} for minute in firing + quiet]

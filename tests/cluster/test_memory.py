@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The memory budget on a node with 512 MiB: crowds that hold memory, and real use that must still fit."""
 import contextlib
+import functools
+import socket
 import struct
 
 import group_wire
@@ -11,6 +13,7 @@ import pytest
 import wire
 
 MIB = 1 << 20
+THROTTLING_QUOTA_EXCEEDED = 89
 ALL_TOPICS = oversized.Request('Metadata', 7, {'string': b''}).frame({('topics',): -1})
 
 
@@ -144,14 +147,24 @@ def test_long_transactional_ids_are_refused_at_the_limit_and_stored_ones_load(no
     assert oversized.used(node, 'transactions') > stored * 32000
 
 
-def test_partitions_forget_old_producers_at_the_limit(cluster):
+def test_a_flood_of_producers_is_refused_and_other_partitions_go_on(cluster):
     node = oversized.capped_node(cluster, {'kraft.memory.budget.bytes': 16 * MIB})
     with wire.Client(node.port) as client:
-        client.create_topics(['t'])
-        for producer in range(3000):
-            assert client.produce('t', wire.batch(producer=(producer, 0, 0))) == (wire.NONE, producer)
-        assert client.produce('t', wire.batch(producer=(2900, 0, 0))) == (wire.NONE, 2900)  # a duplicate
-    assert MIB // 2 < oversized.used(node, 'producers') < MIB * 0.8 and oversized.refusals(node, 'producers') > 0
+        client.create_topics(['t', 'other'])
+        errors = [client.produce('t', wire.batch(producer=(producer, 0, 0)))[0] for producer in range(4000)]
+        assert set(errors[:3500]) == {wire.NONE} and errors[-1] == THROTTLING_QUOTA_EXCEEDED
+        assert client.produce('t', wire.batch(producer=(0, 0, 0))) == (wire.NONE, 0)  # a duplicate
+        assert {client.produce('other', wire.batch(producer=(producer, 0, 0)))[0] for producer in range(100)} == {wire.NONE}
+    assert MIB < oversized.used(node, 'producers') < MIB * 1.3 and oversized.refusals(node, 'producers') > 0
+
+
+def test_a_client_that_floods_a_coordinator_with_ids_leaves_room_for_others(cluster):
+    node = oversized.capped_node(cluster, {'kraft.memory.budget.bytes': 16 * MIB})
+    group_wire.find(node.port, 'id', group_wire.TRANSACTION)
+    from_elsewhere = functools.partial(socket.create_connection, source_address=('127.0.0.2', 0))
+    with wire.Client(node.port) as client, wire.Client(node.port, connect=from_elsewhere) as other:
+        assert any(init_producer(client, f'{i:03000}') == wire.POLICY_VIOLATION for i in range(1000))
+        assert init_producer(other, f'{1000:03000}') == init_producer(client, f'{0:03000}') == wire.NONE
 
 
 def test_a_slow_pattern_holds_up_neither_other_listings_nor_a_stop(node):

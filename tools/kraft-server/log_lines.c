@@ -16,15 +16,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LINE_BYTES 1536                  // time, level, component, message, fields, newline
-#define ORDINARY_BYTES ((size_t)1 << 20) // beyond this, only audit lines and rare ones are queued
-#define AUDIT_BYTES ((size_t)4 << 20) // beyond this, only rare ones
-#define RARE_BYTES ((size_t)256 << 10) // of those, so that a flood of one message loses no other
+#define LINE_BYTES 1536                        // time, level, component, message, fields, newline
+#define ORDINARY_BYTES ((size_t)1 << 20)       // beyond this, only audit lines and rare ones are queued
+#define AUDIT_BYTES ((size_t)4 << 20)          // beyond this, only rare ones
+#define RARE_BYTES ((size_t)256 << 10)         // of those, so that a flood of one message loses no other
 #define QUEUE_BYTES (AUDIT_BYTES + RARE_BYTES) // only the pages in use are resident
-#define RESIDENT_BYTES 16384             // of an empty queue
-#define WAIT_US 50000                    // for one line
-#define WAIT_SHARE 100                   // over time, callers wait for at most one part in so many
-#define REPORT_US 10000000               // between reports of losses
+#define RESIDENT_BYTES 16384                   // of an empty queue
+#define WAIT_US 50000                          // for one line
+#define WAIT_SHARE 100                         // over time, callers wait for at most one part in so many
+#define REPORT_US 10000000                     // between reports of losses
 #define FLUSH_US 1000000
 
 static mono_us now_us(void)

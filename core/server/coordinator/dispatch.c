@@ -116,6 +116,7 @@ static void charge_growth(struct visit *v, size_t before)
 void visit_run(struct visit *v, struct shard *s)
 {
     struct dispatch *d = v->dispatch;
+    s->caller = v->call.ctx;
     for (int32_t i = v->current; i != NO_ITEM && !v->call.awaits; i = d->items[i].next) {
         v->current = i;
         v->call.message = NULL;
@@ -129,6 +130,7 @@ void visit_run(struct visit *v, struct shard *s)
         shard_end_step(s);
         charge_growth(v, before);
     }
+    s->caller = NULL;
 }
 
 static struct coordinator_loop *home_of(const struct visit *v)

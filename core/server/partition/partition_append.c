@@ -109,13 +109,16 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     }
     struct producer_batch b = producer_of(e->batch);
     struct producer_duplicate dup = {0};
-    const struct producer_states *states = plog_producers(s->p->log);
+    struct producer_states *states = plog_producers(s->p->log);
     if (states == NULL) {
         fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
         return false;
     }
     enum producer_verdict verdict = e->marker != NULL ? producer_states_check_marker(states, e->marker)
                                                       : producer_states_admit(states, &b, e->guard, &dup);
+    if (verdict == PRODUCER_NO_ROOM && producer_states_make_room(states, s->now)) {
+        verdict = producer_states_admit(states, &b, e->guard, &dup);
+    }
     if (verdict == PRODUCER_OK) {
         return true;
     }

@@ -264,7 +264,54 @@ static enum producer_verdict admit_plain(struct producer_states *p, struct produ
     return producer_states_admit(p, &b, PRODUCER_GUARD_NONE, &dup);
 }
 
-static void a_flood_of_producers_replaces_only_old_ones(void **state)
+static void a_flood_is_refused_and_displaces_no_producer(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 0);
+    struct producer_states *other = producer_states_new();
+    producer_states_set_budget(other, &share);
+    put(p, batch(0, 0, 0, 1, 0));
+    for (int i = 1; i < 5000; i++) {
+        struct producer_batch b = batch(i, 0, 0, 1, i);
+        b.max_timestamp += 3600000; // would make everybody else look idle
+        if (admit_plain(p, b) == PRODUCER_OK)
+            put(p, b);
+    }
+    assert_in_range(share.used, share.limit / 2, share.limit * 4 / 5);
+    assert_int_equal(admit_plain(p, batch(0, 0, 0, 1, 0)), PRODUCER_DUPLICATE);
+    for (int i = 0; i < 500; i++) {
+        assert_int_equal(admit_plain(other, batch(i, 0, 0, 1, i)), PRODUCER_OK);
+        put(other, batch(i, 0, 0, 1, i));
+    }
+    producer_states_free(p);
+    producer_states_free(other);
+    assert_int_equal(share.used, 0);
+}
+
+static void a_shortage_forgets_only_silent_producers(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 1 << 20);
+    const time_ms now = 36000000; // all records are ten hours old
+    struct producer_batch open = batch(0, 0, 0, 1, 0);
+    open.transactional = true;
+    put(p, open);
+    for (int i = 1; i < 100; i++)
+        put(p, batch(i, 0, 0, 1, i));
+    producer_states_restore(p, 100, 0, &(struct producer_batch_meta){.timestamp = now - 600000}, -1, -1);
+    producer_states_restore(p, 101, 0, &(struct producer_batch_meta){.timestamp = now - 1000}, -1, -1);
+    assert_int_equal(producer_states_expire(p, now, 86400000), 1);
+    assert_null(producer_states_find(p, 100));
+    assert_false(producer_states_make_room(p, now + 590000));
+    put(p, batch(1, 0, 1, 1, 100));
+    assert_true(producer_states_make_room(p, now + 600000));
+    assert_int_equal(producer_states_count(p), 2);
+    assert_int_equal(admit_plain(p, batch(1, 0, 1, 1, 101)), PRODUCER_DUPLICATE);
+    assert_int_equal(producer_states_first_open(p), 0);
+    producer_states_free(p);
+}
+
+static void replay_replaces_old_producers_at_twice_the_share(void **state)
 {
     struct budget_share share;
     struct producer_states *p = with_budget(&share, 0);
@@ -272,12 +319,10 @@ static void a_flood_of_producers_replaces_only_old_ones(void **state)
     open.transactional = true;
     put(p, open);
     for (int i = 2; i < 50000; i++) {
-        struct producer_batch b = i % 500 == 0 ? batch(1, 0, i / 500, 1, i) : batch(i, 0, 0, 1, i);
-        assert_int_equal(admit_plain(p, b), PRODUCER_OK);
         assert_true(i <= 500 || producer_states_find(p, 1));
-        put(p, b);
+        put(p, i % 500 == 0 ? batch(1, 0, i / 500, 1, i) : batch(i, 0, 0, 1, i));
     }
-    assert_in_range(share.used, share.limit / 2, share.limit);
+    assert_in_range(share.used, 2 * share.limit, 2 * share.limit + 1024);
     assert_int_equal(producer_states_first_open(p), 0);
     producer_states_free(p);
     assert_int_equal(share.used, 0);
@@ -296,8 +341,7 @@ static void without_memory_only_a_leader_refuses_and_only_new_producers(void **s
     assert_int_equal(admit_plain(p, batch(0, 0, 0, 1, count)), PRODUCER_DUPLICATE);
     put(p, batch(count, 0, 0, 1, count)); // as a follower
     assert_int_equal(producer_states_count(p), count + 1);
-    assert_int_equal(admit_plain(p, batch(99, 0, 0, 1, 700000)), PRODUCER_OK); // the others are idle by then
-    assert_int_equal(producer_states_expire(p, 700000, 86400000), count + 1);
+    assert_int_equal(admit_plain(p, batch(99, 0, 0, 1, 700000)), PRODUCER_NO_ROOM); // whatever its timestamp
     producer_states_free(p);
 }
 
@@ -333,7 +377,9 @@ int main(void)
         cmocka_unit_test(a_marker_voids_the_verification_of_its_own_transaction_only),
         cmocka_unit_test(a_batch_cannot_overtake_one_whose_verification_failed),
         cmocka_unit_test(late_markers_and_those_of_former_coordinators_are_refused),
-        cmocka_unit_test(a_flood_of_producers_replaces_only_old_ones),
+        cmocka_unit_test(a_flood_is_refused_and_displaces_no_producer),
+        cmocka_unit_test(a_shortage_forgets_only_silent_producers),
+        cmocka_unit_test(replay_replaces_old_producers_at_twice_the_share),
         cmocka_unit_test(without_memory_only_a_leader_refuses_and_only_new_producers),
         cmocka_unit_test(verifications_that_never_end_are_bounded),
     };

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What groups are charged, what is refused when the budget is used up, and the hash of subscribed topics.
+#include "core/base/hash.h"
 #include "core/group/footprint.h"
 #include "tests/unit/core/group/fixture.h"
 
@@ -133,6 +134,46 @@ static void the_hash_follows_subscriptions_without_a_recount(void **state)
     assert_int_equal(consumer_hash_topics(c), of_t);
 }
 
+static void the_stored_hash_is_that_of_earlier_releases(void **state)
+{
+    struct fixture *f = *state;
+    add_topic(f, "u", 2, 3);
+    struct client a = {.id = SLICE_LIT("a"), .regex = "t|u"};
+    assert_int_equal(beat(f, &a), KE_NONE);
+    advance(f, 0);
+    struct uuid t = topic_id(image_topic_named(f->image, SLICE_LIT("t")));
+    struct uuid u = topic_id(image_topic_named(f->image, SLICE_LIT("u")));
+    assert_true(memcmp(t.b, u.b, sizeof t.b) < 0);
+    uint64_t hash = hash_bytes_seeded(u.b, sizeof u.b, hash_bytes_seeded(t.b, sizeof t.b, PARTITIONS) + 3);
+    int32_t epoch = group_find(f->shard, GROUP)->consumer->epoch;
+    reload(f, false);
+    struct consumer_group *c = group_find(f->shard, GROUP)->consumer;
+    assert_int_equal(c->topics_hash, hash);
+    consumer_update_epoch(c, false);
+    assert_int_equal(c->epoch, epoch);
+}
+
+static void the_user_that_creates_most_groups_is_refused_first(void **state)
+{
+    struct fixture *f = *state;
+    const struct request_context flooder = {.principal_name = SLICE_LIT("flooder")};
+    const struct request_context other = {.principal_name = SLICE_LIT("other")};
+    use_budget(f, 0);
+    f->shard->caller = &flooder;
+    while (shard_may_grow(f->shard, 0, FOOTPRINT_GROUP_BYTES))
+        budget_add(&share, FOOTPRINT_GROUP_BYTES);
+    assert_in_range(share.used, LIMIT * 5LL / 8, LIMIT * 3LL / 4);
+    assert_true(shard_may_grow(f->shard, FOOTPRINT_GROUP_BYTES, 1000)); // its groups stay usable
+    f->shard->caller = &other;
+    assert_int_equal(join_with(f, 100000, 0), KE_NONE);
+    f->shard->caller = &flooder;
+    share.used = 0;
+    assert_true(shard_may_grow(f->shard, 0, FOOTPRINT_GROUP_BYTES));
+    share.used = LIMIT * 3LL / 4;
+    assert_true(shard_may_grow(f->shard, 0, FOOTPRINT_GROUP_BYTES)); // its count has started over
+    f->shard->caller = NULL;
+}
+
 static void an_expression_that_takes_too_long_is_refused(void **state)
 {
     struct fixture *f = *state;
@@ -158,6 +199,8 @@ int main(void)
         GROUP_TEST(stored_groups_load_and_take_members_above_the_limit),
         GROUP_TEST(a_large_assignment_waits_for_room),
         GROUP_TEST(the_hash_follows_subscriptions_without_a_recount),
+        GROUP_TEST(the_stored_hash_is_that_of_earlier_releases),
+        GROUP_TEST(the_user_that_creates_most_groups_is_refused_first),
         GROUP_TEST(an_expression_that_takes_too_long_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
