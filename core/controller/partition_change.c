@@ -183,7 +183,7 @@ static broker_id first_valid(const struct partition_change *b)
 // The last leader of a partition whose ISR and ELR are both empty, or the last ISR member despite its mark.
 static broker_id last_known_leader(const struct partition_change *b)
 {
-    if (b->isr_count == 1)
+    if (b->isr_count == 1 && contains(b->replicas, b->replicas_count, b->isr[0]))
         return may_lead(b, b->isr[0]) ? b->isr[0] : LEADER_NONE;
     if (!controller__elr_enabled(b->c->image) || b->isr_count > 0 || b->elr_count > 0 ||
         b->last_elr_count != 1)
