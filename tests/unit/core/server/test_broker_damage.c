@@ -165,9 +165,22 @@ static struct repair_response batches(log_offset from, log_offset to)
         .records = slice_of(good.data + (size_t)from * batch_bytes, (size_t)(to - from) * batch_bytes)};
 }
 
+struct step {
+    struct repair_response response;
+    struct repair_command command;
+};
+
+static void take_step(void *data)
+{
+    struct step *s = data;
+    s->command = repair_attempt_step(attempt, &s->response);
+}
+
 static struct repair_command answer(struct repair_response response)
 {
-    return repair_attempt_step(attempt, &response);
+    struct step s = {.response = response};
+    (void)world_call_bare(world_host_node(f.host), take_step, &s);
+    return s.command;
 }
 
 static void count_proposal(struct broker *b, struct partition *p)
