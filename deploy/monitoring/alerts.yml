@@ -83,14 +83,16 @@ groups:
 
       - alert: KraftUnconfirmedRecordsSetAside
         # A broker sets them aside right after its start, so the comparison must reach back over its outage.
+        # Without an unclean election they were never committed, as after any restart of a leader under load.
         expr: |
           kraft_log_dir_set_aside_bytes{reason="unconfirmed"}
             > (last_over_time(kraft_log_dir_set_aside_bytes[1d] offset 30m) or 0 * kraft_log_dir_set_aside_bytes)
+          and on () max(max_over_time(kafka_controller_controllerstats_uncleanleaderelections_total[1d])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has set aside records that may have been committed'
-          runbook: After the crash of one broker, these are writes that were not acknowledged with acks=all. If several brokers failed or an election was unclean, replay them.
+          runbook: If the election concerned their partition, replay them.
 
       - alert: KraftClockAhead
         expr: kraft_clock_ahead_seconds > 0

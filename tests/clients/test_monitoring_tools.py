@@ -130,8 +130,10 @@ def test_prometheus_alerts_on_records_that_were_set_aside(cluster, background, t
         Path(node.data, 't-0', f'{0:020}.{reason}-1.cutoff').write_bytes(wire.batch())
     kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'kraft.log.cutoff.max.bytes=100000')  # makes it look
     prometheus = start_prometheus(background, tmp_path, [node])
-    until('the alerts', lambda: {'KraftCommittedRecordsSetAside', 'KraftUnconfirmedRecordsSetAside'}
+    until('the alerts', lambda: {'KraftCommittedRecordsSetAside'}
           <= {a['labels']['alertname'] for a in get(prometheus, '/api/v1/alerts')['data']['alerts']})
+    names = {a['labels']['alertname'] for a in get(prometheus, '/api/v1/alerts')['data']['alerts']}
+    assert 'KraftUnconfirmedRecordsSetAside' not in names  # no election was unclean
 
 
 UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="unconfirmed"}'
@@ -149,8 +151,9 @@ UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{
 def test_when_an_alert_fires(tmp_path, alert, series, values, firing, quiet):
     checks = [{'expr': f'count(ALERTS{{alertname="{alert}", alertstate="firing"}}) or vector(0)', 'eval_time': f'{minute}m',
                'exp_samples': [{'labels': '{}', 'value': int(minute in firing)}]} for minute in firing + quiet]
+    unclean = {'series': 'kafka_controller_controllerstats_uncleanleaderelections_total', 'values': '1x120'}
     (tmp_path / 'test.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': [
-        {'interval': '1m', 'input_series': [{'series': series, 'values': values}], 'promql_expr_test': checks}]}))
+        {'interval': '1m', 'input_series': [{'series': series, 'values': values}, unclean], 'promql_expr_test': checks}]}))
     subprocess.run(['promtool', 'test', 'rules', tmp_path / 'test.yml'], check=True)
 
 
