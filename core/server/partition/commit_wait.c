@@ -13,7 +13,7 @@ static bool is_below_high_watermark(const struct partition_ack *ack)
     return below;
 }
 
-static void end_step(struct commit_wait *w)
+static inline void end_step(struct commit_wait *w)
 {
     if (w->ack.error == KE_NOT_ENOUGH_REPLICAS_AFTER_APPEND && w->accept_small_isr &&
         is_below_high_watermark(&w->ack))

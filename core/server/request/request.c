@@ -316,8 +316,7 @@ void request_reply_end(struct request *rq, int err)
 }
 
 // A large arena can point to the same long strings many times, so the reply is measured before it is made.
-static __attribute__((noinline)) bool reply_fits(struct request *rq, const struct kp_message_type *type,
-                                                 const void *response)
+bool request_reply_fits(struct request *rq, const struct kp_message_type *type, const void *response)
 {
     size_t size = kp_message_size(type, response, rq->version);
     if (size <= rq->arena.limit && request_memory_reserve(rq, rq->arena.used + size)) {
@@ -325,13 +324,6 @@ static __attribute__((noinline)) bool reply_fits(struct request *rq, const struc
     }
     refuse_size(rq, rq->arena.used + size);
     return false;
-}
-
-void request_reply(struct request *rq, const struct kp_message_type *type, const void *response)
-{
-    if (rq->arena.used <= REQUEST_SMALL_BYTES || reply_fits(rq, type, response)) {
-        request_reply_end(rq, kp_message_encode(type, response, request_reply_begin(rq), rq->version));
-    }
 }
 
 void request_reply_raw(struct request *rq, struct slice header_and_body)
@@ -363,11 +355,8 @@ void request_abandon(struct request *rq)
     release(rq);
 }
 
-bool request_decoded(struct request *rq, int err)
+static __attribute__((cold, noinline)) bool refuse_undecoded(struct request *rq, int err)
 {
-    if (err == 0) {
-        return request_has_room(rq, REQUEST_ELEMENTS_MAX - rq->reader.elements_left, REQUEST_ELEMENT_BYTES);
-    }
     if (err == ERR_TOO_LARGE) {
         refuse_size(rq, rq->frame.len);
         return false;
@@ -386,6 +375,15 @@ static __attribute__((noinline)) bool reserve(struct request *rq, size_t bytes)
     }
     refuse_size(rq, bytes);
     return false;
+}
+
+bool request_decoded(struct request *rq, int err)
+{
+    if (err != 0) {
+        return refuse_undecoded(rq, err);
+    }
+    size_t bytes = rq->arena.used + (REQUEST_ELEMENTS_MAX - rq->reader.elements_left) * REQUEST_ELEMENT_BYTES;
+    return bytes <= REQUEST_SMALL_BYTES || reserve(rq, bytes);
 }
 
 bool request_has_room(struct request *rq, size_t count, size_t each)

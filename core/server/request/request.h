@@ -32,6 +32,7 @@
 #include "core/base/types.h"
 #include "core/security/context.h"
 #include "core/protocol/header.h"
+#include "core/server/request/limits.h"
 
 struct budget_share;    // core/base/budget.h
 struct broker;          // core/server/partition/broker.h: the broker half of a node
@@ -223,8 +224,6 @@ bool request_has_room(struct request *rq, size_t count, size_t each);
             request_count_errors((rq), &kp_##message##_type, message_out);                                   \
         request_reply((rq), &kp_##message##_type, message_out);                                              \
     })
-void request_reply(struct request *rq, const struct kp_message_type *type,
-                   const void *response); // for the macro
 // Counts a response's error codes; needs rq->loop->stats. Produce has a faster way (traffic.h).
 void request_count_errors(struct request *rq, const struct kp_message_type *type, const void *response);
 
@@ -233,6 +232,14 @@ void request_count_errors(struct request *rq, const struct kp_message_type *type
 // the connection.
 struct rope *request_reply_begin(struct request *rq);
 void request_reply_end(struct request *rq, int err);
+
+// For the macro. A reply that does not fit has closed the connection.
+bool request_reply_fits(struct request *rq, const struct kp_message_type *type, const void *response);
+static inline void request_reply(struct request *rq, const struct kp_message_type *type, const void *response)
+{
+    if (rq->arena.used <= REQUEST_SMALL_BYTES || request_reply_fits(rq, type, response))
+        request_reply_end(rq, kp_message_encode(type, response, request_reply_begin(rq), rq->version));
+}
 
 // The request has been authorized as another node's: its connection is served first when memory is short.
 void request_from_peer(struct request *rq);
