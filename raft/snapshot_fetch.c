@@ -111,6 +111,9 @@ static void check_work(struct node_job *j)
     if (!f->err)
         f->err = checkpoint_read_image(fs, part, &f->info, &f->image, &f->msg);
     if (!f->err)
+        voter_set_unref(f->info.voters); // the offer's set is the one that is installed
+    f->info.voters = NULL;
+    if (!f->err)
         f->err = fs->ops->rename(fs, part, path);
     if (!f->err)
         f->err = fs->ops->sync_dir(fs, q->dir);
@@ -130,8 +133,6 @@ static void check_done(struct node_job *j)
                 !q->closing;
     if (f->err)
         log_error(q->log, "raft", "fetched snapshot is not good", "why=\"%s\"", f->msg.text);
-    voter_set_unref(f->err ? NULL : f->info.voters);
-    f->info.voters = NULL;
     if (!f->err)
         f->begun = (struct manifest){0}; // it has its own name now
     if (!ours) {
