@@ -97,6 +97,16 @@ void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *
         vfs_file_unref(oldest);
 }
 
+bool file_cache_shed(struct file_cache *c)
+{
+    mutex_lock(&c->lock);
+    struct vfs_file *oldest = c->tail ? evict(c, c->tail) : NULL;
+    mutex_unlock(&c->lock);
+    if (oldest)
+        vfs_file_unref(oldest);
+    return oldest != NULL;
+}
+
 int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, const char *path, int flags,
                    struct vfs_file **out, struct errmsg *msg)
 {
@@ -104,14 +114,9 @@ int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, co
     if (*out)
         return 0;
     int rc;
-    while ((rc = fs->ops->open(fs, path, flags, out, msg)) == ERR_BUSY) {
-        mutex_lock(&c->lock); // no descriptor left: one that is not in use gives way
-        struct vfs_file *oldest = c->tail ? evict(c, c->tail) : NULL;
-        mutex_unlock(&c->lock);
-        if (!oldest)
-            break;
-        vfs_file_unref(oldest);
-    }
+    do
+        rc = fs->ops->open(fs, path, flags, out, msg);
+    while (rc == ERR_BUSY && file_cache_shed(c));
     if (rc == 0)
         file_cache_put(c, s, *out);
     return rc;

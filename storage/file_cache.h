@@ -26,6 +26,8 @@ void file_cache_free(struct file_cache *c); // every slot must be closed
 // with vfs_file_unref.
 int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, const char *path, int flags,
                    struct vfs_file **out, struct errmsg *msg);
+// For when no descriptor is left: forgets the least recently used file. False if the cache is empty.
+bool file_cache_shed(struct file_cache *c);
 // The open file of the slot, counted, or NULL: never opens.
 struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s);
 void file_cache_put(struct file_cache *c, struct file_slot *s,

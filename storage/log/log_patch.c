@@ -463,15 +463,17 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     mutex_unlock(p->owner.lock);
     if (rc == 0)
         rc = sync_side_files(p, &at, msg);
-    if (rc == 0 && p->holes[p->hole].skipped) { // the stored holes say that the state on disk is outdated
-        mutex_lock(p->owner.lock);
-        rc = plog_flush_all(log, msg);
-        mutex_unlock(p->owner.lock);
-    }
     if (rc)
         return plog__failed(log, ERR_IO, msg, "cannot complete a repair");
-    (void)plog__holes_store_owned(&p->owner, NULL);
-    return 0;
+    // Until a flush, the stored holes must go on saying that the producer state on disk is outdated.
+    if (p->holes[p->hole].skipped) {
+        mutex_lock(p->owner.lock);
+        rc = plog_flush_all(log, NULL);
+        mutex_unlock(p->owner.lock);
+    }
+    if (rc == 0)
+        (void)plog__holes_store_owned(&p->owner, NULL);
+    return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
 }
 
 int plog_patch_commit(struct plog_patch *p, struct errmsg *msg)

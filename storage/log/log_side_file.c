@@ -16,7 +16,12 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
 {
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
-    return rc ? rc : small_file_read(log_dir_fs(log->dir), path, out, len, msg);
+    if (rc)
+        return rc;
+    do
+        rc = small_file_read(log_dir_fs(log->dir), path, out, len, msg);
+    while (rc == ERR_BUSY && file_cache_shed(log_dir__files(log->dir)));
+    return rc;
 }
 
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,
