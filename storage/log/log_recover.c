@@ -225,6 +225,7 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     r->report->unreadable = !r->torn;
     r->report->cut_segment = s->base;
     r->report->cut_pos = r->end;
+    r->report->end_offset = r->next;
     r->report->cut_bytes = s->size - r->end;
     r->report->batches_after = kept.batches;
     (void)snprintf(r->report->kept_as, sizeof(r->report->kept_as), "%s", kept.name);

@@ -99,6 +99,8 @@ static int open_entry(void *data, const struct log_dir_entry *e)
     disk_stats_recovered(m->broker, o->dir, extent);
     log_config_unref(config);
     if (err != 0) {
+        if (report.cut) // the next start finds no trace of it
+            report_recovery(m, e, &report);
         log_error(m->broker->log, "log", "log cannot be opened", "log=%s reason=%s", e->name, why.text);
         log_dir_offline(m->dirs[o->dir].dir, "%s: %s", e->name, why.text);
         return err;
