@@ -28,6 +28,8 @@ struct plog_owner {
 
 // A log with stored damage is loaded when it is opened, so this is valid for every log. No lock.
 bool plog_is_damaged(const struct partition_log *log);
+// Whether the producer state was built without the batches of a damaged range. Under the owner's lock.
+bool plog_damage_hides_producers(const struct partition_log *log);
 // Copies up to `max` ranges in offset order and returns how many there are. Under the owner's lock.
 unsigned plog_damage_list(const struct partition_log *log, struct plog_damage *out, unsigned max);
 

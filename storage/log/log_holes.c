@@ -9,6 +9,17 @@ bool plog_is_damaged(const struct partition_log *log)
     return atomic_load_explicit(&log->damaged, memory_order_relaxed);
 }
 
+bool plog_damage_hides_producers(const struct partition_log *log)
+{
+    for (unsigned i = 0; plog_is_damaged(log) && log->loaded && i < log->loaded->count; i++) {
+        const struct segment *s = log->loaded->segments[i];
+        for (unsigned k = 0; k < s->holes_count; k++)
+            if (s->holes[k].skipped && s->holes[k].to > plog_start_offset(log))
+                return true;
+    }
+    return false;
+}
+
 struct plog_damage plog__damage_of(const struct segment *s, const struct batch_hole *hole)
 {
     return (struct plog_damage){.from = hole->from,

@@ -8,6 +8,7 @@
 #include "core/server/partition/data_plane.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
 
@@ -110,7 +111,9 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     struct producer_batch b = producer_of(e->batch);
     struct producer_duplicate dup = {0};
     struct producer_states *states = plog_producers(s->p->log);
-    if (states == NULL) {
+    // Until the repair, a retry of a batch in the damaged range would look new.
+    bool incomplete = plog_damage_hides_producers(s->p->log) && e->marker == NULL && partition_expects_repair_locked(s->p);
+    if (states == NULL || incomplete) {
         fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
         return false;
     }

@@ -353,6 +353,19 @@ static void readers_get_corrupt_message_once_an_attempt_has_failed(void **state)
     assert_int_equal(stats().unrepairable, 0);
 }
 
+static void a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat(void **state)
+{
+    struct slice first = fixture_batch(&f, 1, 7, 0);
+    assert_int_equal(client_produce(client, TOPIC, 0, 1, first, NULL), KE_NONE);
+    produce();
+    flip(BATCHES, IN_RECORDS, 0);
+    fixture_restart(&f, false);
+    client = fixture_connect(&f, 0);
+    assert_int_equal(client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, 7, 0), NULL),
+                     KE_KAFKA_STORAGE_ERROR);
+    produce();
+}
+
 static void an_attempt_ends_when_its_topic_is_deleted(void **state)
 {
     damage(1);
@@ -457,6 +470,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(readers_get_corrupt_message_once_an_attempt_has_failed, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat, setup, teardown),
         cmocka_unit_test_setup_teardown(an_attempt_ends_when_its_topic_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_hands_over_damage_that_stays_uncommitted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader,
