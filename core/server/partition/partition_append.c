@@ -112,7 +112,8 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     struct producer_duplicate dup = {0};
     struct producer_states *states = plog_producers(s->p->log);
     // Until the repair, a retry of a batch in the damaged range would look new.
-    bool incomplete = plog_damage_hides_producers(s->p->log) && e->marker == NULL && partition_expects_repair_locked(s->p);
+    bool incomplete =
+        plog_damage_hides_producers(s->p->log) && e->marker == NULL && partition_expects_repair_locked(s->p);
     if (states == NULL || incomplete) {
         fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
         return false;

@@ -199,6 +199,9 @@ static void cut(struct sim_ledger *l, struct ledger_partition *p, log_offset off
                 const char *told)
 {
     struct ledger_slot *was = slot_at(p, offset);
+    // A disk that still returns wrong bytes can cost what was written since it began to, but not in silence.
+    if (p->rotted && p->told_ms >= was->since_ms && p->disk_ms < was->since_ms)
+        p->disk_ms = p->told_ms;
     if (!sim_ledger_may_be_lost(p, was) || (epoch >= 0 && was->epoch >= 0 && epoch <= was->epoch))
         sim_fail(
             l->sim, name_of(was),

@@ -76,10 +76,11 @@ static bool clocks_jump(const struct plan *p)
     return false;
 }
 
-// The log reaches back to the older of two snapshots, so it holds up to two snapshot intervals.
+// The log reaches back to the older of two snapshots, so it holds up to two snapshot intervals. Large batches
+// can leave segments half full.
 static unsigned segments_max(const struct plan *p)
 {
-    uint64_t retained = 2ull * p->snapshot_bytes;
+    uint64_t retained = 4ull * p->snapshot_bytes;
     return SPARE_SEGMENTS +
            (p->metadata_segment_bytes ? (unsigned)(retained / p->metadata_segment_bytes) : 0);
 }

@@ -159,6 +159,21 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
     return false;
 }
 
+static log_offset first_unhealed(struct run *r, const struct run_damage *d);
+
+// Recovery cuts a log at damage above its recovery point, with what another replica's repair needs behind it.
+static bool may_cut_a_source(struct run *r, const struct run_damage *d, log_offset offset)
+{
+    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
+    if (p && p->log && offset < plog_recovery_point(p->log))
+        return false;
+    for (const struct run_damage *o = r->damages; o; o = o->next)
+        if (o->node != d->node && o->partition == d->partition && o->last > offset &&
+            first_unhealed(r, o) >= 0)
+            return true;
+    return false;
+}
+
 // Whether the bytes [from, to) of a segment may be destroyed. Notes which offsets they hold.
 static bool is_expendable(struct run *r, struct run_damage *d, struct slice file, size_t from, size_t to)
 {
@@ -176,7 +191,7 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
         first = first < 0 ? batch_base_offset(it.batch) : first;
         last = batch_last_offset(it.batch);
     }
-    if (it.err != 0)
+    if (it.err != 0 || (first >= 0 && may_cut_a_source(r, d, first)))
         return false;
     d->first = first;
     d->last = last;

@@ -272,7 +272,7 @@ static void clock_fault(struct run *r, const struct plan_event *e, struct sim_no
         return;
     }
     if (e->kind == PLAN_CLOCK_WRONG) {
-        r->wrong_clock = n;
+        r->wrong_clock = r->bad_clock = n;
         r->wrong_clock_ms = e->a * 24 * 3600 * 1000;
         world_clock_jump(n->host, r->wrong_clock_ms);
     } else {
@@ -537,7 +537,8 @@ static void run_fault(struct run *r, const struct plan_event *e)
         takes_promises(r, e, n);
         return;
     }
-    if (e->kind == PLAN_CLOCK_WRONG && r->wrong_clock) {
+    // Nodes remember each other's time, so two wrong clocks can confirm each other even one after the other.
+    if (e->kind == PLAN_CLOCK_WRONG && (r->wrong_clock || (r->bad_clock && r->bad_clock != n))) {
         skip(r, e, "another clock is wrong");
         return;
     }

@@ -94,15 +94,16 @@ struct run {
     struct run_later *laters;             // all that were made, for freeing
     struct run_damage *damages;           // files that events have chosen
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
-    int64_t wrong_clock_ms;               // by how much
-    uint64_t begin_ms;                    // time of the world when the plan begins: disks are formatted
-    bool over;                            // callbacks that are still due do nothing
-    bool faults_over;                     // everything was healed
-    uint64_t last_us, same_time;          // hang: events at one time
-    uint64_t leaderless_ms;               // since when the operator waits before unclean elections
-    struct run_voters voters;             // PLAN_BREAK
-    bool promises_lost;                   // PLAN_BREAK: no majority of the voters has all that was promised
-    unsigned reports;                     // PLAN_BREAK: by members that were hit, since all were whole
+    struct sim_node *bad_clock;  // the only node whose clock may be wrong in this run; NULL: not chosen yet
+    int64_t wrong_clock_ms;      // by how much
+    uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
+    bool over;                   // callbacks that are still due do nothing
+    bool faults_over;            // everything was healed
+    uint64_t last_us, same_time; // hang: events at one time
+    uint64_t leaderless_ms;      // since when the operator waits before unclean elections
+    struct run_voters voters;    // PLAN_BREAK
+    bool promises_lost;          // PLAN_BREAK: no majority of the voters has all that was promised
+    unsigned reports;            // PLAN_BREAK: by members that were hit, since all were whole
 };
 static inline struct run *run_of(struct sim *s)
 {

@@ -206,7 +206,7 @@ static void begin(struct run *r)
 static bool all_is_well(struct run *r, const char **why_not)
 {
     run_repair_tick(r);
-    const char *open = sim_load_removes_voter(r->sim.load) ? "a voter is being removed" : run_repair_open(r);
+    const char *open = run_repair_open(r);
     if (open)
         *why_not = open;
     return !open && sim_cluster_is_well(r->sim.cluster, why_not);
