@@ -3,6 +3,7 @@
 #include "storage/file_cache.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "storage/small_file.h"
 
 struct file_cache {
     struct mutex lock;      // around everything below
@@ -97,7 +98,8 @@ void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *
         vfs_file_unref(oldest);
 }
 
-bool file_cache_shed(struct file_cache *c)
+// Frees a descriptor by forgetting the least recently used file. False if there is none.
+static bool shed(struct file_cache *c)
 {
     mutex_lock(&c->lock);
     struct vfs_file *oldest = c->tail ? evict(c, c->tail) : NULL;
@@ -107,16 +109,43 @@ bool file_cache_shed(struct file_cache *c)
     return oldest != NULL;
 }
 
+int file_cache_open_other(struct file_cache *c, struct vfs *fs, const char *path, int flags,
+                          struct vfs_file **out, struct errmsg *msg)
+{
+    int rc;
+    do
+        rc = fs->ops->open(fs, path, flags, out, msg);
+    while (rc == ERR_BUSY && shed(c));
+    return rc;
+}
+
+int file_cache_read_small(struct file_cache *c, struct vfs *fs, const char *path, char **out, size_t *len,
+                          struct errmsg *msg)
+{
+    int rc;
+    do
+        rc = small_file_read(fs, path, out, len, msg);
+    while (rc == ERR_BUSY && shed(c));
+    return rc;
+}
+
+int file_cache_replace_small(struct file_cache *c, struct vfs *fs, const char *path, struct slice bytes,
+                             bool durable, struct errmsg *msg)
+{
+    int rc;
+    do
+        rc = small_file_replace(fs, path, bytes, durable, msg);
+    while (rc == ERR_BUSY && shed(c));
+    return rc;
+}
+
 int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, const char *path, int flags,
                    struct vfs_file **out, struct errmsg *msg)
 {
     *out = file_cache_peek(c, s);
     if (*out)
         return 0;
-    int rc;
-    do
-        rc = fs->ops->open(fs, path, flags, out, msg);
-    while (rc == ERR_BUSY && file_cache_shed(c));
+    int rc = file_cache_open_other(c, fs, path, flags, out, msg);
     if (rc == 0)
         file_cache_put(c, s, *out);
     return rc;

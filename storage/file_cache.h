@@ -26,13 +26,20 @@ void file_cache_free(struct file_cache *c); // every slot must be closed
 // with vfs_file_unref.
 int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, const char *path, int flags,
                    struct vfs_file **out, struct errmsg *msg);
-// For when no descriptor is left: forgets the least recently used file. False if the cache is empty.
-bool file_cache_shed(struct file_cache *c);
 // The open file of the slot, counted, or NULL: never opens.
 struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s);
 void file_cache_put(struct file_cache *c, struct file_slot *s,
                     struct vfs_file *f); // remembers an open file (takes its own reference)
 void file_cache_close(struct file_cache *c, struct file_slot *s); // forgets it; nothing if not open
 unsigned file_cache_open(struct file_cache *c);                   // files open now
+
+// vfs open, small_file_read and small_file_replace for files that are not cached. When the process has no
+// descriptor left, cached files are closed to make room.
+int file_cache_open_other(struct file_cache *c, struct vfs *fs, const char *path, int flags,
+                          struct vfs_file **out, struct errmsg *msg);
+int file_cache_read_small(struct file_cache *c, struct vfs *fs, const char *path, char **out, size_t *len,
+                          struct errmsg *msg);
+int file_cache_replace_small(struct file_cache *c, struct vfs *fs, const char *path, struct slice bytes,
+                             bool durable, struct errmsg *msg);
 
 #endif

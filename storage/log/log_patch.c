@@ -427,7 +427,7 @@ static int sync_side_files(struct plog_patch *p, const struct segment_place *at,
         char path[LAYOUT_PATH_BYTES];
         struct vfs_file *file;
         int rc = layout_path(path, p->dir, p->base, (enum layout_kind)kind, LAYOUT_PLAIN)
-                     ? at->fs->ops->open(at->fs, path, VFS_WRITE, &file, msg)
+                     ? file_cache_open_other(at->files, at->fs, path, VFS_WRITE, &file, msg)
                      : ERR_TOO_LARGE;
         if (rc == 0) {
             rc = plog__sync(file);

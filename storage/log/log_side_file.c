@@ -16,12 +16,8 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
 {
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
-    if (rc)
-        return rc;
-    do
-        rc = small_file_read(log_dir_fs(log->dir), path, out, len, msg);
-    while (rc == ERR_BUSY && file_cache_shed(log_dir__files(log->dir)));
-    return rc;
+    return rc ? rc
+              : file_cache_read_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, out, len, msg);
 }
 
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,
@@ -29,7 +25,9 @@ int plog__replace_file(const struct partition_log *log, const char *name, struct
 {
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
-    return rc ? rc : small_file_replace(log_dir_fs(log->dir), path, bytes, durable, msg);
+    return rc ? rc
+              : file_cache_replace_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, bytes, durable,
+                                         msg);
 }
 
 int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg)

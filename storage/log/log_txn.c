@@ -29,7 +29,7 @@ int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t 
     size_t len;
     if (!layout_path(path, at->dir, base, LAYOUT_TXNINDEX, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
-    int rc = small_file_read(at->fs, path, &data, &len, msg);
+    int rc = file_cache_read_small(at->files, at->fs, path, &data, &len, msg);
     if (rc)
         return rc;
     uint32_t crc = crc32c(data, len);
@@ -86,8 +86,9 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
     size_t len;
     txn_index_encode(t, &data, &len);
     struct vfs *fs = log_dir_fs(log->dir);
-    int rc = len ? small_file_replace(fs, path, slice_of(data, len), false, msg)
-                 : small_file_remove(fs, path, msg);
+    int rc =
+        len ? file_cache_replace_small(log_dir__files(log->dir), fs, path, slice_of(data, len), false, msg)
+            : small_file_remove(fs, path, msg);
     if (rc == 0) {
         s->has_aborted = len > 0;
         segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));

@@ -6,7 +6,6 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
-#include "storage/small_file.h"
 
 struct segment *segment_new(log_offset base)
 {
@@ -83,7 +82,7 @@ static int load_file(struct segment *s, const struct segment_place *at, enum lay
         s->index = mem_alloc(sizeof(*s->index));
         sparse_index_init(s->index);
     }
-    int rc = small_file_read(at->fs, path, data, len, msg);
+    int rc = file_cache_read_small(at->files, at->fs, path, data, len, msg);
     if (rc)
         return rc;
     uint32_t crc = crc32c(*data, *len);
@@ -135,7 +134,7 @@ static int write_file(const struct segment_place *at, struct segment *s, enum la
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
     segment_set_checksum(s, kind, crc32c(data, len));
     struct vfs_file *f;
-    int rc = at->fs->ops->open(at->fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f, msg);
+    int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f, msg);
     if (rc)
         return rc;
     struct iovec iov = {(void *)(uintptr_t)data, len};
