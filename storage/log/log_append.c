@@ -273,6 +273,16 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
     return 0;
 }
 
+// After a truncation the checkpoint may still say that the offsets about to be written are on disk. Recovery
+// would then take an unfinished write for damage.
+static int lower_saved_recovery_point(struct partition_log *log, struct errmsg *msg)
+{
+    if (plog__load(&log->recovery_on_disk) <= plog__load(&log->end) || log->no_producers)
+        return 0;
+    log_dir__touch(log->dir, false);
+    return log_dir_checkpoint_now(log->dir, msg);
+}
+
 bool plog_flush_due(const struct partition_log *log)
 {
     return plog__load(&log->end) - plog__load(&log->recovery) >= log->config->flush_messages;
@@ -313,6 +323,8 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
         rc = plog__gaps_before_append(log, batches, count, msg);
     else // an incomplete copy has become the leader
         l->purge = plog_purge_state(log);
+    if (rc == 0)
+        rc = lower_saved_recovery_point(log, msg);
     if (rc == 0)
         rc = append_runs(log, batches, count, now, out, msg);
     if (rc) {
