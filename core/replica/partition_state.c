@@ -354,7 +354,7 @@ bool partition_state_learned(struct partition_state *s, log_offset log_end, log_
     s->log_end = log_end;
     log_offset before = s->high_watermark;
     log_offset mark = high_watermark < log_end ? high_watermark : log_end;
-    s->high_watermark = mark > s->log_start ? mark : s->log_start;
+    s->high_watermark = mark > before ? mark : before;
     check_offsets(s);
     return s->high_watermark != before;
 }

@@ -325,8 +325,8 @@ static void a_follower_learns_the_high_watermark_up_to_its_log_end(void **unused
     assert_int_equal(partition_state_apply(&s, &a, 0), PARTITION_CHANGE_FOLLOWER);
     assert_true(partition_state_learned(&s, 30, 100));
     assert_int_equal(s.high_watermark, 30);
-    assert_true(partition_state_learned(&s, 30, 10));
-    assert_int_equal(s.high_watermark, 10);
+    assert_false(partition_state_learned(&s, 30, 10));
+    assert_int_equal(s.high_watermark, 30);
     partition_state_fini(&s);
 }
 
