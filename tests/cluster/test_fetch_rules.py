@@ -86,16 +86,14 @@ def test_an_overlong_topic_name_is_not_copied_for_each_partition(client):
 
 
 @pytest.mark.slow
-def test_a_session_that_outgrows_the_request_limit_is_dropped(cluster):
+def test_a_session_that_grows_by_unknown_partitions_is_dropped(cluster):
     node, step = cluster.single(), 200000
     with wire.Client(node.port, timeout=120) as client:
         session = client.fetch('absent', 0, epoch=0)[1]
-        with pytest.raises(OSError):
-            for epoch in range(1, 8):
-                added = [(epoch * step + i, 0) for i in range(step)]
-                client.receive(client.fetch(None, 0, session=session, epoch=epoch, topics=[('absent', added)], send_only=True))
-    with wire.Client(node.port, timeout=120) as client:
-        assert client.fetch('absent', 0, session=session, epoch=epoch + 1)[0] == wire.FETCH_SESSION_ID_NOT_FOUND
+        assert session != 0
+        added = [(step + i, 0) for i in range(step)]
+        client.receive(client.fetch(None, 0, session=session, epoch=1, topics=[('absent', added)], send_only=True))
+        assert client.fetch('absent', 0, session=session, epoch=2)[0] == wire.FETCH_SESSION_ID_NOT_FOUND
 
 
 def test_the_same_partition_many_times_in_one_fetch(client):

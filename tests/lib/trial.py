@@ -169,7 +169,7 @@ class World:
         """Nothing ended by itself, nothing was said that must not be."""
         for s in self.servers:
             with open(s.log_path, errors='replace') as f:
-                text = f.read()
+                text = f.read().replace('/damaged:0', '')  # an election lists each replica's damage
             for word in ('MUST(', 'assertion', 'Sanitizer', 'runtime error', 'corrupt', 'damaged'):
                 line = next((x for x in text.splitlines() if word in x), None)
                 assert line is None, f'{s.name} said: {line}'

@@ -359,6 +359,7 @@ static void a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat(void **
     assert_int_equal(client_produce(client, TOPIC, 0, 1, first, NULL), KE_NONE);
     produce();
     flip(BATCHES, IN_RECORDS, 0);
+    f.more_topics = add_topic;
     fixture_restart(&f, false);
     client = fixture_connect(&f, 0);
     assert_int_equal(client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, 7, 0), NULL),
