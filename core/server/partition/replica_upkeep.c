@@ -185,11 +185,18 @@ static void flush_if_wanted(void *data, struct partition *p)
         atomic_store(&m->timed_flush, true);
     }
     bool wanted = p->log != NULL && plog_flush_wanted(p->log, node_wall(m->broker->node));
+    log_offset end = wanted ? plog_end_offset(p->log) : -1;
+    log_offset flushed = wanted ? plog_recovery_point(p->log) : -1;
     mutex_unlock(&p->lock);
-    if (wanted) {
+    while (wanted) { // one flush takes only a few segments
         struct wake_list wl = {.count = 0};
+        log_offset before = flushed;
         (void)replica_flush_partition(p, &wl);
         wake_list_send(&wl);
+        mutex_lock(&p->lock);
+        flushed = p->log != NULL ? plog_recovery_point(p->log) : end;
+        wanted = flushed > before && flushed < end && plog_flush_wanted(p->log, node_wall(m->broker->node));
+        mutex_unlock(&p->lock);
     }
 }
 
