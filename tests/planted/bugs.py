@@ -31,6 +31,7 @@ SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
+LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 HOLES = 'tests/unit/storage/test_storage_damage'
 
@@ -119,7 +120,7 @@ BUGS = [
 
     # Damage
     Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
-        'return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));', 'return false;', DAMAGE),
+        'return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));', 'return false;', LAST_COPY),
     Bug('patch-never-completes', 'storage/log/log_patch.c', 'p->written == 0 && !is_complete(p)', 'true', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
