@@ -348,13 +348,14 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
     return advance_high_watermark(s, now);
 }
 
-bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark)
+bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark, bool may_fall)
 {
     MUST(log_end >= s->log_end);
     s->log_end = log_end;
     log_offset before = s->high_watermark;
     log_offset mark = high_watermark < log_end ? high_watermark : log_end;
-    s->high_watermark = mark > before ? mark : before;
+    log_offset lowest = may_fall ? s->log_start : before;
+    s->high_watermark = mark > lowest ? mark : lowest;
     check_offsets(s);
     return s->high_watermark != before;
 }

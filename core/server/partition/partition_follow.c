@@ -83,7 +83,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
-    bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark);
+    bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark, a->stock_leader);
     bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
     if (a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark)
         p->loss.unrefilled = false;

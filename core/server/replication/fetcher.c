@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
@@ -137,6 +138,7 @@ static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = lin
 void fetcher_locate(struct fetcher *f, const struct image *image)
 {
     const struct image_broker *leader = image_broker(image, f->leader);
+    f->stock_leader = leader != NULL && !release_broker_can(leader, CAPABILITY_REPAIR);
     if (!leader || leader->epoch == f->leader_registration)
         return;
     disconnect(f); // the connection may lead to a machine that is gone

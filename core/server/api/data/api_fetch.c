@@ -13,6 +13,7 @@
 // Logs that are not loaded and bytes that are not in the page cache are read by a job of the short pool, so
 // a cold reader never stalls the loop. The job runs exactly while READING (or ENDED after it).
 #include "core/base/assert.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
@@ -299,6 +300,8 @@ static void handle(struct request *rq)
     if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
         replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
     }
+    const struct image_broker *follower = op->replica >= 0 ? image_broker(request_image(rq), op->replica) : NULL;
+    op->stock_replica = follower != NULL && !release_broker_can(follower, CAPABILITY_REPAIR);
     op->repair = op->replica < 0 && !op->denied &&
                  !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR)) &&
                  authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);

@@ -323,10 +323,12 @@ static void a_follower_learns_the_high_watermark_up_to_its_log_end(void **unused
     partition_state_init(&s, SELF, 0, 20, 5);
     struct partition_assignment a = assignment(2, 1, 1, all, 3);
     assert_int_equal(partition_state_apply(&s, &a, 0), PARTITION_CHANGE_FOLLOWER);
-    assert_true(partition_state_learned(&s, 30, 100));
+    assert_true(partition_state_learned(&s, 30, 100, false));
     assert_int_equal(s.high_watermark, 30);
-    assert_false(partition_state_learned(&s, 30, 10));
+    assert_false(partition_state_learned(&s, 30, 10, false));
     assert_int_equal(s.high_watermark, 30);
+    assert_true(partition_state_learned(&s, 30, 10, true));
+    assert_int_equal(s.high_watermark, 10);
     partition_state_fini(&s);
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
+#include "core/metadata/release.h"
 #include "core/base/bytes.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/record_list.h"
@@ -39,6 +40,11 @@ static void add_broker(struct record_list *l, struct kp_register_broker_record_b
     e->name = SLICE_LIT("PLAINTEXT");
     e->host = id == 1 ? SLICE_LIT("broker") : SLICE_LIT("other");
     e->port = FIXTURE_PORT;
+    static struct kp_register_broker_record_broker_feature release;
+    release.name = SLICE_LIT(FEATURE_RELEASE);
+    release.max_supported_version = RELEASE_CURRENT;
+    r->features = &release;
+    r->features_count = 1;
     r->broker_id = id;
     r->broker_epoch = id;
     r->incarnation_id.b[0] = (uint8_t)id;
