@@ -35,8 +35,8 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
 // One bad batch rejects the whole response. Offsets may have gaps, as in a compacted log.
 //
 // No checksum covers a base offset or a leader epoch. A batch that follows a gap or begins an epoch is
-// therefore appended only if the next one fits it, or if it is the first, which a Kraft leader checks. A stock
-// leader would only send it again.
+// therefore appended only if the next one fits it, or if it is the first, which a Kraft leader checks. A
+// stock leader would only send it again.
 static struct follower_action on_records(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why)
 {
@@ -44,7 +44,7 @@ static struct follower_action on_records(const struct follower_position *at,
                                 .records = slice_of(r->records.data, 0),
                                 .high_watermark = r->high_watermark,
                                 .log_start = r->log_start,
-.stock_leader = r->stock_leader};
+                                .stock_leader = r->stock_leader};
     log_offset next = at->log_end;
     leader_epoch epoch = at->last_epoch;
     size_t seen = 0;
@@ -63,7 +63,8 @@ static struct follower_action on_records(const struct follower_position *at,
         if (stamp < epoch && stamp != -1) // -1: written without an epoch by an old release of Kafka
             return pause_with(FOLLOWER_REJECT, why,
                               "the leader epochs of the fetched batches are out of order");
-        bool surprising = seen > 0 && !r->stock_leader && (batch_base_offset(it.batch) > next || stamp > epoch);
+        bool surprising =
+            seen > 0 && !r->stock_leader && (batch_base_offset(it.batch) > next || stamp > epoch);
         a.records.len = surprising ? seen : seen + it.size;
         seen += it.size;
         next = batch_next_offset(it.batch);

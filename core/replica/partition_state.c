@@ -348,7 +348,8 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
     return advance_high_watermark(s, now);
 }
 
-bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark, bool may_fall)
+bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
+                             bool may_fall)
 {
     MUST(log_end >= s->log_end);
     s->log_end = log_end;

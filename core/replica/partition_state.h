@@ -128,7 +128,8 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
 
 // As follower: what the leader's answer says. The high watermark stays within our log. A new leader's can lag
 // behind what was committed, and repairs go by ours, so it falls only with `may_fall`, as in Kafka.
-bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark, bool may_fall);
+bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
+                             bool may_fall);
 void partition_state_truncated(struct partition_state *s, log_offset log_end); // the log was cut
 // The log start moved (retention, DeleteRecords): pulls the high watermark up where it is below. Whether that
 // moved.

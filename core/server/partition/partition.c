@@ -379,12 +379,14 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
 {
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, true);
-    if (error == KE_NONE && !p->rules->log->cleanup_delete && !partition_ends_lost_range_locked(p, offset)) {
+    // A lost range blocks the followers, so the high watermark may never reach its end.
+    bool gives_up = error == KE_NONE && partition_ends_lost_range_locked(p, offset);
+    if (error == KE_NONE && !p->rules->log->cleanup_delete && !gives_up) {
         error = KE_POLICY_VIOLATION; // a compacted topic keeps the last value of every key
     }
     if (error == KE_NONE) {
         log_offset to = offset == -1 ? p->state.high_watermark : offset;
-        if (to < 0 || to > p->state.high_watermark) {
+        if (to < 0 || (to > p->state.high_watermark && !gives_up)) {
             error = KE_OFFSET_OUT_OF_RANGE;
         } else if (to > p->state.log_start) {
             error = (int16_t)error_map(plog_advance_start(p->log, to, NULL));

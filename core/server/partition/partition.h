@@ -148,7 +148,7 @@ struct partition_read_args {
     bool any_replica;              // a follower may answer too (KIP-392)
     bool wait;                     // may wait for the disk: instead of answering `cold`
     bool repair;                   // for a replica that repairs itself; it reads like a consumer
-    bool stock_replica; // the asking follower is Apache Kafka, or Kraft before 0.2
+    bool stock_replica;            // the asking follower is Apache Kafka, or Kraft before 0.2
     broker_id replica;             // asking follower; -1 a consumer
     broker_epoch replica_epoch;    // its broker epoch; -1 unknown
     log_offset replica_log_start;  // its log start

@@ -23,7 +23,8 @@ static bool is_for_replica(const struct partition_read_args *args)
 log_offset read_guard_bound_locked(struct partition *p, const struct partition_read_args *args,
                                    log_offset bound)
 {
-    if (!is_for_replica(args) || args->stock_replica || (p->state.epoch_start >= 0 && args->offset >= p->state.epoch_start))
+    if (!is_for_replica(args) || args->stock_replica ||
+        (p->state.epoch_start >= 0 && args->offset >= p->state.epoch_start))
         return bound;
     log_offset end = plog_start_after_epoch(p->log, plog_epoch_of(p->log, args->offset));
     return end > args->offset && end < bound ? end : bound;

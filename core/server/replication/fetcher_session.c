@@ -161,7 +161,7 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
                                          .diverging_epoch = p->diverging_epoch.epoch,
                                          .diverging_end = p->diverging_epoch.end_offset,
                                          .records = p->records.bytes,
-.stock_leader = f->stock_leader};
+                                         .stock_leader = f->stock_leader};
     struct slice purge = kp_tag_get(&p->unknown_tags, KP_TAG_PURGED);
     bool told = purge.len >= KP_TAG_PURGED_BYTES;
     response.purged_below = told ? (log_offset)bytes_load_be64(purge.data) : -1;

@@ -143,20 +143,24 @@ static struct slice batch_on(struct sim_node *n, const struct ledger_partition *
                : SLICE_NULL;
 }
 
-// The other replica's page cache is written back, as the kernel would do in a while.
+// The other replicas' page caches are written back, as the kernel would do in a while. Only committed batches
+// are patched, so any other must be on all replicas: then none of them has to fetch it.
 static bool has_copy(struct run *r, const struct run_damage *d, struct slice batch)
 {
     const struct image_partition *ip = partition_of(r, d->partition);
+    int32_t copies = 0;
+    bool committed = false;
     for (int32_t i = 0; ip && i < ip->replicas_count; i++) {
         struct sim_node *n = sim_broker(&r->sim, partition_replicas(ip)[i]);
+        const struct partition *p = sim_node_replica(n, d->partition->topic_id, d->partition->partition);
+        committed |= p && p->state.high_watermark >= batch_next_offset(batch.data);
         if (n == d->node || run_node_of(r, n)->new_disk || run_node_of(r, n)->replace ||
             !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), false), batch))
             continue;
         vfs_faulty_write_back(world_host_disk(n->host));
-        if (slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), true), batch))
-            return true;
+        copies += slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), true), batch);
     }
-    return false;
+    return copies > 0 && (committed || copies == ip->replicas_count - 1);
 }
 
 static log_offset first_unhealed(struct run *r, const struct run_damage *d);

@@ -300,7 +300,8 @@ static void handle(struct request *rq)
     if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
         replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
     }
-    const struct image_broker *follower = op->replica >= 0 ? image_broker(request_image(rq), op->replica) : NULL;
+    const struct image_broker *follower =
+        op->replica >= 0 ? image_broker(request_image(rq), op->replica) : NULL;
     op->stock_replica = follower != NULL && !release_broker_can(follower, CAPABILITY_REPAIR);
     op->repair = op->replica < 0 && !op->denied &&
                  !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR)) &&

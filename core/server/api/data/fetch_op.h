@@ -42,7 +42,7 @@ struct fetch_op {
     struct fetch_session *session;  // in use by us
     bool incremental;               // tell only what changed
     bool denied;                    // claims to be a follower without the right: every partition is refused
-    bool stock_replica; // a follower that is Apache Kafka, or Kraft before 0.2
+    bool stock_replica;             // a follower that is Apache Kafka, or Kraft before 0.2
     bool repair;                    // a replica that repairs itself: a consumer with a follower's rights
     bool committed;                 // isolation read_committed
     bool any_replica;               // a consumer that may read from followers (version 11 on)

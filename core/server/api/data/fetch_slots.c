@@ -152,7 +152,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .any_replica = op->any_replica,
                                        .wait = op->waited,
                                        .repair = op->repair,
-.stock_replica = op->stock_replica,
+                                       .stock_replica = op->stock_replica,
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,
                                        .replica_log_start = item->log_start,

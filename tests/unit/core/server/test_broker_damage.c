@@ -8,6 +8,8 @@
 #include <cmocka.h>
 
 #include "core/protocol/gen/alter_replica_log_dirs_request.h"
+#include "core/protocol/gen/delete_records_request.h"
+#include "core/protocol/gen/delete_records_response.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
@@ -391,6 +393,33 @@ static void a_leader_hands_over_damage_that_stays_uncommitted(void **state)
 }
 
 // Its predecessor may have committed the range, and this log may have the only good copy of later records.
+static int16_t delete_records(log_offset before)
+{
+    struct kp_delete_records_request_delete_records_partition p = {.offset = before};
+    struct kp_delete_records_request_delete_records_topic t = {
+        .name = SLICE_LIT(TOPIC), .partitions = &p, .partitions_count = 1};
+    struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = 10};
+    struct kp_delete_records_response *out = client_call(client, KP_API_DELETE_RECORDS, 2, &in);
+    return out->topics[0].partitions[0].error_code;
+}
+
+static void a_lost_range_above_the_high_watermark_can_be_given_up(void **state)
+{
+    produce();
+    produce();
+    damage(BATCHES);
+    assert_int_equal(delete_records(BATCHES + 1), KE_OFFSET_OUT_OF_RANGE);
+    for (int left = 10; stats().unrepairable == 0; left--) {
+        assert_true(left > 0);
+        if (begin_attempt().kind == REPAIR_FETCH)
+            (void)repair_attempt_step(attempt, NULL);
+    }
+    assert_int_equal(delete_records(BATCHES + 2), KE_OFFSET_OUT_OF_RANGE);
+    (void)delete_records(BATCHES + 1); // times out, because the follower does not fetch
+    assert_int_equal(partition()->state.log_start, BATCHES + 1);
+    assert_false(plog_is_damaged(partition()->log));
+}
+
 static void a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader(void **state)
 {
     produce();
@@ -475,6 +504,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(an_attempt_ends_when_its_topic_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_hands_over_damage_that_stays_uncommitted, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lost_range_above_the_high_watermark_can_be_given_up, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_follower_cuts_damage_that_its_leader_has_not_committed, setup,
