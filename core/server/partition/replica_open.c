@@ -162,11 +162,13 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
     (void)log_dir_remove_doomed(m->dirs[i].dir, NULL, NULL);
     struct opening o = {.m = m, .dir = i, .msg = msg};
     err = log_dir_list(m->dirs[i].dir, open_entry, &o, msg);
-    log_dir_find_losses(m->dirs[i].dir);
-    if (err == 0) {
-        log_dir_loaded(m->dirs[i].dir);
+    if (err != 0) { // checkpoints written now would lack the logs that were not opened
+        log_dir_offline(m->dirs[i].dir, "%s", msg->text);
+        return err;
     }
-    return err;
+    log_dir_find_losses(m->dirs[i].dir);
+    log_dir_loaded(m->dirs[i].dir);
+    return 0;
 }
 
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
