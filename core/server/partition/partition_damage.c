@@ -187,6 +187,8 @@ static void report(struct partition *p, const struct plog_damage *fresh)
     // A new leader changes what a repair can do, and a damaged one should hand over without a backoff.
     bool elected = count > 0 && p->damage.in_repair && p->damage.epoch != p->state.epoch;
     p->damage.epoch = p->state.epoch;
+    if (elected) // the verdict may be from a time when the other replicas were down
+        set_no_good_copy(p, false);
     if (elected && !news && t->listener != NULL)
         t->listener->found(t->listener, p);
     if (!news)
