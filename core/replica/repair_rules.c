@@ -16,11 +16,13 @@ static struct repair_decision refuse(enum repair_verdict verdict, struct errmsg 
 }
 
 // The fetch has shown that both logs have `last_epoch`, so they agree up to its end in the source. An epoch
-// history that was rebuilt around the damage lets the following epoch begin too late.
+// history that was rebuilt around the damage lets the following epoch begin too late, and lacks one that
+// lies wholly inside it. Only members of the ISR can take each other's word for that one.
 static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch)
 {
     leader_epoch epoch = batch_leader_epoch(batch);
-    return range->last_epoch < 0 || epoch <= range->last_epoch || epoch == range->next_epoch;
+    return range->last_epoch < 0 || epoch <= range->last_epoch || epoch == range->next_epoch ||
+           (range->in_sync && epoch < range->next_epoch);
 }
 
 // Why a batch cannot follow offset `next`; NULL if it can.

@@ -374,6 +374,10 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
         return proceed(a);
     }
     source->first_stored = r->state.first_stored;
+    const struct partition_state *s = &a->partition->state;
+    mutex_lock(&a->partition->lock);
+    a->range.in_sync = partition_state_in_isr(s, source->id) && partition_state_in_isr(s, s->self);
+    mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
     struct repair_decision d = repair_judge(&a->range, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
