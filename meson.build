@@ -31,7 +31,15 @@ uv_dep = dependency('libuv', version: '>= 1.44')
 lz4_dep = dependency('liblz4')
 zstd_dep = dependency('libzstd')
 zlib_dep = dependency('zlib')
+# The shared Snappy library loads the whole C++ runtime, which adds 1.1 MiB to an idle node. The static one takes only
+# the few functions that it needs. Sanitizers and libFuzzer bring their own C++ runtime.
 snappy_dep = dependency('snappy')
+static_snappy = get_option('static_snappy').disable_auto_if(get_option('fuzzing') or get_option('b_sanitize') != 'none')
+snappy_archives = ['-l:libsnappy.a', '-l:libstdc++.a', '-static-libgcc']
+snappy_archives_link = static_snappy.allowed() and cc.has_function('snappy_compress', args: snappy_archives)
+if static_snappy.require(snappy_archives_link, error_message: 'libsnappy.a and libstdc++.a are needed').allowed()
+  snappy_dep = declare_dependency(dependencies: snappy_dep.partial_dependency(compile_args: true), link_args: snappy_archives)
+endif
 isal_dep = dependency('libisal')
 crypto_dep = dependency('libcrypto')
 ssl_dep = dependency('libssl', version: '>= 3.0')

@@ -11,13 +11,17 @@ for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 mapfile -t libraries < <(strings "$root"/usr/bin/kraft-* | grep -xE 'lib[a-z0-9-]+\.so\.[0-9]+' | sort -u | sed "s|^|/lib/$(gcc -print-multiarch)/|")
 
 # Each file comes with its package's licence and version, which vulnerability scanners read.
+describe() {
+    dpkg -s "$1" >"$root/var/lib/dpkg/status.d/$1"
+    install -D -m 644 "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
+}
+describe libsnappy-dev # linked statically
 shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent)
 for file in "${shell[@]}" "${libraries[@]}" $(ldd "${shell[@]}" "${libraries[@]}" "$root"/usr/bin/kraft-* | grep -o '/[^ ]*\.so[^ :]*' | sort -u); do
     install -D "$file" "$root$file"
     real=$(realpath "$file")
     package=$({ dpkg -S "$real" 2>/dev/null || dpkg -S "${real#/usr}"; } | tail -1 | cut -d: -f1)
-    dpkg -s "$package" >"$root/var/lib/dpkg/status.d/$package"
-    install -D -m 644 "/usr/share/doc/$package/copyright" "$root/usr/share/doc/$package/copyright"
+    describe "$package"
 done
 for applet in $(busybox --list); do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
 cp -r /usr/share/common-licenses "$root/usr/share/"
