@@ -4,6 +4,7 @@ server_sources += files(
   'error_map.c',
   'ip_limits.c',
   'login.c',
+  'produce_window.c',
   'quota_meter.c',
   'request.c',
   'request_memory.c',

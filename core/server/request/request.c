@@ -795,6 +795,7 @@ int request_accept(struct node_conn *conn, void *data)
         login_open(c);
     }
     rope_init(&c->out);
+    produce_window_init(&c->window);
     request_stats_connect(c, SLICE_NULL, SLICE_NULL);
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &request_conn_ops);

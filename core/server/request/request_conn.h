@@ -6,6 +6,7 @@
 
 #include "core/server/request/admission.h"
 #include "core/server/request/limits.h"
+#include "core/server/request/produce_window.h"
 #include "core/server/request/request.h"
 
 // What a connection holds of the memory budget; see request_memory.h.
@@ -44,6 +45,7 @@ struct request_conn {
     uint64_t audited_group;                  // the era of its last audited offset reset
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
     struct conn_memory memory;               // its part of the budget
+    struct produce_window window;            // its unanswered acks=all requests
     uint32_t turn_frames;                    // requests since its responses were last sent
     bool yielded;                            // paused until the end of the turn
     bool has_spoken;                         // a frame has arrived, so the TLS handshake is over

@@ -51,6 +51,7 @@ struct produce_op {
     int32_t parts_count;                   // number of them
     struct preload preload;                // logs to load first
     struct txn_verification *verification; // NULL without transactional batches
+    struct produce_window_entry window;    // with acks=all
     int16_t acks;                          // as asked
     struct kp_produce_response out;        // the answer; zeros are its defaults
     struct leader_hints hints;             // leaders to name in it
@@ -160,9 +161,12 @@ static void committed(struct commit *c)
     struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
     if (request_gone(op->rq)) {
         request_abandon(op->rq);
-    } else {
-        answer(op);
+        return;
     }
+    if (op->acks == -1) {
+        produce_window_leave(op->rq, &op->window);
+    }
+    answer(op);
 }
 
 static void cancel(struct request *rq)
@@ -506,6 +510,9 @@ static void handle(struct request *rq)
     rq->conn->appends++;
     rq->state = op;
     rq->cancel = cancel;
+    if (op->acks == -1) {
+        produce_window_enter(rq, &op->window);
+    }
     commit_submit(&op->commit);
     request_resume_pipeline(rq);
 }

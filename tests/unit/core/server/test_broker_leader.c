@@ -15,6 +15,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/request/limits.h"
+#include "core/server/request/produce_window.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
@@ -406,6 +407,70 @@ static void a_full_pipeline_is_read_again_when_half_of_it_is_answered(void **sta
     assert_int_equal(partition(0)->state.log_end, REQUEST_PIPELINE_MAX + 10);
 }
 
+#define LARGE_RECORDS 8000 // about 100 kB
+
+// Sends `count` large acks=all requests and returns the size of one.
+static size_t send_large(int count)
+{
+    struct slice batch = fixture_batch(&f, LARGE_RECORDS, -1, -1);
+    for (int i = 0; i < count; i++) {
+        client_send_produce(client, TOPIC, 0, -1, batch);
+    }
+    world_run(f.world, 100);
+    return batch.len;
+}
+
+static size_t uncommitted_batches(void)
+{
+    return (size_t)(partition(0)->state.log_end - partition(0)->state.high_watermark) / LARGE_RECORDS;
+}
+
+// The follower confirms the whole log after `delay_ms`.
+static void replicate_after(uint64_t delay_ms)
+{
+    world_run(f.world, delay_ms);
+    (void)fetch_from(&follower, partition(0)->state.log_end);
+    world_run(f.world, 50);
+}
+
+static void a_burst_is_admitted_one_window_at_a_time(void **state)
+{
+    size_t size = send_large(60), first = uncommitted_batches();
+    assert_in_range(first * size, PRODUCE_WINDOW_BYTES_FIRST - size, PRODUCE_WINDOW_BYTES_FIRST + size);
+    replicate_after(0);
+    assert_true(uncommitted_batches() > first);
+    for (int round = 0; round < 10 && uncommitted_batches() > 0; round++) {
+        replicate_after(0);
+    }
+    for (int i = 0; i < 60; i++) {
+        assert_int_equal(produce_response()->base_offset, i * LARGE_RECORDS);
+    }
+}
+
+static void a_slow_follower_shrinks_the_window(void **state)
+{
+    size_t size = send_large(60);
+    for (int round = 0; round < 4; round++) {
+        replicate_after(PRODUCE_WINDOW_LATE_US / 1000 + 1);
+    }
+    assert_in_range(uncommitted_batches() * size, 1, PRODUCE_WINDOW_BYTES_MIN + size);
+}
+
+static void a_connection_is_not_read_behind_a_late_request(void **state)
+{
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    client_send_produce(client, TOPIC, 0, -1, batch);
+    world_run(f.world, PRODUCE_WINDOW_LATE_US / 1000 + 100);
+    for (int i = 0; i < 5; i++) {
+        client_send_produce(client, TOPIC, 0, -1, batch);
+    }
+    world_run(f.world, 100);
+    assert_int_equal(partition(0)->state.log_end, 2);
+    assert_int_equal(client_produce(fixture_connect(&f, 3), TOPIC, 1, 1, batch, NULL), KE_NONE);
+    replicate_after(0);
+    assert_int_equal(partition(0)->state.log_end, 6);
+}
+
 static void requests_stay_in_order_while_their_log_is_loaded_on_the_pool(void **state)
 {
     produce(0, 1);
@@ -675,6 +740,9 @@ int main(void)
         LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
         LEADER_TEST(a_partition_that_is_new_in_a_session_learns_the_log_start_at_once),
         LEADER_TEST(a_full_pipeline_is_read_again_when_half_of_it_is_answered),
+        LEADER_TEST(a_burst_is_admitted_one_window_at_a_time),
+        LEADER_TEST(a_slow_follower_shrinks_the_window),
+        LEADER_TEST(a_connection_is_not_read_behind_a_late_request),
         LEADER_TEST(requests_stay_in_order_while_their_log_is_loaded_on_the_pool),
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
