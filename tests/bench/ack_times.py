@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS"""
+"""kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS]"""
 import functools
 import select
 import sys
@@ -13,16 +13,18 @@ def report(sent, error, message):
         print(message.partition(), sent, time.monotonic_ns(), flush=True)
 
 
-def main(bootstrap, topic, partitions):
-    producer = confluent_kafka.Producer({'bootstrap.servers': bootstrap})
+def main(bootstrap, topic, partitions, period_ms=5):
+    config = {'bootstrap.servers': bootstrap}
+    producer = confluent_kafka.Producer(config)
     while True:
-        if select.select([sys.stdin], [], [], 0)[0] and sys.stdin.read(1):
-            producer = confluent_kafka.Producer({'bootstrap.servers': bootstrap})
+        if select.select([sys.stdin], [], [], 0)[0] and (line := sys.stdin.readline()):
+            producer.purge(blocking=False)
+            producer = confluent_kafka.Producer(config | dict(word.split('=', 1) for word in line.split()))
             producer.list_topics(topic, 30)
             print('renewed', flush=True)
         for partition in range(int(partitions)):
             producer.produce(topic, b'v', partition=partition, on_delivery=functools.partial(report, time.monotonic_ns()))
-        due = time.monotonic() + 0.005
+        due = time.monotonic() + int(period_ms) / 1000
         while (left := due - time.monotonic()) > 0:
             producer.poll(max(left, 0.001))
 

@@ -86,10 +86,10 @@ class StockProducer:
             elif line == 'renewed\n':
                 self.renewed.set()
 
-    def renew(self):
+    def renew(self, settings=''):
         """Clients remember failed connections for ten seconds, so each kill gets new ones."""
         self.renewed.clear()
-        print(file=self.process.stdin, flush=True)
+        print(settings, file=self.process.stdin, flush=True)
         assert self.renewed.wait(START_SECONDS)
 
     def first_ack(self, partition, sent_after):

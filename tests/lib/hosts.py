@@ -161,6 +161,10 @@ class Hosts:
     def end(self, kind, source, at):
         self.element('delete', kind, at, source)
 
+    def cable(self, name, plugged):
+        """Pulls the host's cable out of the bridge, or puts it back."""
+        run('ip', '-n', self.prefix + 'bridge', 'link', 'set', f'port{self.names.index(name)}', 'up' if plugged else 'down')
+
     def slow(self, name, rate='256kbit'):
         """What the host sends goes through a thin pipe."""
         self.inside(name, 'tc', 'qdisc', 'add', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '4kb', 'latency', '300ms')

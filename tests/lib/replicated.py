@@ -28,7 +28,7 @@ def start(cluster, brokers=3, controllers=1, extra=None):
 
 def partitions(node, topic):
     """The topic's partitions as this broker sees them; empty while it does not know the topic."""
-    with wire.Client(node.port) as client:
+    with wire.Client(node.port, host=node.host) as client:
         r = client.call(wire.METADATA, 4, wire.array([wire.string(topic)]) + b'\0')
     r.i32(), r.array(lambda: (r.i32(), r.string(), r.i32(), r.string())), r.string(), r.i32()
     r.i32(), r.i16(), r.string(), r.take('b')

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A producer on default settings that prints "PARTITION SENT ACKED" (monotonic nanoseconds) for each record.
-// Each byte on standard input replaces the producer with a new one and prints "renewed".
-// Usage: AckTimes BOOTSTRAP TOPIC PARTITIONS
+// Each line on standard input replaces the producer and prints "renewed". KEY=VALUE words in it set the new one's config.
+// Usage: AckTimes BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS]
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Map;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -12,10 +15,15 @@ public class AckTimes {
     public static void main(String[] args) throws Exception {
         Map<String, Object> config = Map.of("bootstrap.servers", args[0]);
         var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+        var input = new BufferedReader(new InputStreamReader(System.in));
         while (!System.out.checkError()) {
-            if (System.in.available() > 0 && System.in.read() >= 0) {
+            if (input.ready()) {
+                var changed = new HashMap<>(config);
+                for (String word : input.readLine().split(" "))
+                    if (!word.isEmpty())
+                        changed.put(word.split("=", 2)[0], word.split("=", 2)[1]);
                 producer.close(Duration.ZERO);
-                producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+                producer = new KafkaProducer<>(changed, new StringSerializer(), new StringSerializer());
                 System.out.println("renewed");
             }
             for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
@@ -25,7 +33,7 @@ public class AckTimes {
                         System.out.println(stored.partition() + " " + sent + " " + System.nanoTime());
                 });
             }
-            Thread.sleep(5);
+            Thread.sleep(args.length > 3 ? Integer.parseInt(args[3]) : 5);
         }
     }
 }
