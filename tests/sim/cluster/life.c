@@ -8,6 +8,7 @@
 #include "tests/sim/cluster/cluster_priv.h"
 
 #define CLOSE_US 50000 // between the end of the server's work and its files' being closed
+#define JOBS_WAIT_MS 10000 // node_shutdown waits this long for pool jobs
 
 static uint64_t now_ms(const struct sim_node *n)
 {
@@ -35,6 +36,10 @@ static void finish_stop(void *data)
     struct sim_node *n = data;
     if (!n->server || !n->stopped)
         return; // it died on the way
+    if (world_host_jobs(n->host) > 0 && now_ms(n) < n->stopped_at_ms + JOBS_WAIT_MS) {
+        world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, finish_stop, n);
+        return;
+    }
     if (!world_call_bare(world_host_node(n->host), close_server, n))
         return; // died in it
     sim_node_held(n, &n->left);
@@ -48,6 +53,7 @@ static void on_stopped(void *data)
 {
     struct sim_node *n = data;
     n->stopped = true;
+    n->stopped_at_ms = now_ms(n);
     world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, finish_stop, n);
 }
 

@@ -404,6 +404,10 @@ struct node *world_host_node(struct world_host *h)
 {
     return h->node;
 }
+unsigned world_host_jobs(const struct world_host *h)
+{
+    return h->node ? h->node->jobs : 0;
+}
 uint64_t world_host_boots(const struct world_host *h)
 {
     return h->boots;

@@ -174,6 +174,7 @@ void world_done_event(struct world *w, struct world_event *e)
 {
     struct queued_job q = *(struct queued_job *)e->data;
     world_release(w, e->data);
+    e->node->jobs--;
     world_mark(w, e->node->host, "done", q.pool->name, 0, 0);
     (void)world_in_context(w, e->node, e->loop, run_done, q.job);
 }
@@ -185,6 +186,7 @@ void world_job_event(struct world *w, struct world_event *e)
     bool has_done = q->job->done != NULL;
     world_mark(w, e->node->host, "job", q->pool->name, 0, 0);
     if (!world_in_context(w, e->node, NULL, run_work, q->job) || !has_done) {
+        e->node->jobs--;
         world_release(w, q);
         return;
     }
@@ -208,5 +210,6 @@ void node_pool_run(struct node_pool *pool, struct node_job *j)
     mono_us took = world_job_us(pool->node->host, start);
     pool->free_at[best] = start + took;
     *q = (struct queued_job){pool, j};
+    pool->node->jobs++;
     world_schedule(w, start + took, EVENT_JOB, pool->node, NULL, q);
 }

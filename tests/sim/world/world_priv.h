@@ -135,6 +135,7 @@ struct node {
     uint64_t events; // that speak of it; a dead node goes with the last one
     struct node_loop *loops;
     struct node_pool *pools;
+    unsigned jobs; // queued, or waiting for their `done`
     struct node_listener *listeners;
     struct node_conn *conns;
     unsigned conns_count;
