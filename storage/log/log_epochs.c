@@ -57,6 +57,48 @@ int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errm
     return rc;
 }
 
+// Whether the first batch at or after `offset` has another epoch than the cache says. A batch that cannot be
+// read contradicts nothing.
+static bool batch_contradicts(struct partition_log *log, log_offset offset)
+{
+    unsigned i = plog__segment_index(log, offset);
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    if (plog__index(log, i, false, NULL) || plog__open(log, s, &file, NULL))
+        return false;
+    uint64_t pos;
+    log_offset base;
+    bool differs = false;
+    if (segment_find(s, file, offset, false, &pos, &base) == 0 && base >= plog_start_offset(log)) {
+        struct batch_scan scan;
+        const uint8_t *b;
+        size_t len;
+        segment_scan_init(&scan, s, file, pos, NULL, BATCH_SCAN_BYTES);
+        differs = batch_scan_header(&scan, &b, &len) == 0 && batch_leader_epoch(b) >= 0 &&
+                  batch_leader_epoch(b) != epoch_cache_at(&log->loaded->epochs, batch_base_offset(b));
+        batch_scan_fini(&scan);
+    }
+    vfs_file_unref(file);
+    return differs;
+}
+
+int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    log_offset start = plog_start_offset(log);
+    if (log->no_producers || l->checksums.recorded.epochs != CHECKSUM_UNKNOWN || l->count == 0 ||
+        upto <= start)
+        return 0;
+    bool wrong = batch_contradicts(log, upto - 1);
+    for (unsigned i = 0; i < l->epochs.count && l->epochs.list[i].start < upto && !wrong; i++) {
+        log_offset first = l->epochs.list[i].start;
+        wrong = batch_contradicts(log, first) || (first > start && batch_contradicts(log, first - 1));
+    }
+    int rc = wrong ? plog__rebuild_epochs(log, INT64_MAX, msg) : 0;
+    log->changed |= wrong;
+    return rc;
+}
+
 void plog__read_verified_epochs(const struct partition_log *log, struct epoch_cache *out)
 {
     char *text;

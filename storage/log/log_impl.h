@@ -209,6 +209,9 @@ void plog__note_purge(struct partition_log *log, log_offset below); // 0: nothin
 void plog__read_verified_epochs(const struct partition_log *log, struct epoch_cache *out);
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
+// Where no checksum guards the epoch file, compares it with the batches on both sides of each epoch's start
+// below `upto`, and rebuilds it if they differ.
+int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
 
 // ---- recovery (log_recover.c, log_load.c) -----------------------------------------------------------------
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,

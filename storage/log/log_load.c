@@ -166,6 +166,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     // an earlier one.
     if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
         rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
+    if (rc == 0)
+        rc = plog__check_epochs(log, clean || end < intact_below ? end : intact_below, msg);
     if (rc)
         return rc;
     epoch_cache_truncate_end(&l->epochs, end);

@@ -7,7 +7,7 @@
 #include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
 
-#define CLOSE_US 50000 // between the end of the server's work and its files' being closed
+#define CLOSE_US 50000     // between the end of the server's work and its files' being closed
 #define JOBS_WAIT_MS 10000 // node_shutdown waits this long for pool jobs
 
 static uint64_t now_ms(const struct sim_node *n)

@@ -62,7 +62,7 @@ uint64_t world_host_memory_peak(const struct world_host *h); // the most it ever
 // the world's.
 unsigned world_host_blocks(const struct world_host *h);
 unsigned world_open_files(const struct world_host *h); // handles that the running node holds
-unsigned world_host_jobs(const struct world_host *h); // pool jobs that have not finished
+unsigned world_host_jobs(const struct world_host *h);  // pool jobs that have not finished
 uint64_t world_host_boots(const struct world_host *h); // how often it was booted
 
 // ---- deaths

@@ -270,6 +270,31 @@ static void no_fault_in_a_side_file_changes_an_answer_after_a_kill(void **state)
     try_every_fault(false);
 }
 
+static void damaged_epochs_are_rebuilt_without_their_checksum(void **state)
+{
+    struct world w;
+    struct strbuf expected;
+    world_init(&w, false);
+    fill(&w, 13);
+    describe(w.log, &expected);
+    stop(&w, true);
+    remove_file(&w, DIR "/checksums");
+    struct vfs_image *damaged = vfs_faulty_save(w.store.disk);
+    size_t len = vfs_faulty_peek(w.store.disk, DIR "/leader-epoch-checkpoint", false).len;
+    for (size_t at = 0; at < len; at++) {
+        vfs_faulty_restore(w.store.disk, damaged);
+        assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/leader-epoch-checkpoint", at, 1), 0);
+        start(&w);
+        expect_described(&w, &expected, "no checksum");
+        plog_drop(w.log);
+        store_drop_dir(&w.store);
+    }
+    w.log = NULL;
+    vfs_image_free(damaged);
+    strbuf_fini(&expected);
+    world_fini(&w);
+}
+
 static void remove_matching(struct world *w, const char *part)
 {
     struct paths paths = {0};
@@ -662,6 +687,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
+        cmocka_unit_test(damaged_epochs_are_rebuilt_without_their_checksum),
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
         cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
