@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads memory limits along a cgroup's path.
+// Reads memory and CPU limits along a cgroup's path.
 #include "net/cgroup.h"
 
 #include <limits.h>
@@ -7,42 +7,104 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void apply_limit(const char *path, uint64_t *lowest)
+struct controller {
+    const char *name;                     // in the membership file, and its directory under cgroup v1
+    uint64_t (*read_v1)(const char *dir); // the limit of one group; 0 none
+    uint64_t (*read_v2)(const char *dir); // the same
+};
+
+// The number in a field of a one-line file; 0 for "max", -1 and what cannot be read.
+static uint64_t read_number(const char *dir, const char *file, unsigned field)
 {
-    char text[32];
-    FILE *f = fopen(path, "re");
+    char path[PATH_MAX], text[64];
+    FILE *f = snprintf(path, sizeof path, "%s/%s", dir, file) < PATH_MAX ? fopen(path, "re") : NULL;
     if (!f)
-        return;
-    uint64_t limit = fgets(text, sizeof text, f) ? strtoull(text, NULL, 10) : 0; // "max" reads as 0
+        return 0;
+    const char *at = fgets(text, sizeof text, f);
     (void)fclose(f);
-    if (limit > 0 && limit < *lowest)
-        *lowest = limit;
+    for (; at && field > 0; field--)
+        at = strchr(at + 1, ' ');
+    long long number = at ? strtoll(at, NULL, 10) : 0;
+    return number > 0 ? (uint64_t)number : 0;
 }
 
-static void apply_path(const char *mount, const char *controller, const char *group, const char *file,
-                       uint64_t *lowest)
+static uint64_t memory_v1(const char *dir)
 {
-    char path[PATH_MAX];
-    int len = (int)strcspn(group, "\n");
-    for (int end = 0; end <= len; end++)
-        if ((end == len || group[end] == '/') &&
-            snprintf(path, sizeof path, "%s%s%.*s/%s", mount, controller, end, group, file) < PATH_MAX)
-            apply_limit(path, lowest);
+    return read_number(dir, "memory.limit_in_bytes", 0);
 }
 
-uint64_t cgroup_memory_limit(const char *membership, const char *mount)
+static uint64_t memory_v2(const char *dir)
+{
+    return read_number(dir, "memory.max", 0);
+}
+
+static uint64_t cores_of(uint64_t quota, uint64_t period)
+{
+    return period > 0 ? (quota + period - 1) / period : 0;
+}
+
+static uint64_t cpu_v1(const char *dir)
+{
+    return cores_of(read_number(dir, "cpu.cfs_quota_us", 0), read_number(dir, "cpu.cfs_period_us", 0));
+}
+
+static uint64_t cpu_v2(const char *dir)
+{
+    return cores_of(read_number(dir, "cpu.max", 0), read_number(dir, "cpu.max", 1));
+}
+
+static void apply_path(const char *mount, const char *controller, const char *group,
+                       uint64_t (*read_limit)(const char *dir), uint64_t *lowest)
+{
+    char dir[PATH_MAX];
+    int len = (int)strcspn(group, "\n");
+    for (int end = 0; end <= len; end++) {
+        if ((end < len && group[end] != '/') ||
+            snprintf(dir, sizeof dir, "%s/%s%.*s", mount, controller, end, group) >= PATH_MAX)
+            continue;
+        uint64_t limit = read_limit(dir);
+        if (limit > 0 && limit < *lowest)
+            *lowest = limit;
+    }
+}
+
+// The group of a line such as "3:cpu,cpuacct:/group", or NULL if it does not list the controller.
+static const char *v1_group(const char *line, const char *controller)
+{
+    const char *at = strchr(line, ':');
+    const char *end = at ? strchr(at + 1, ':') : NULL;
+    while (end && at < end) {
+        size_t len = strcspn(++at, ",:");
+        if (len == strlen(controller) && strncmp(at, controller, len) == 0)
+            return end + 1;
+        at += len;
+    }
+    return NULL;
+}
+
+static uint64_t lowest_limit(const char *membership, const char *mount, struct controller c)
 {
     uint64_t lowest = UINT64_MAX;
     FILE *f = fopen(membership, "re");
     if (!f)
         return lowest;
     for (char line[PATH_MAX]; fgets(line, sizeof line, f);) {
-        const char *v1 = strstr(line, ":memory:");
+        const char *group = v1_group(line, c.name);
         if (strncmp(line, "0::", 3) == 0)
-            apply_path(mount, "", line + 3, "memory.max", &lowest);
-        else if (v1)
-            apply_path(mount, "/memory", v1 + strlen(":memory:"), "memory.limit_in_bytes", &lowest);
+            apply_path(mount, "", line + 3, c.read_v2, &lowest);
+        else if (group)
+            apply_path(mount, c.name, group, c.read_v1, &lowest);
     }
     (void)fclose(f);
     return lowest;
+}
+
+uint64_t cgroup_memory_limit(const char *membership, const char *mount)
+{
+    return lowest_limit(membership, mount, (struct controller){"memory", memory_v1, memory_v2});
+}
+
+uint64_t cgroup_cpu_limit(const char *membership, const char *mount)
+{
+    return lowest_limit(membership, mount, (struct controller){"cpu", cpu_v1, cpu_v2});
 }

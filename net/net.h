@@ -32,6 +32,8 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
 unsigned net_descriptors_max(void);
 // The least of the machine's memory, the cgroup's limit and the limit of the data segment. Any thread.
 uint64_t net_memory_bytes(void);
+// The cores that this process may use: its affinity mask, limited by its cgroup's quota. Any thread.
+unsigned net_cores(void);
 // Calls `found` with each address (4 or 16 bytes) of a host name. Blocks. False: the name does not resolve.
 bool net_lookup(const char *name, void (*found)(void *data, struct slice address), void *data);
 

@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -26,6 +27,8 @@
 #include "core/base/chunk.h"
 #include "core/base/mem.h"
 #include "net/cgroup.h"
+
+#define NET_CPUS_MAX 8192 // the most that Linux supports
 
 static const struct metric_def metric_defs[NET_METRICS] = {
     [NET_ACCEPTED] = {"net_connections_accepted_total", METRIC_COUNTER, "Connections accepted by listeners."},
@@ -130,6 +133,16 @@ uint64_t net_memory_bytes(void)
     if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur < limit)
         limit = data.rlim_cur;
     return limit < all ? limit : all;
+}
+
+unsigned net_cores(void)
+{
+    cpu_set_t set[NET_CPUS_MAX / CPU_SETSIZE];
+    long allowed = sched_getaffinity(0, sizeof set, set) == 0 ? CPU_COUNT_S(sizeof set, set)
+                                                              : sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t cores = allowed > 0 ? (uint64_t)allowed : 1;
+    uint64_t quota = cgroup_cpu_limit("/proc/self/cgroup", "/sys/fs/cgroup");
+    return (unsigned)(quota < cores ? quota : cores);
 }
 
 unsigned net_descriptors_max(void)

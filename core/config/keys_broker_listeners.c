@@ -70,7 +70,8 @@ static const struct config_key keys[] = {
      .type = CONFIG_INT,
      .importance = CONFIG_MEDIUM,
      .flags = CONFIG_OBEYED | CONFIG_OURS,
-     .doc = "Number of event loops for connections; may exceed the number of cores."},
+     .doc = "Exact number of data loops; may exceed the number of cores. By default there is one for each "
+            "usable core."},
     {.name = "listener.security.protocol.map",
      .value = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
      .kind = CONFIG_KIND_BROKER,
@@ -144,7 +145,8 @@ static const struct config_key keys[] = {
      .type = CONFIG_INT,
      .dynamic = CONFIG_CLUSTER_WIDE,
      .flags = CONFIG_OBEYED | CONFIG_AT_START,
-     .doc = "Number of event loops for connections, capped at the number of cores."},
+     .doc = "If set, the most data loops. The value 3 is ignored beside a num.io.threads of 8 or more, as in "
+            "Kafka's stock file."},
     {.name = "producer.purgatory.purge.interval.requests",
      .value = "1000",
      .kind = CONFIG_KIND_BROKER,

@@ -91,7 +91,10 @@ static const struct config_key keys[] = {
      .valid = "[1,...]",
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_INT,
-     .dynamic = CONFIG_CLUSTER_WIDE},
+     .dynamic = CONFIG_CLUSTER_WIDE,
+     .flags = CONFIG_OBEYED | CONFIG_FILE_WINS,
+     .doc = "Threads that read records from disk, at most 256. If it is not set or 8, the number grows with "
+            "the cores and log directories. Read from the file at startup."},
     {.name = "process.roles",
      .valid = "[broker, controller]",
      .kind = CONFIG_KIND_BROKER,

@@ -136,7 +136,8 @@ static const struct config_key keys[] = {
      .type = CONFIG_INT,
      .dynamic = CONFIG_CLUSTER_WIDE,
      .flags = CONFIG_OBEYED | CONFIG_FILE_WINS,
-     .doc = "Connections that a follower opens to each leader. Read from the file at startup."},
+     .doc = "Connections that a follower opens to each leader; if not set, one for every two data loops, at "
+            "most 8. Read from the file at startup."},
     {.name = "replica.alter.log.dirs.io.max.bytes.per.second",
      .value = "9223372036854775807",
      .valid = "[0,...]",

@@ -25,6 +25,7 @@ config_lib = static_library('config', files(
     'resolve.c',
     'server_config.c',
     'server_listeners.c',
+    'thread_plan.c',
     'topic_config.c',
     'values.c',
   ),

@@ -373,9 +373,6 @@ static void make_rest(struct server_config *c)
     c->min_insync_replicas = (int32_t)config__long(c, "min.insync.replicas");
     c->unclean_election = config__bool(c, "unclean.leader.election.enable");
 
-    c->network_loops_given = config__given(c, "kraft.network.loops");
-    c->network_loops =
-        (uint32_t)config__long(c, c->network_loops_given ? "kraft.network.loops" : "num.network.threads");
     c->memory_budget_bytes = (uint64_t)config__long(c, "kraft.memory.budget.bytes");
     c->frame_memory_bytes = (uint64_t)config__long(c, "kraft.memory.frames.bytes");
     c->request_bytes_max = (uint32_t)config__long(c, "socket.request.max.bytes");
@@ -405,7 +402,6 @@ static void make_rest(struct server_config *c)
     c->recovery_threads = (uint32_t)config__long(c, "num.recovery.threads.per.data.dir");
 
     c->replica_lag_time_ms_max = (int32_t)config__long(c, "replica.lag.time.max.ms");
-    c->replica_fetchers = (int32_t)config__long(c, "num.replica.fetchers");
     c->replica_fetch_max_bytes = (int32_t)config__long(c, "replica.fetch.max.bytes");
     c->replica_fetch_response_max_bytes = (int32_t)config__long(c, "replica.fetch.response.max.bytes");
     c->replica_fetch_wait_ms_max = (int32_t)config__long(c, "replica.fetch.wait.max.ms");

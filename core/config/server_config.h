@@ -73,9 +73,6 @@ struct server_config {
     bool unclean_election;       // unclean.leader.election.enable
 
     // sockets and requests
-    uint32_t
-        network_loops; // kraft.network.loops, else num.network.threads; the assembly bounds it by the cores
-    bool network_loops_given;     // kraft.network.loops was set: not bounded by the cores
     uint64_t memory_budget_bytes; // kraft.memory.budget.bytes; 0 = the node's choice
     uint64_t frame_memory_bytes;  // kraft.memory.frames.bytes; 0 = the node's choice
     uint32_t request_bytes_max;   // socket.request.max.bytes
@@ -105,7 +102,6 @@ struct server_config {
 
     // replication
     int32_t replica_lag_time_ms_max;          // replica.lag.time.max.ms
-    int32_t replica_fetchers;                 // num.replica.fetchers
     int32_t replica_fetch_max_bytes;          // replica.fetch.max.bytes
     int32_t replica_fetch_response_max_bytes; // replica.fetch.response.max.bytes
     int32_t replica_fetch_wait_ms_max;        // replica.fetch.wait.max.ms

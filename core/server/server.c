@@ -249,6 +249,9 @@ static void fill_broker(struct server *s)
     b->ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;
+    b->pool_read = node_pool_create(s->node, "read", b->threads.read_threads);
+    b->pool_failover = node_pool_create(s->node, "failover", b->threads.failover_threads);
+    b->pool_load = node_pool_create(s->node, "load", b->threads.load_threads);
     b->pool_long = s->pool_long;
     b->disk_stats = s->opts.disk_stats;
     b->settings = (struct broker_settings){.config = &c->values,
@@ -348,8 +351,10 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     server_size_budget(c, opts->machine_bytes, &s->budget);
     mutex_init(&s->mail_lock);
     server_init_authorizer(s);
-    // Threads start on demand. With several directories, jobs stuck on one must leave some for the others.
-    s->pool_short = node_pool_create(s->node, "short", c->log_dirs_count > 1 ? 4 * c->log_dirs_count : 2);
+    s->broker.threads = thread_plan_make(c, opts->cores, opts->machine_bytes);
+    if (opts->data_loops > 0)
+        s->broker.threads.data_loops = opts->data_loops;
+    s->pool_short = node_pool_create(s->node, "short", s->broker.threads.short_threads);
     suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
     s->incarnation = c->is_broker ? uuid_random(s->node) : UUID_ZERO;
     int err = server_sasl_create(s, msg);
@@ -358,14 +363,12 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     if (err == 0 && c->is_broker) {
         s->pool_long = node_pool_create(s->node, "long", 1);
         s->broker_loop = node_loop_create(s->node, "broker");
-        s->data_loops_count = opts->data_loops;
+        s->data_loops_count = s->broker.threads.data_loops;
         s->data_loops = mem_calloc(s->data_loops_count, sizeof *s->data_loops);
         for (unsigned i = 0; i < s->data_loops_count; i++) {
             char name[16] = "data-0";
-            if (i > 0) {
-                name[5] = (char)('0' + i / 10 % 10);
-                name[6] = (char)('0' + i % 10);
-            }
+            if (i > 0)
+                (void)snprintf(name, sizeof name, "data-%02u", i);
             s->data_loops[i] = node_loop_create(s->node, name);
         }
         fill_broker(s);

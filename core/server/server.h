@@ -26,7 +26,8 @@ struct server_opts {
     struct tls_provider *tls;           // NULL if no listener uses TLS
     const struct sasl_system *sasl;     // may be NULL without OAUTHBEARER and JAAS files
     const struct server_config *config; // outlives the server
-    unsigned data_loops;                // loops for broker listeners, at least 1
+    unsigned cores;                     // that the process may use; 0 = 1
+    unsigned data_loops;                // loops for broker listeners; 0 = those of the thread plan
     unsigned open_files_max;            // descriptors of partitions kept open; 0 = 8192
     uint64_t machine_bytes;             // memory of the machine or container; 0 = 1 GiB
     const char *cluster_id;             // of meta.properties; copied

@@ -18,6 +18,7 @@
 #include "core/base/loggers.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
+#include "core/config/thread_plan.h"
 #include "core/server/server.h"
 #include "net/certificates.h"
 #include "net/net.h"
@@ -39,6 +40,7 @@
 #define MALLOC_MAP_BYTES (4 << 20) // larger allocations go back to the kernel when they are freed
 #define FILES_SHARE 8              // ... and at most this part of the limit of open files
 #define OTHER_FILES 40 // descriptors of loops, pools, logs, the metadata log, files written now and then
+#define LOOP_FILES 5   // descriptors of each further data loop
 // A connection to another node whose bytes nobody takes for this long is closed and dialled again: left to
 // the kernel, a link stays dead for as long again as a cut lasted.
 #define LINK_DEAD_MS 3000
@@ -141,12 +143,13 @@ static struct uuid directory_id(const struct meta_dirs *d, const char *path)
 
 // ---- running
 // ---------------------------------------------------------------------------------------------------
-static unsigned data_loops(const struct server_config *c)
+static void log_threads(struct program *p, const struct thread_plan *t)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned most = cores <= 2 ? 1 : (unsigned)cores;
-    unsigned wanted = c->network_loops > 0 ? c->network_loops : 1;
-    return c->network_loops_given || wanted < most ? wanted : most;
+    log_info(&p->loggers.sink, "server", "thread plan",
+             "cores=%u data_loops=%u limited_by=%s fetchers_per_leader=%u read_threads=%u sync_threads=%u "
+             "failover_threads=%u load_threads=%u",
+             t->cores, t->data_loops, t->loops_reason, t->fetchers, t->read_threads, t->short_threads,
+             t->failover_threads, t->load_threads);
 }
 
 static void on_running(void *data)
@@ -203,10 +206,14 @@ static int create(struct program *p, struct errmsg *msg)
     unsigned files = net_descriptors_max() / FILES_SHARE;
     files = files < OPEN_FILES_MAX ? files : OPEN_FILES_MAX;
     uint64_t machine_bytes = net_memory_bytes();
+    struct thread_plan threads = thread_plan_make(c, net_cores(), machine_bytes);
+    if (c->is_broker)
+        log_threads(p, &threads);
+    unsigned loop_files = c->is_broker ? LOOP_FILES * (threads.data_loops - 1) : 0;
     struct budget budget;
     server_size_budget(c, machine_bytes, &budget);
     struct net_options net = {
-        .descriptors_kept = files + OTHER_FILES + http_files(&c->http),
+        .descriptors_kept = files + OTHER_FILES + loop_files + http_files(&c->http),
         .metrics = http_init(&p->http, &p->log.losses),
         .log = &p->loggers.sink,
         .frame_memory_bytes = (uint64_t)budget.shares[BUDGET_FRAMES].limit,
@@ -231,7 +238,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .tls = p->tls,
                             .log = &p->loggers.sink,
                             .config = c,
-                            .data_loops = data_loops(c),
+                            .cores = threads.cores,
                             .open_files_max = files,
                             .machine_bytes = machine_bytes,
                             .cluster_id = p->dirs->cluster_id,
@@ -315,8 +322,9 @@ int main(int argc, char **argv)
 {
     struct program *p = &program;
     struct errmsg msg = {.text = ""};
-    // Few arenas: the threads share little, and idle memory is part of what we promise.
-    (void)mallopt(M_ARENA_MAX, 2);
+    // Each arena has a lock and costs idle memory, so there is one for each core but no more.
+    unsigned cores = net_cores();
+    (void)mallopt(M_ARENA_MAX, cores > 2 ? (int)cores : 2);
     // Left alone, glibc raises both after each large request and keeps its memory.
     (void)mallopt(M_MMAP_THRESHOLD, MALLOC_MAP_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, 2 * MALLOC_MAP_BYTES);

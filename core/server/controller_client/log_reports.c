@@ -57,7 +57,7 @@ struct loss {
 // One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
 // abandoned.
 struct gathering {
-    struct node_job job;       // on the short pool
+    struct node_job job;       // on the failover pool
     struct log_reports *owner; // whose
     struct stall_guard guard;  // where it is now
     struct list_node link;     // in `abandoned`
@@ -407,7 +407,7 @@ static void start_gathering(struct log_reports *r)
     }
     r->running = g;
     node_timer_start(r->loop, &r->watchdog, WATCHDOG_TICK_MS);
-    node_pool_run(r->broker->pool_short, &g->job);
+    node_pool_run(r->broker->pool_failover, &g->job);
 }
 
 static bool has_leaderless_replica(struct broker *b)

@@ -174,5 +174,5 @@ void host_load(struct host *h)
         .epoch = h->epoch,
         .started = host_now(h),
     };
-    node_pool_run(h->loop->coordinator->broker->pool_long, &l->job);
+    node_pool_run(h->loop->coordinator->broker->pool_load, &l->job);
 }

@@ -138,7 +138,7 @@ void marker_write_start(struct marker_write *w, struct broker_loop *loop, struct
     }
     w->load = (struct node_job){.work = load_work, .done = load_done, .loop = loop->requests.loop};
     if (needs_load)
-        node_pool_run(loop->broker->pool_short, &w->load);
+        node_pool_run(loop->broker->pool_failover, &w->load);
     else
         append(w);
 }

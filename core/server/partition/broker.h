@@ -14,6 +14,7 @@
 #include "core/base/node.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "core/config/thread_plan.h"
 #include "core/server/partition/partition_cache.h"
 #include "core/server/request/request.h"
 
@@ -114,7 +115,11 @@ struct broker {
     const struct dial_security *peer_security;
     const struct broker_ops *ops;     // actions of the assembly
     void *ops_data;                   // the assembly's own
-    struct node_pool *pool_short;     // flush, cold reads
+    struct thread_plan threads;       // sizes of loops, fetchers and pools
+    struct node_pool *pool_short;     // syncs and checkpoints
+    struct node_pool *pool_read;      // cold reads and searches by time
+    struct node_pool *pool_failover;  // log loads, truncation and the ISR review
+    struct node_pool *pool_load;      // coordinator loads
     struct node_pool *pool_long;      // recovery, deletion
     struct broker_loop *loops;        // one per data loop
     unsigned loops_count;             // number of them

@@ -19,7 +19,7 @@ struct apply_job {
     struct stall_guard guard;      // where this one is now
 };
 
-// Checks that the short pool and a data loop still run.
+// Checks that a pool and a data loop still run.
 struct loop_probe {
     struct node_job job;           // passes through the pool to the loop
     struct image_applier *applier; // whose
@@ -156,16 +156,22 @@ static void probe_timer_cb(struct node_timer *t)
     }
 }
 
+static void send_probe(struct image_applier *a, struct node_pool *pool, struct node_loop *loop)
+{
+    struct loop_probe *probe = mem_alloc(sizeof *probe);
+    *probe = (struct loop_probe){.job = {.work = probe_work, .done = probe_cb, .loop = loop}, .applier = a};
+    (void)atomic_fetch_add(&a->probes, 1);
+    node_pool_run(pool, &probe->job);
+}
+
 static void probe_data_loops(struct image_applier *a)
 {
-    for (unsigned i = 0; i < a->broker->loops_count; i++) {
-        struct loop_probe *probe = mem_alloc(sizeof *probe);
-        *probe = (struct loop_probe){
-            .job = {.work = probe_work, .done = probe_cb, .loop = a->broker->loops[i].requests.loop},
-            .applier = a};
-        (void)atomic_fetch_add(&a->probes, 1);
-        node_pool_run(a->broker->pool_short, &probe->job);
+    const struct broker *b = a->broker;
+    for (unsigned i = 0; i < b->loops_count; i++) {
+        send_probe(a, b->pool_short, b->loops[i].requests.loop);
     }
+    send_probe(a, b->pool_read, a->loop);
+    send_probe(a, b->pool_failover, a->loop);
     node_timer_start(a->loop, &a->probe_timer, timeout_ms(a));
 }
 

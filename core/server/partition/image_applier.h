@@ -6,7 +6,7 @@
 // 1. The directory goes offline. The next heartbeat reports it and the controller moves its leaders.
 // 2. The blocked thread is abandoned. Another one replaces the directory's partitions by offline ones and
 //    applies the same image again, which skips what was done already.
-// 3. If a data loop or the whole short pool is still blocked one timeout later, the node stops.
+// 3. If a data loop or a whole pool is still blocked one timeout later, the node stops.
 #ifndef KRAFT_SERVER_IMAGE_APPLIER_H
 #define KRAFT_SERVER_IMAGE_APPLIER_H
 

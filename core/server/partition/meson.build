@@ -6,6 +6,7 @@ server_sources += files(
   'commit_wait.c',
   'data_plane.c',
   'disk_stats.c',
+  'fan_out.c',
   'fetch_session.c',
   'image_applier.c',
   'image_configs.c',

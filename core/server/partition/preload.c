@@ -4,6 +4,7 @@
 
 #include "core/metadata/image.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/fan_out.h"
 
 struct preload_item {
     struct preload_item *next;   // list in the request's arena
@@ -11,8 +12,8 @@ struct preload_item {
 };
 
 struct preload_job {
-    struct node_job job; // on the short pool
-    struct preload list; // what to load, and for whom
+    struct request *rq;             // for whom
+    struct partition *partitions[]; // what to load; one reference each
 };
 
 void preload_add(struct preload *l, struct partition *p)
@@ -32,18 +33,16 @@ void preload_add_named(struct preload *l, struct slice topic, partition_id index
     }
 }
 
-static void load_all(struct node_job *j)
+static void load_one(void *data, size_t index)
 {
-    const struct preload_job *job = LIST_ENTRY(j, struct preload_job, job);
-    for (const struct preload_item *item = job->list.first; item != NULL; item = item->next) {
-        (void)partition_load(item->partition); // the partition keeps the error for the handler
-        partition_unref(item->partition);
-    }
+    struct partition *p = ((struct preload_job *)data)->partitions[index];
+    (void)partition_load(p); // the partition keeps the error for the handler
+    partition_unref(p);
 }
 
-static void load_all_cb(struct node_job *j)
+static void loaded_cb(void *data)
 {
-    request_restart(LIST_ENTRY(j, struct preload_job, job)->list.rq);
+    request_restart(((struct preload_job *)data)->rq);
 }
 
 bool preload_defer(struct preload *l)
@@ -51,10 +50,23 @@ bool preload_defer(struct preload *l)
     if (l->first == NULL) {
         return false;
     }
-    struct preload_job *job = arena_alloc(&l->rq->arena, sizeof *job);
-    *job = (struct preload_job){.job = {.work = load_all, .done = load_all_cb, .loop = l->rq->loop->loop},
-                                .list = *l};
+    size_t count = 0;
+    for (const struct preload_item *item = l->first; item != NULL; item = item->next) {
+        count++;
+    }
+    struct preload_job *job = arena_alloc(&l->rq->arena, sizeof *job + count * sizeof(struct partition *));
+    job->rq = l->rq;
+    size_t at = 0;
+    for (const struct preload_item *item = l->first; item != NULL; item = item->next) {
+        job->partitions[at++] = item->partition;
+    }
     request_suspend(l->rq);
-    node_pool_run(request_broker(l->rq)->pool_short, &job->job);
+    fan_out_run(&(struct fan_out){.pool = request_broker(l->rq)->pool_failover,
+                                  .loop = l->rq->loop->loop,
+                                  .count = count,
+                                  .blocking = count,
+                                  .step = load_one,
+                                  .done = loaded_cb,
+                                  .data = job});
     return true;
 }

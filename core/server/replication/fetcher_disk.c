@@ -76,7 +76,7 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
     t->action = *a;
     t->action.records = slice_of(t->records, kept);
     t->job = (struct node_job){.work = blocking_work, .done = blocking_done, .loop = e->fetcher->loop};
-    node_pool_run(e->fetcher->broker->pool_short, &t->job);
+    node_pool_run(e->fetcher->broker->pool_failover, &t->job);
 }
 
 static void checkpoint_work(struct node_job *j)

@@ -177,7 +177,7 @@ static enum isr_outcome settle(struct isr_proposals *q, struct uuid topic_id, co
     if (r->error_code == KE_NONE)
         log_change(q, p);
     if (outcome == ISR_OUTCOME_REFUSED)
-        node_pool_run(q->broker->pool_short, &p->refusal);
+        node_pool_run(q->broker->pool_failover, &p->refusal);
     else
         mem_free(p);
     return outcome;
@@ -278,7 +278,7 @@ static void schedule_review(struct node_job *j)
 static void review_cb(struct node_timer *t)
 {
     struct isr_proposals *q = LIST_ENTRY(t, struct isr_proposals, review_timer);
-    node_pool_run(q->broker->pool_short, &q->review_job);
+    node_pool_run(q->broker->pool_failover, &q->review_job);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------

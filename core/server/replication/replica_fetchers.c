@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns each image into changes for the fetchers and posts them to the data loops.
 //
-// A leader has num.replica.fetchers lanes. Each lane that has partitions is one fetcher on a fixed loop.
+// A leader has a lane for each fetcher of the thread plan. A lane that has partitions runs on a fixed loop.
 #include "core/server/replication/replica_fetchers.h"
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/config/server_config.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/replication/fetcher.h"
 #include "core/server/partition/replica_manager.h"
@@ -47,7 +46,7 @@ struct replica_fetchers {
 
 static uint64_t lanes(const struct broker *b)
 {
-    return (uint64_t)b->config->replica_fetchers;
+    return b->threads.fetchers;
 }
 
 static uint64_t fetcher_id_of(const struct broker *b, broker_id leader, const struct partition_key *key)

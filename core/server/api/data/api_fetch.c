@@ -10,8 +10,8 @@
 //
 // Enough is min_bytes, or what the limits allow, or all that one segment has (an answer goes no further).
 //
-// Logs that are not loaded and bytes that are not in the page cache are read by a job of the short pool, so
-// a cold reader never stalls the loop. The job runs exactly while READING (or ENDED after it).
+// Logs that are not loaded and bytes that are not in the page cache are read on pools, several partitions
+// at a time, so a cold reader never stalls the loop. That job runs exactly while READING (or ENDED after it).
 #include "core/base/assert.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -21,6 +21,7 @@
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/fan_out.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/request/quota_meter.h"
@@ -148,30 +149,25 @@ static void yield(struct fetch_op *op)
 
 // ---- reading from disk ----------------------------------------------------------------------------------
 
-static void load_logs(struct node_job *j)
+static void load_log(void *data, size_t slot)
 {
-    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        struct partition *p = op->slots[i].item->partition;
-        if (p != NULL && partition_needs_load(p)) {
-            (void)partition_load(p); // the read reports the error
-        }
+    struct partition *p = ((struct fetch_op *)data)->slots[slot].item->partition;
+    if (p != NULL && partition_needs_load(p)) {
+        (void)partition_load(p); // the read reports the error
     }
 }
 
-static void read_ahead(struct node_job *j)
+static void read_ahead(void *data, size_t slot)
 {
-    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        if (op->slots[i].read.cold) {
-            (void)plog_range_readahead(&op->slots[i].read.range);
-        }
+    const struct partition_read *r = &((struct fetch_op *)data)->slots[slot].read;
+    if (r->cold) {
+        (void)plog_range_readahead(&r->range);
     }
 }
 
-static void reading_done(struct node_job *j)
+static void reading_done(void *data)
 {
-    struct fetch_op *op = LIST_ENTRY(j, struct fetch_op, job);
+    struct fetch_op *op = data;
     fetch_slots_release(op);
     op->reading = false;
     if (op->state == FETCH_ENDED) {
@@ -182,12 +178,18 @@ static void reading_done(struct node_job *j)
     try_fetch(op, op->waited);
 }
 
-static void start_reading(struct fetch_op *op, void (*work)(struct node_job *j))
+static void start_reading(struct fetch_op *op, struct node_pool *pool, size_t partitions,
+                          void (*step)(void *data, size_t slot))
 {
     op->state = FETCH_READING;
     op->reading = true;
-    op->job = (struct node_job){.work = work, .done = reading_done, .loop = op->rq->loop->loop};
-    node_pool_run(op->broker->pool_short, &op->job);
+    fan_out_run(&(struct fan_out){.pool = pool,
+                                  .loop = op->rq->loop->loop,
+                                  .count = (size_t)op->slots_count,
+                                  .blocking = partitions,
+                                  .step = step,
+                                  .done = reading_done,
+                                  .data = op});
 }
 
 // ---- a try ----------------------------------------------------------------------------------------------
@@ -198,17 +200,17 @@ static void try_fetch(struct fetch_op *op, bool final)
     final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0;
     for (int pass = 0; pass < PASSES_MAX; pass++) {
         struct fetch_tally t = fetch_slots_read(op);
-        if (t.unloaded) {
+        if (t.unloaded > 0) {
             op->loaded = true;
-            start_reading(op, load_logs);
+            start_reading(op, op->broker->pool_failover, t.unloaded, load_log);
             return;
         }
         // What is cold is left to the next fetch where there is enough to tell now, but not if it comes
         // first: what was served goes to the end, and a busy partition would keep it waiting for ever.
         bool enough = final || t.urgent || t.counted >= op->min_bytes;
-        if (t.cold_first || (t.cold && !enough)) {
+        if (t.cold_first || (t.cold > 0 && !enough)) {
             op->waited = true;
-            start_reading(op, read_ahead);
+            start_reading(op, op->broker->pool_read, t.cold, read_ahead);
             return;
         }
         if (enough) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // ListOffsets: the ends of a log, and offsets by time.
 //
-// Ends are answered at once; a search by time may read and unpack batches, so it runs on the short pool and
+// Ends are answered at once; a search by time may read and unpack batches, so it runs on the read pool and
 // the answer follows.
 #include <stdlib.h>
 #include "core/base/assert.h"
@@ -268,7 +268,7 @@ static void handle(struct request *rq)
         return;
     }
     op->job = (struct node_job){.work = search_all, .done = searched, .loop = rq->loop->loop};
-    node_pool_run(request_broker(rq)->pool_short, &op->job);
+    node_pool_run(request_broker(rq)->pool_read, &op->job);
 }
 
 const struct request_api api_list_offsets = {.key = KP_API_LIST_OFFSETS,

@@ -22,10 +22,10 @@ struct fetch_tally {
     int64_t bytes;        // records ready to send
     int64_t counted;      // progress towards min_bytes
     int32_t throttled_ms; // shortest delay that a replication throttle asks for; 0 none
-    bool urgent;          // something must be reported without waiting
-    bool unloaded;        // some logs have to be loaded first
-    bool cold;            // some records are not in the page cache
+    uint32_t unloaded;    // logs that have to be loaded first
+    uint32_t cold;        // partitions whose records are not in the page cache
     bool cold_first;      // and no records come before them
+    bool urgent;          // something must be reported without waiting
 };
 
 enum fetch_state {
@@ -59,8 +59,7 @@ struct fetch_op {
     int32_t slots_count, slots_cap; // used, room
     struct waiter waiter;           // woken by the partitions
     struct node_timer timer;        // the deadline
-    struct node_job job;            // reads ahead
-    bool reading;                   // the job is under way
+    bool reading;                   // a pool loads or reads for it
     int encode_error;               // of fetch_reply
     bool loaded;                    // loading the logs was tried
     bool waited;                    // cold bytes were read once: do not ask again whether they are there

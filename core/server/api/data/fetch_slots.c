@@ -127,7 +127,7 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
         t->throttled_ms = r->throttled_ms;
     }
     if (r->cold) {
-        t->cold = true;
+        t->cold++;
         t->cold_first |= t->bytes == 0;
         return;
     }
@@ -181,7 +181,7 @@ struct fetch_tally fetch_slots_read(struct fetch_op *op)
             struct partition *p = find_partition(op, s);
             fetch_item_bind(s->item, p);
             if (p != NULL && partition_needs_load(p) && !op->loaded) {
-                tally.unloaded = true;
+                tally.unloaded++;
                 continue;
             }
             if (p != NULL) {

@@ -155,13 +155,13 @@ static void variables_map_as_the_apache_image_does(void **state)
 
 static void odd_keys_are_warned_about(void **state)
 {
-    struct server_config *c =
-        make(COMBINED "num.partition=3\nzookeeper.connect=zk:2181\nnum.io.threads=8\nmy.own=1\n", NULL, NULL);
+    struct server_config *c = make(
+        COMBINED "num.partition=3\nzookeeper.connect=zk:2181\nbackground.threads=8\nmy.own=1\n", NULL, NULL);
     assert_non_null(c);
     assert_non_null(
         strstr(warnings, "unknown key num.partition (line 7 of the file); did you mean num.partitions?"));
     assert_non_null(strstr(warnings, "zookeeper.connect was removed in Kafka 4.0"));
-    assert_non_null(strstr(warnings, "without effect in this release: num.io.threads"));
+    assert_non_null(strstr(warnings, "without effect in this release: background.threads"));
     assert_non_null(strstr(warnings, "unknown key my.own"));
     server_config_free(c);
     c = make(COMBINED "num.partitions=3\n\nnum.partitions=4\n", NULL, NULL);

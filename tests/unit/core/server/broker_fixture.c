@@ -165,6 +165,9 @@ static void start_broker(void *data)
     f->ops = (struct broker_ops){.auto_create_topics = auto_create, .next_producer_id = next_producer_id};
     f->broker.ops = &f->ops;
     f->broker.pool_short = node_pool_create(n, "short", 2);
+    f->broker.pool_read = node_pool_create(n, "read", 4);
+    f->broker.pool_failover = node_pool_create(n, "failover", 2);
+    f->broker.pool_load = node_pool_create(n, "load", 2);
     f->broker.pool_long = node_pool_create(n, "long", 1);
     struct node_loop *loop = node_loop_create(n, "data-0");
     struct errmsg msg = {""};
