@@ -186,6 +186,10 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
     r->broker_epoch = same_process ? old->epoch : c->next_offset + records->count - 1;
     r->rack = in->rack;
     r->fenced = same_process ? old->fenced : true;
+    if (same_process)
+        fence_reason_write((enum fence_reason)old->fence_reason, &r->unknown_tags, c->arena);
+    else if (old && !old->fenced)
+        fence_reason_write(FENCE_RESTARTED, &r->unknown_tags, c->arena);
     r->in_controlled_shutdown = same_process && old->in_controlled_shutdown;
     int32_t endpoints = in->listeners_count > 0 ? in->listeners_count : 0;
     r->end_points = arena_zalloc(c->arena, (size_t)endpoints * sizeof *r->end_points + 1);

@@ -12,6 +12,7 @@
 //       (fenced)      leads nothing, and every active broker has
 //                     replayed what moved its leaders
 #include "core/controller/controller_priv.h"
+#include "core/controller/silent_brokers.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
 
@@ -76,14 +77,23 @@ change_record(struct controller *c, const struct image_broker *b, struct record_
     return r;
 }
 
+void controller__write_fence(struct controller *c, const struct image_broker *b, enum fence_reason reason,
+                             struct record_list *records)
+{
+    struct kp_broker_registration_change_record *r = change_record(c, b, records);
+    r->fenced = 1;
+    fence_reason_write(reason, &r->unknown_tags, c->arena);
+}
+
 // Moves leaders and ISRs away, then fences. False: one batch did not hold it all, the fence comes with a
 // later one.
-static bool fence(struct controller *c, const struct image_broker *b, struct record_list *records)
+static bool fence(struct controller *c, const struct image_broker *b, enum fence_reason reason,
+                  struct record_list *records)
 {
     controller__remove_from_isrs(c, b->id, false, records);
     if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
         return false;
-    change_record(c, b, records)->fenced = 1;
+    controller__write_fence(c, b, reason, records);
     return true;
 }
 
@@ -116,7 +126,7 @@ static enum state enter(struct controller *c, const struct image_broker *b, enum
         break;
     case FENCED:
     case SHUTDOWN_NOW:
-        if (!b->fenced && !fence(c, b, records))
+        if (!b->fenced && !fence(c, b, next == FENCED ? FENCE_REQUESTED : FENCE_SHUTDOWN, records))
             return state_of(b);
         break;
     }
@@ -185,6 +195,7 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     session->heard = c->now;
     session->gone = false;
     session->contacted = true;
+    silent_brokers_note_heartbeat(session, &in->unknown_tags);
     session->metadata_offset = in->current_metadata_offset;
     enum state now = state_of(b), next = next_state(c, b, in, session);
     if (next != now || now == CONTROLLED_SHUTDOWN)
@@ -222,7 +233,10 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
         if (b->fenced ||
             controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms))
             continue;
-        (void)fence(c, b, records);
+        (void)fence(c, b,
+                    controller_session_of(c->sessions, b->id, b->epoch)->gone ? FENCE_PROCESS_GONE
+                                                                              : FENCE_SESSION_EXPIRED,
+                    records);
         controller__staged(c, &stage, records);
     }
     controller__stage_end(c, &stage);
@@ -236,5 +250,5 @@ void controller_fence_gone_broker(struct controller *c, broker_id id, broker_epo
         return;
     controller_session_of(c->sessions, id, epoch)->gone = true;
     if (!b->fenced)
-        (void)fence(c, b, records);
+        (void)fence(c, b, FENCE_PROCESS_GONE, records);
 }

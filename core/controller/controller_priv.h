@@ -5,6 +5,7 @@
 
 #include "core/base/err.h"
 #include "core/controller/controller.h"
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
@@ -119,6 +120,9 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 // was added.
 bool partition_change__finish(struct partition_change *b, struct record_list *records);
 
+// Appends the record that fences a broker, which must have left its ISRs.
+void controller__write_fence(struct controller *c, const struct image_broker *b, enum fence_reason reason,
+                             struct record_list *records);
 // Takes a broker out of ISRs and leaderships (removed, unclean) or lets it lead what nobody leads (added).
 void controller__remove_from_isrs(struct controller *c, broker_id id, bool unclean,
                                   struct record_list *records);

@@ -62,6 +62,21 @@ void controller_session_touch(struct controller_sessions *s, broker_id id, broke
         session->heard = now;
 }
 
+static mono_us postponed(mono_us time, mono_us pause, mono_us now)
+{
+    return time + pause < now ? time + pause : now;
+}
+
+void controller_sessions_extend(struct controller_sessions *s, mono_us pause, mono_us now)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_id, &at)) != NULL;) {
+        struct controller_session *session = slot->value;
+        session->heard = postponed(session->heard, pause, now);
+    }
+    s->started = postponed(s->started, pause, now);
+}
+
 void controller_session_forget(struct controller_sessions *s, broker_id id)
 {
     mem_free(hmap_remove_u64(&s->by_id, (uint32_t)id));

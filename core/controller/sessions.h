@@ -9,6 +9,9 @@
 #include "core/base/hmap.h"
 #include "core/base/types.h"
 #include "core/controller/log_survey.h"
+#include "core/controller/roll_call.h"
+
+#define SESSION_MISSED_MAX 32 // silent brokers that one heartbeat can name
 
 struct controller_session {
     broker_id id;               // whose
@@ -23,6 +26,10 @@ struct controller_session {
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
+
+    enum attendance attendance;           // at the last roll call
+    broker_id missed[SESSION_MISSED_MAX]; // brokers that its last heartbeat named as silent
+    uint32_t missed_count;                // of them
 };
 struct controller_sessions {
     struct hmap by_id;          // broker id -> struct controller_session
@@ -45,6 +52,8 @@ bool controller_session_valid(struct controller_sessions *s, broker_id id, broke
 // A heartbeat has come, whenever it will be decided on: the session lasts. Nothing happens where there is
 // none of this registration.
 void controller_session_touch(struct controller_sessions *s, broker_id id, broker_epoch epoch, mono_us now);
+// This controller did not run for `pause` and could hear nobody, so that time counts against no session.
+void controller_sessions_extend(struct controller_sessions *s, mono_us pause, mono_us now);
 void controller_session_forget(struct controller_sessions *s, broker_id id);
 
 #endif

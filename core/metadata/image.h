@@ -58,6 +58,7 @@ struct image_broker {
     const struct uuid *cordoned_dirs;           // ids that take no new replica, sorted
     int32_t endpoints_count, features_count, log_dirs_count, cordoned_dirs_count;
     bool fenced;                 // may not lead, not in any ISR, not shown to clients
+    uint8_t fence_reason;        // enum fence_reason; FENCE_NONE while unfenced
     bool in_controlled_shutdown; // is handing over its leaderships
     bool migrating;              // IsMigratingZkBroker, kept for what reads our log
 };

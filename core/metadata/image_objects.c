@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Brokers, controllers and topics of the image: each one block of memory, made once and then only read.
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
 
 #include <stdlib.h>
@@ -106,6 +107,7 @@ struct image_broker *broker__from_record(const struct kp_register_broker_record 
         .log_dirs_count = (int32_t)at_least_zero(r->log_dirs_count),
         .cordoned_dirs_count = (int32_t)at_least_zero(r->cordoned_log_dirs_count),
         .fenced = r->fenced,
+        .fence_reason = (uint8_t)(r->fenced ? fence_reason_read(&r->unknown_tags) : FENCE_NONE),
         .in_controlled_shutdown = r->in_controlled_shutdown,
         .migrating = r->is_migrating_zk_broker,
     };
@@ -122,6 +124,8 @@ struct image_broker *broker__changed(const struct image_broker *b, bool fenced, 
     struct image_broker loose;
     image__copy_fields(&loose, b, sizeof loose);
     loose.fenced = fenced;
+    if (!fenced)
+        loose.fence_reason = FENCE_NONE;
     loose.in_controlled_shutdown = in_controlled_shutdown;
     if (log_dirs) {
         loose.log_dirs = log_dirs;

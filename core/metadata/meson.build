@@ -4,6 +4,7 @@ metadata_lib = static_library('metadata',
   files(
     'acl_index.c',
     'delta.c',
+    'fence_reason.c',
     'image.c',
     'image_config.c',
     'image_credentials.c',

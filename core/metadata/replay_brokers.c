@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of brokers and controllers.
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
 
 int replay__register_broker(struct image *img, const struct kp_register_broker_record *r, struct errmsg *msg)
@@ -66,9 +67,12 @@ int replay__change_broker(struct image *img, const struct kp_broker_registration
     const struct uuid *cordoned = r->cordoned_log_dirs_count == 0 ? &none : r->cordoned_log_dirs;
     if (r->cordoned_log_dirs_count < 0)
         cordoned = NULL;
-    imap_put(&img->brokers, (uint64_t)r->broker_id,
-             broker__changed(b, fenced, shutdown, r->log_dirs_count > 0 ? r->log_dirs : NULL,
-                             r->log_dirs_count, cordoned, r->cordoned_log_dirs_count));
+    struct image_broker *next =
+        broker__changed(b, fenced, shutdown, r->log_dirs_count > 0 ? r->log_dirs : NULL, r->log_dirs_count,
+                        cordoned, r->cordoned_log_dirs_count);
+    if (r->fenced == 1)
+        next->fence_reason = (uint8_t)fence_reason_read(&r->unknown_tags);
+    imap_put(&img->brokers, (uint64_t)r->broker_id, next);
     return 0;
 }
 

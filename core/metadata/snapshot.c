@@ -10,6 +10,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
 #include "core/metadata/metadata_version.h"
 
@@ -228,6 +229,7 @@ static bool next_broker(struct image_snapshot *s, struct arena *arena, struct me
     r->incarnation_id = b->incarnation;
     r->rack = b->rack;
     r->fenced = b->fenced;
+    fence_reason_write((enum fence_reason)b->fence_reason, &r->unknown_tags, arena);
     r->in_controlled_shutdown = b->in_controlled_shutdown;
     r->is_migrating_zk_broker = b->migrating;
     r->end_points = arena_zalloc(arena, (size_t)b->endpoints_count * sizeof *r->end_points);

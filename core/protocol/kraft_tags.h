@@ -17,6 +17,10 @@
 // (int64; -1: it had none).
 #define KP_TAG_CLEAN_MARKS 10000
 #define KP_CLEAN_MARK_BYTES 24
+// BrokerHeartbeat request: the ids (int32 each) of the brokers that are silent towards the sender.
+#define KP_TAG_SILENT_BROKERS 10000
+// RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).
+#define KP_TAG_FENCE_REASON 10000
 // AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
 // it is (one byte, 1).
 #define KP_TAG_HAND_OVER 10002

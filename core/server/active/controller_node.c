@@ -313,6 +313,7 @@ static void replay_own(struct controller_node *cn, const struct record_list *rec
     }
     struct image *next = image_builder_finish(builder);
     controller_node_log_elections(cn, next, records);
+    controller_node_log_fencings(cn, next, records);
     set_latest(cn, next);
 }
 

@@ -87,6 +87,9 @@ void controller_node_activated(struct controller_node *cn); // the first records
 // Logs the unclean elections among records that lead from `latest` to `after`.
 void controller_node_log_elections(struct controller_node *cn, const struct image *after,
                                    const struct record_list *records);
+// The same for brokers that are fenced or unfenced.
+void controller_node_log_fencings(struct controller_node *cn, const struct image *after,
+                                  const struct record_list *records);
 // Describes an operation's records, before they are replayed on `latest`.
 void controller_audit_prepare(struct controller_op *op, const struct record_list *records);
 // Logs the descriptions of a proposed batch. If it is not `committed`, the next leader may still commit it.

@@ -67,7 +67,7 @@ void controller_node_fence_gone_brokers(struct controller_node *cn)
             node_timer_start(cn->opts.loop, &cn->gone_timer, RECHECK_MS);
             continue;
         }
-        log_warn(cn->opts.log, "controller", "the broker's process is gone, fencing it",
+        log_info(cn->opts.log, "controller", "the broker's process is gone, fencing it",
                  "broker=%d epoch=%lld", b->id, (long long)b->epoch);
         session->gone = true;
         controller_node_fence(cn, b->id, b->epoch);

@@ -6,5 +6,6 @@ server_sources += files(
   'controller_node_life.c',
   'controller_watch.c',
   'election_log.c',
+  'fencing_log.c',
   'quorum_change.c',
 )

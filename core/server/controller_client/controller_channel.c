@@ -151,12 +151,16 @@ static void channel_lost(struct controller_channel *ch)
         ch->found(ch->data, -1);
 }
 
-// Makes controller `id`, if its address is known, the next one to be dialed.
-static void try_next(struct controller_channel *ch, node_id id)
+// Makes controller `id`, if its address is known, the next one to be dialed. False: it is not.
+static bool try_next(struct controller_channel *ch, node_id id)
 {
-    for (unsigned i = 0; i < ch->known_count; i++)
-        if (ch->known[i].id == id)
+    for (unsigned i = 0; i < ch->known_count; i++) {
+        if (ch->known[i].id == id) {
             ch->next = i;
+            return true;
+        }
+    }
+    return false;
 }
 
 static void send_probe(struct controller_channel *ch)
@@ -242,7 +246,7 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
                  active->port);
     ch->active = ch->logged = active->id;
     ch->at.id = active->id;
-    try_next(ch, active->id); // should this connection merely break
+    (void)try_next(ch, active->id); // should this connection merely break
     ch->state = CH_READY;
     send_all(ch);
     if (ch->found && ch->state == CH_READY)
@@ -430,12 +434,17 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
 
 void controller_channel_follow(struct controller_channel *ch, node_id active)
 {
-    if (ch->closing || ch->state != CH_READY || active < 0 || ch->active == active)
+    if (ch->closing || active < 0 || ch->active == active)
         return;
-    log_info(ch->log, "channel", "another controller is active now", "channel=%s controller=%d", ch->name,
-             active);
+    bool known = try_next(ch, active);
+    // A search that is under way may be waiting for the predecessor too.
+    bool searching = ch->state == CH_DIALING || ch->state == CH_PROBING;
+    if (ch->state == CH_READY)
+        log_info(ch->log, "channel", "another controller is active now", "channel=%s controller=%d", ch->name,
+                 active);
+    else if (!known || ch->state == CH_IDLE || (searching && ch->at.id == active))
+        return;
     ch->pause_ms = 0;
-    try_next(ch, active);
     channel_lost(ch);
 }
 

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of a controller's roll call.
+#include "core/controller/roll_call.h"
+
+#include "core/base/mem.h"
+
+// By then another process may run on the node, and the ordinary timeouts have dealt with this one.
+#define FORGET_US (4 * (mono_us)ROLL_CALL_WAIT_MS * 1000)
+#define VERDICT_TIMEOUTS 4 // "missing" survives a break in the polls of this length, such as an election's
+
+struct attendee {
+    struct uuid incarnation; // of its broker
+    mono_us answered;        // when it last did
+    mono_us asked;           // start of the wait for an answer, if `waiting`
+    mono_us polled;          // time of the last poll
+    bool waiting;            // a question is open
+    bool missing;            // and has been for a whole timeout
+};
+
+void roll_call_init(struct roll_call *r)
+{
+    hmap_init_for_peers(&r->nodes, HMAP_U64);
+}
+
+void roll_call_fini(struct roll_call *r)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->nodes, &at)) != NULL;)
+        mem_free(slot->value);
+    hmap_fini(&r->nodes);
+}
+
+void roll_call_forget(struct roll_call *r, node_id id)
+{
+    mem_free(hmap_remove_u64(&r->nodes, (uint32_t)id));
+}
+
+static void forget_departed(struct roll_call *r, mono_us now)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->nodes, &at)) != NULL;)
+        if (now - ((const struct attendee *)slot->value)->answered > FORGET_US)
+            roll_call_forget(r, (node_id)slot->key.u64);
+}
+
+void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation, mono_us now)
+{
+    struct attendee *a = hmap_get_u64(&r->nodes, (uint32_t)id);
+    if (!a) {
+        forget_departed(r, now);
+        if (hmap_count(&r->nodes) >= ROLL_CALL_NODES_MAX)
+            return;
+        a = mem_alloc(sizeof *a);
+        (void)hmap_put_u64(&r->nodes, (uint32_t)id, a);
+    }
+    *a = (struct attendee){.incarnation = incarnation, .answered = now};
+}
+
+struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,
+                                       uint32_t timeout_ms, mono_us now)
+{
+    mono_us timeout = (mono_us)timeout_ms * 1000;
+    struct attendee *a = hmap_get_u64(&r->nodes, (uint32_t)id);
+    if (!a || (incarnation && !uuid_equal(*incarnation, a->incarnation)) ||
+        now - a->answered > FORGET_US + 2 * timeout)
+        return (struct roll_call_result){ATTENDANCE_UNKNOWN, false};
+    mono_us pause = now - a->polled;
+    bool paused = pause > timeout / 2;
+    bool ask = !a->waiting && now - a->answered >= timeout / 3;
+    a->polled = now;
+    if (pause > VERDICT_TIMEOUTS * timeout)
+        a->missing = false;
+    if (ask || (paused && !a->missing))
+        a->asked = now;
+    a->waiting |= ask;
+    a->missing |= a->waiting && now - a->asked >= timeout;
+    if (a->missing && !paused) // after a pause, its answer may still be unread
+        return (struct roll_call_result){ATTENDANCE_MISSING, false};
+    return (struct roll_call_result){now - a->answered < timeout ? ATTENDANCE_PRESENT : ATTENDANCE_ASKED,
+                                     ask};
+}

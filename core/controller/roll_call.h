@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which nodes answer when a controller asks them for a sign of life.
+//
+// A controller asks only while it has a reason to doubt a node, by polling this table several times per
+// timeout. A node is missing once a question has gone unanswered for a whole timeout in which the polls never
+// stopped: a controller that was paused itself starts again. Nodes that have never answered, such as those
+// of Apache Kafka and of older releases, are never missing.
+#ifndef KRAFT_CONTROLLER_ROLL_CALL_H
+#define KRAFT_CONTROLLER_ROLL_CALL_H
+
+#include "core/base/hmap.h"
+#include "core/base/types.h"
+#include "core/base/uuid.h"
+
+#define ROLL_CALL_NODES_MAX 4096       // in the table; further ones do not take part
+#define ROLL_CALL_WAIT_MS 3000         // an unasked node repeats its answer this often
+#define ROLL_CALL_POLLS_PER_TIMEOUT 10 // how often to poll
+
+enum attendance {
+    ATTENDANCE_UNKNOWN, // it does not take part
+    ATTENDANCE_PRESENT, // it has answered within the timeout
+    ATTENDANCE_ASKED,   // too early to tell
+    ATTENDANCE_MISSING,
+};
+
+struct roll_call {
+    struct hmap nodes; // node id -> its last answer and the open question
+};
+
+struct roll_call_result {
+    enum attendance attendance; // of the node
+    bool ask;                   // the caller must send it a question now
+};
+
+void roll_call_init(struct roll_call *r);
+void roll_call_fini(struct roll_call *r);
+// `incarnation` is that of the node's broker; zero if it has none.
+void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation, mono_us now);
+// The node does not take part until it answers again.
+void roll_call_forget(struct roll_call *r, node_id id);
+// `incarnation`: the broker process that is meant; NULL for whatever runs on that node.
+struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,
+                                       uint32_t timeout_ms, mono_us now);
+
+#endif

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rules of quick fencing.
+#include "core/controller/silent_brokers.h"
+
+#include "core/base/broker_list.h"
+#include "core/base/bytes.h"
+#include "core/controller/controller_priv.h"
+#include "core/controller/lost_logs.h"
+#include "core/protocol/kraft_tags.h"
+
+void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)
+{
+    struct slice ids = kp_tag_get(tags, KP_TAG_SILENT_BROKERS);
+    size_t count = ids.len / sizeof(int32_t);
+    session->missed_count = count < SESSION_MISSED_MAX ? (uint32_t)count : SESSION_MISSED_MAX;
+    for (uint32_t i = 0; i < session->missed_count; i++)
+        session->missed[i] = (broker_id)bytes_load_be32(ids.data + i * sizeof(int32_t));
+    if (session->attendance == ATTENDANCE_MISSING)
+        session->attendance = ATTENDANCE_ASKED;
+}
+
+static const struct controller_session *session_of(struct controller *c, const struct image_broker *b)
+{
+    return controller_session_of(c->sessions, b->id, b->epoch);
+}
+
+static bool names(struct controller *c, const struct image_broker *witness, broker_id id)
+{
+    const struct controller_session *session = session_of(c, witness);
+    return !witness->fenced && witness->id != id &&
+           broker_list_has(broker_list_of(session->missed, (int32_t)session->missed_count), id);
+}
+
+static bool is_named(struct controller *c, broker_id id)
+{
+    for (const struct image_broker *w = NULL; (w = image_broker_next(c->image, w)) != NULL;)
+        if (names(c, w, id))
+            return true;
+    return false;
+}
+
+bool silent_brokers_suspected(struct controller *c)
+{
+    for (const struct image_broker *w = NULL; (w = image_broker_next(c->image, w)) != NULL;) {
+        const struct controller_session *session = session_of(c, w);
+        for (uint32_t i = 0; i < session->missed_count; i++) {
+            const struct image_broker *b = image_broker(c->image, session->missed[i]);
+            if (b && !b->fenced && names(c, w, b->id))
+                return true;
+        }
+    }
+    return false;
+}
+
+broker_id silent_broker_witness(struct controller *c, const struct image_broker *b)
+{
+    if (b->fenced || session_of(c, b)->attendance != ATTENDANCE_MISSING)
+        return -1;
+    for (const struct image_broker *w = NULL; (w = image_broker_next(c->image, w)) != NULL;)
+        if (w->id != c->opts->id && names(c, w, b->id) && session_of(c, w)->attendance == ATTENDANCE_PRESENT)
+            return w->id;
+    return -1;
+}
+
+// A broker that takes no part in the roll call counts unless another one misses it.
+static bool is_responsive(struct controller *c, const struct image_broker *b)
+{
+    if (b->fenced)
+        return false;
+    enum attendance attendance = session_of(c, b)->attendance;
+    return attendance == ATTENDANCE_PRESENT || (attendance == ATTENDANCE_UNKNOWN && !is_named(c, b->id));
+}
+
+struct census {
+    struct broker_list responsive; // in the arena
+    int32_t members; // all brokers but the fenced ones without replicas, which may be gone for good
+};
+
+static struct census take_census(struct controller *c)
+{
+    broker_id *ids = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *ids);
+    int32_t count = 0, members = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        members += !b->fenced || image_set_count(c->image, IMAGE_SET_REPLICA, b->id) > 0;
+        if (is_responsive(c, b))
+            ids[count++] = b->id;
+    }
+    return (struct census){broker_list_of(ids, count), members};
+}
+
+static bool has_successor(const struct partition_change *change, struct broker_list responsive)
+{
+    for (int32_t i = 0; i < change->isr_count; i++) {
+        broker_id id = change->isr[i];
+        if (broker_list_has(responsive, id) && partition_change__acceptable(change, id) &&
+            log_mark_of(change->c->image, change->topic, change->index, id) == LOG_MARK_NONE)
+            return true;
+    }
+    return false;
+}
+
+void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
+                                    struct record_list *records)
+{
+    const struct image_broker *b = image_broker(c->image, id);
+    if (!b || b->epoch != epoch || silent_broker_witness(c, b) < 0)
+        return;
+    struct census census = take_census(c);
+    if (2 * census.responsive.count < census.members)
+        return;
+    bool needed = false;
+    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, id, &w);) {
+        if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
+            return;
+        if (w.partition->isr_count == 1) {
+            needed = true;
+            continue;
+        }
+        struct partition_change change;
+        partition_change__init(&change, c, w.topic, w.index, w.partition);
+        partition_change__retire(&change, id, false);
+        if (has_successor(&change, census.responsive))
+            (void)partition_change__finish(&change, records);
+        else
+            needed = true;
+    }
+    if (!needed)
+        controller__write_fence(c, b, FENCE_SILENT, records);
+}

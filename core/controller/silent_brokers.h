@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fences a silent broker before its session expires.
+//
+// A broker is silent if it is missing at this controller's roll call, and a broker that is present, on
+// another node than this controller, names it in its heartbeats. Two limits keep a wrong verdict cheap:
+//  - Nothing happens unless at least half of the brokers are responsive.
+//  - The broker leaves only the ISRs that have a responsive member which can lead. While it is in any other,
+//    it stays unfenced, and its session decides.
+// The caller keeps `attendance` in the sessions current.
+#ifndef KRAFT_CONTROLLER_SILENT_BROKERS_H
+#define KRAFT_CONTROLLER_SILENT_BROKERS_H
+
+#include "core/controller/controller.h"
+
+// Takes the list of silent brokers from the tags of a heartbeat.
+void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags);
+// Whether an unfenced broker names another one as silent, which calls for a roll call.
+bool silent_brokers_suspected(struct controller *c);
+// The broker that confirms that `b` is silent; -1 if it is not.
+broker_id silent_broker_witness(struct controller *c, const struct image_broker *b);
+// Moves what can be moved off `b` if it is silent, and fences it if that was all. Call it again after a full
+// batch.
+void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
+                                    struct record_list *records);
+
+#endif
