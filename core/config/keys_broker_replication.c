@@ -96,6 +96,17 @@ static const struct config_key keys[] = {
      .importance = CONFIG_LOW,
      .flags = CONFIG_OBEYED | CONFIG_OURS,
      .doc = "Maximum wait of a Metadata response for the successor of a leader that died; 0 turns it off."},
+    {.name = "kraft.failover.silence.ms",
+     .value = "250",
+     .valid = "[0,...,60000]",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_INT,
+     .importance = CONFIG_MEDIUM,
+     .flags = CONFIG_OBEYED | CONFIG_OURS,
+     .doc =
+         "How long a node may show no sign of life before its peers take it for silent. Quick ISR removal, "
+         "fencing and controller elections scale with it, and 0 turns them off. Unless this key is set, "
+         "raising the lag, session or election timeout above its default turns the matching one off."},
     {.name = "leader.imbalance.check.interval.seconds",
      .value = "300",
      .valid = "[1,...]",

@@ -10,6 +10,8 @@
 #include "core/config/normalize.h"
 #include "core/config/server_internal.h"
 
+#define SILENCE_MS_MIN 50 // below it, ordinary scheduling delays look like failures
+
 struct slice config__text(const struct server_config *c, const char *name)
 {
     const struct config_entry *e = config_values_find(&c->values, slice_str(name));
@@ -352,8 +354,32 @@ static int make_quorum(struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
+static bool is_raised(const struct server_config *c, const char *name)
+{
+    int64_t standard = 0;
+    MUST(config_read_long(slice_str(config_find(CONFIG_KIND_BROKER, slice_str(name))->value), &standard));
+    return config__long(c, name) > standard;
+}
+
+// An operator who has raised a timeout expects long pauses, so the quick path must not undercut it unasked.
+static uint32_t quick_path_ms(const struct server_config *c, const char *timeout)
+{
+    return is_raised(c, timeout) && !config__given(c, "kraft.failover.silence.ms") ? 0 : c->silence_ms;
+}
+
+static void make_quick_paths(struct server_config *c)
+{
+    c->silence_ms = (uint32_t)config__long(c, "kraft.failover.silence.ms");
+    c->quick_isr_ms = quick_path_ms(c, "replica.lag.time.max.ms");
+    c->quick_fencing_ms = quick_path_ms(c, "broker.session.timeout.ms");
+    if (quick_path_ms(c, "controller.quorum.fetch.timeout.ms") > 0) {
+        c->quick_election_ms = quick_path_ms(c, "controller.quorum.election.timeout.ms");
+    }
+}
+
 static void make_rest(struct server_config *c)
 {
+    make_quick_paths(c);
     c->broker_heartbeat_ms = (uint32_t)config__long(c, "broker.heartbeat.interval.ms");
     c->broker_session_ms = (uint32_t)config__long(c, "broker.session.timeout.ms");
     c->registration_timeout_ms = (uint32_t)config__long(c, "initial.broker.registration.timeout.ms");
@@ -431,6 +457,11 @@ static int check_times(const struct server_config *c, struct errmsg *msg)
     if (config__given(c, "log.roll.jitter.ms") && config__long(c, "log.roll.jitter.ms") < 0) {
         return err_set(msg, ERR_INVALID, "log.roll.jitter.ms is %lld: it must be 0 or more",
                        (long long)config__long(c, "log.roll.jitter.ms"));
+    }
+    if (c->silence_ms > 0 && c->silence_ms < SILENCE_MS_MIN) {
+        return err_set(msg, ERR_INVALID,
+                       "kraft.failover.silence.ms is %u: write %d or more, or 0 to turn quick failover off",
+                       c->silence_ms, SILENCE_MS_MIN);
     }
     if (c->broker_heartbeat_ms == 0 || (int32_t)c->broker_heartbeat_ms < 0 ||
         c->broker_session_ms <= c->broker_heartbeat_ms) {

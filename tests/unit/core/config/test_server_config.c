@@ -267,6 +267,32 @@ static void times_must_fit(void **state)
     refused(COMBINED "broker.session.timeout.ms=1000\n", "broker.heartbeat.interval.ms");
 }
 
+static void expect_quick_paths(const char *file, uint32_t isr, uint32_t fencing, uint32_t election)
+{
+    struct server_config *c = make(file, NULL, NULL);
+    assert_non_null(c);
+    assert_int_equal(c->quick_isr_ms, isr);
+    assert_int_equal(c->quick_fencing_ms, fencing);
+    assert_int_equal(c->quick_election_ms, election);
+    server_config_free(c);
+}
+
+static void a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set(void **state)
+{
+    expect_quick_paths(COMBINED, 250, 250, 250);
+    expect_quick_paths(COMBINED "replica.lag.time.max.ms=30000\nbroker.session.timeout.ms=3000\n", 250, 250,
+                       250);
+    expect_quick_paths(COMBINED "replica.lag.time.max.ms=30001\n", 0, 250, 250);
+    expect_quick_paths(COMBINED "broker.session.timeout.ms=18000\n", 250, 0, 250);
+    expect_quick_paths(COMBINED "controller.quorum.election.timeout.ms=1500\n", 250, 250, 0);
+    expect_quick_paths(COMBINED "controller.quorum.fetch.timeout.ms=5000\n", 250, 250, 0);
+    expect_quick_paths(COMBINED "broker.session.timeout.ms=18000\nkraft.failover.silence.ms=250\n", 250, 250,
+                       250);
+    expect_quick_paths(COMBINED "kraft.failover.silence.ms=900\n", 900, 900, 900);
+    expect_quick_paths(COMBINED "kraft.failover.silence.ms=0\n", 0, 0, 0);
+    refused(COMBINED "kraft.failover.silence.ms=1\n", "write 50 or more");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +310,7 @@ int main(void)
         cmocka_unit_test(voters_must_fit),
         cmocka_unit_test(doors_are_not_left_open),
         cmocka_unit_test(times_must_fit),
+        cmocka_unit_test(a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
