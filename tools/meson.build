@@ -24,6 +24,12 @@ kclient_lib = static_library('kclient',
 kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: root_inc,
   dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
 
+# Latency arithmetic of `kraft-admin bench`, which the generators in tests/bench use too.
+latency_lib = static_library('latency', files('kraft-admin/bench/hist.c', 'kraft-admin/bench/schedule.c'),
+  include_directories: root_inc,
+  implicit_include_directories: false)
+latency_dep = declare_dependency(link_with: latency_lib, include_directories: root_inc)
+
 kraft_admin = executable('kraft-admin',
   files(
     'kraft-admin/acls.c',
@@ -31,6 +37,14 @@ kraft_admin = executable('kraft-admin',
     'kraft-admin/acls_options.c',
     'kraft-admin/admin.c',
     'kraft-admin/batch_files.c',
+    'kraft-admin/bench/command.c',
+    'kraft-admin/bench/consume.c',
+    'kraft-admin/bench/leaders.c',
+    'kraft-admin/bench/produce.c',
+    'kraft-admin/bench/report.c',
+    'kraft-admin/bench/run.c',
+    'kraft-admin/bench/topic.c',
+    'kraft-admin/bench/worker.c',
     'kraft-admin/brokers.c',
     'kraft-admin/brokers_restart.c',
     'kraft-admin/cluster.c',
@@ -77,7 +91,7 @@ kraft_admin = executable('kraft-admin',
   ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep],
+  dependencies: [cli_dep, kclient_dep, latency_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep],
   install: true)
 
 kraft_server = executable('kraft-server',

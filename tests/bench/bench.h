@@ -12,22 +12,13 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "tools/kraft-admin/bench/hist.h"
+
 uint64_t bench_now_ns(void); // monotonic, ns
 void bench_die(const char *fmt, ...)
     __attribute__((noreturn, format(printf, 1, 2))); // message to stderr, exit 1
 int bench_positive(const char *text); // a command line argument; dies if it is no positive number
 
-// ---- histogram: log-linear, 128 steps an octave (error under 1 %), values in microseconds
-// ---------------------
-#define HIST_SUB 128
-#define HIST_OCTAVES 40
-struct hist {
-    uint64_t count;                           // samples
-    uint64_t max;                             // largest value
-    uint32_t bucket[HIST_OCTAVES * HIST_SUB]; // samples by bucket
-};
-void hist_add(struct hist *h, uint64_t value);
-uint64_t hist_quantile(const struct hist *h, double q); // lower edge of the bucket that holds the quantile
 void hist_print(const struct hist *h,
                 const char *name); // "name_p50":..,"name_p99":..,"name_p999":..,"name_max":..
 

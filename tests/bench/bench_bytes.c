@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Clock, histogram, byte writer and sockets of the benchmarks.
+// Clock, byte writer and sockets of the benchmarks.
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -38,37 +38,6 @@ int bench_positive(const char *text)
     if (*end != '\0' || n < 1 || n > INT32_MAX)
         bench_die("'%s' is not a positive number", text);
     return (int)n;
-}
-
-static unsigned hist_index(uint64_t v)
-{
-    if (v < HIST_SUB)
-        return (unsigned)v;
-    unsigned octave = 63u - (unsigned)__builtin_clzll(v) - 6u; // v >= 128: at least 1
-    unsigned i = octave * HIST_SUB + (unsigned)((v >> octave) & (HIST_SUB - 1));
-    return i < HIST_OCTAVES * HIST_SUB ? i : HIST_OCTAVES * HIST_SUB - 1;
-}
-
-void hist_add(struct hist *h, uint64_t value)
-{
-    h->bucket[hist_index(value)]++;
-    h->count++;
-    if (value > h->max)
-        h->max = value;
-}
-
-uint64_t hist_quantile(const struct hist *h, double q)
-{
-    uint64_t want = (uint64_t)((double)h->count * q), seen = 0;
-    for (unsigned i = 0; i < HIST_OCTAVES * HIST_SUB; i++) {
-        seen += h->bucket[i];
-        if (h->bucket[i] > 0 && (seen > want || seen == h->count)) {
-            unsigned octave = i / HIST_SUB;
-            uint64_t value = (uint64_t)(i % HIST_SUB) << octave;
-            return value < h->max ? value : h->max;
-        }
-    }
-    return h->max;
 }
 
 void hist_print(const struct hist *h, const char *name)

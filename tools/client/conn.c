@@ -23,13 +23,19 @@
 #include "tools/client/kclient.h"
 
 #define CONNECT_MS_MAX 2000    // for one address while others are untried
+#define CANCEL_CHECK_MS 100    // between calls of is_cancelled
 #define TLS_ALERT_START 0x1503 // record type and major version
 
-int64_t kclient_now_ms(void)
+int64_t kclient_now_ns(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+int64_t kclient_now_ms(void)
+{
+    return kclient_now_ns() / 1000000;
 }
 
 static void drop(struct kclient_conn *c)
@@ -43,21 +49,32 @@ static void drop(struct kclient_conn *c)
     c->fd = -1;
 }
 
-// Waits until the socket is ready; false: the deadline has passed.
-static bool wait_ready(int fd, short events, int64_t deadline)
+// Waits until the socket is ready; false: the deadline has passed, or the wait is cancelled.
+static bool wait_ready(const struct kclient_options *opts, int fd, short events, int64_t deadline)
 {
     for (;;) {
         int64_t left = deadline - kclient_now_ms();
         struct pollfd p = {.fd = fd, .events = events};
-        int n = poll(&p, 1, left > 0 ? (int)left : 0);
+        bool sliced = opts->is_cancelled && left > CANCEL_CHECK_MS;
+        int n = poll(&p, 1, sliced ? CANCEL_CHECK_MS : left > 0 ? (int)left : 0);
         if (n > 0)
             return true;
-        if (n == 0 || errno != EINTR)
+        if (n == 0 ? !sliced || opts->is_cancelled(opts->context) : errno != EINTR)
             return false;
     }
 }
 
-static int connect_one(const struct addrinfo *a, int64_t deadline, int *out)
+bool kclient_wait_response(struct kclient_conn *c, int64_t deadline_ns)
+{
+    if (c->fd < 0 || (c->tls && tls_stream_has_input(c->tls)))
+        return true;
+    int64_t now = kclient_now_ns(), left = deadline_ns > now ? deadline_ns - now : 0;
+    struct pollfd p = {.fd = c->fd, .events = POLLIN};
+    return ppoll(&p, 1, &(struct timespec){left / 1000000000, left % 1000000000}, NULL) > 0;
+}
+
+static int connect_one(const struct kclient_options *opts, const struct addrinfo *a, int64_t deadline,
+                       int *out)
 {
     int one = 1, status = 0;
     socklen_t len = sizeof(status);
@@ -67,7 +84,7 @@ static int connect_one(const struct addrinfo *a, int64_t deadline, int *out)
     if (connect(fd, a->ai_addr, a->ai_addrlen) != 0) {
         status = errno;
         if (status == EINPROGRESS) {
-            if (!wait_ready(fd, POLLOUT, deadline))
+            if (!wait_ready(opts, fd, POLLOUT, deadline))
                 status = ETIMEDOUT;
             else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &status, &len) != 0)
                 status = errno;
@@ -99,7 +116,7 @@ static int connect_any(struct kclient_conn *c, struct errmsg *err)
         int64_t now = kclient_now_ms(), share = (deadline - now) / untried--;
         if (a->ai_next && share > CONNECT_MS_MAX)
             share = CONNECT_MS_MAX;
-        if ((status = connect_one(a, now + share, &c->fd)) == 0)
+        if ((status = connect_one(&c->opts, a, now + share, &c->fd)) == 0)
             break;
     }
     freeaddrinfo(list);
@@ -139,7 +156,7 @@ static int await(struct kclient_conn *c, ssize_t result, short events, int64_t d
 {
     if (result != -EAGAIN && result != -EINTR)
         return lost(c, ERR_RESET, err);
-    return wait_ready(c->fd, events, deadline) ? 0 : lost(c, ERR_TIMEOUT, err);
+    return wait_ready(&c->opts, c->fd, events, deadline) ? 0 : lost(c, ERR_TIMEOUT, err);
 }
 
 static int start_tls(struct kclient_conn *c, struct errmsg *err)
@@ -180,6 +197,8 @@ static int transfer_all(struct kclient_conn *c, short direction, uint8_t *data, 
 
 static int send_all(struct kclient_conn *c, const uint8_t *data, size_t len, struct errmsg *err)
 {
+    if (c->fd < 0)
+        return err_set(err, ERR_RESET, "%s:%u: the connection is closed", c->host, c->port);
     int64_t deadline = kclient_now_ms() + c->opts.timeout_ms;
     int rc = transfer_all(c, POLLOUT, (uint8_t *)(uintptr_t)data, len, deadline, err);
     for (int result; rc == 0 && c->tls && (result = tls_stream_flush(c->tls)) != 0;)
@@ -190,17 +209,19 @@ static int send_all(struct kclient_conn *c, const uint8_t *data, size_t len, str
 int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *err)
 {
     uint8_t prefix[4];
-    if (c->fd < 0)
-        return err_set(err, ERR_RESET, "%s:%u: the connection is closed", c->host, c->port);
     bytes_store_be32(prefix, (uint32_t)frame.len);
     int rc = send_all(c, prefix, sizeof(prefix), err);
     return rc ? rc : send_all(c, frame.data, frame.len, err);
 }
 
+bool kclient_is_login_due(const struct kclient_conn *c)
+{
+    return c->login_due_ms != 0 && kclient_now_ms() >= c->login_due_ms;
+}
+
 static int renew_session(struct kclient_conn *c, struct errmsg *err)
 {
-    bool due = c->login_due_ms != 0 && c->in_flight == 0 && kclient_now_ms() >= c->login_due_ms;
-    int rc = due ? kclient_login(c, err) : 0;
+    int rc = c->in_flight == 0 && kclient_is_login_due(c) ? kclient_login(c, err) : 0;
     if (rc)
         drop(c);
     return rc;
@@ -223,14 +244,15 @@ int kclient_send(struct kclient_conn *c, int api_key, int version, const void *r
     rc = kp_header_write_request(&rope, &h);
     if (rc == 0)
         rc = kp_message_encode(kp_message_of_api(api_key, KP_REQUEST), request, &rope, version);
-    uint8_t *flat = mem_alloc(rope.len);
-    size_t len = rope.len;
+    size_t len = 4 + rope.len; // with its length in front, a small request is one packet
+    uint8_t *flat = mem_alloc(len);
+    bytes_store_be32(flat, (uint32_t)rope.len);
     if (rc == 0)
-        rc = rope_flatten(&rope, flat);
+        rc = rope_flatten(&rope, flat + 4);
     if (rc)
         err_set(err, rc, "the request cannot be encoded: %s", err_text(rc));
     else
-        rc = kclient_send_raw(c, slice_of(flat, len), err);
+        rc = send_all(c, flat, len, err);
     rope_clear(&rope);
     mem_free(flat);
     return rc;

@@ -38,9 +38,13 @@ struct kclient_options {
     int timeout_ms;        // for connecting, and for each call
     // NULL: plaintext. Outlives the connections.
     const struct kclient_security *security;
+    // May be NULL. Asked several times a second during a wait; true ends the wait as a timeout does.
+    bool (*is_cancelled)(void *context);
+    void *context; // for is_cancelled
 };
 
 int64_t kclient_now_ms(void); // monotonic
+int64_t kclient_now_ns(void); // the same clock
 
 // ---- one connection
 
@@ -80,6 +84,12 @@ int kclient_call(struct kclient_conn *c, int api_key, int version, const void *r
 int kclient_send(struct kclient_conn *c, int api_key, int version, const void *request, struct errmsg *err);
 int kclient_receive(struct kclient_conn *c, int api_key, int version, void *response, struct arena *arena,
                     struct errmsg *err);
+
+// Waits until a response begins to arrive or the connection breaks. False if `deadline_ns` or a signal comes
+// first; the connection stays open.
+bool kclient_wait_response(struct kclient_conn *c, int64_t deadline_ns);
+// Whether the SASL session needs renewal, which the next request does if no other is in flight.
+bool kclient_is_login_due(const struct kclient_conn *c);
 
 // Sends bytes as they are, framed (for tests of what servers do with malformed requests).
 int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *err);

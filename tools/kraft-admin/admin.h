@@ -32,6 +32,7 @@ struct admin_verb {
 };
 
 extern const struct admin_verb acls_verbs[];
+extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
 extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
 extern const struct admin_verb quotas_verbs[];

@@ -8,12 +8,27 @@
 #include "tools/cli/load_config.h"
 #include "tools/kraft-admin/admin.h"
 
-static const struct admin_verb *const groups[] = {
-    cluster_verbs,         brokers_verbs,    rebalance_verbs, explain_verbs,
-    topics_verbs,          partitions_verbs, verify_verbs,    log_dirs_retry_verbs,
-    log_dirs_remove_verbs, groups_verbs,     txn_verbs,       configs_verbs,
-    users_verbs,           acls_verbs,       quotas_verbs,    features_verbs,
-    quorum_verbs,          produce_verbs,    consume_verbs,   replay_verbs};
+static const struct admin_verb *const groups[] = {cluster_verbs,
+                                                  brokers_verbs,
+                                                  rebalance_verbs,
+                                                  explain_verbs,
+                                                  topics_verbs,
+                                                  partitions_verbs,
+                                                  verify_verbs,
+                                                  log_dirs_retry_verbs,
+                                                  log_dirs_remove_verbs,
+                                                  groups_verbs,
+                                                  txn_verbs,
+                                                  configs_verbs,
+                                                  users_verbs,
+                                                  acls_verbs,
+                                                  quotas_verbs,
+                                                  features_verbs,
+                                                  quorum_verbs,
+                                                  produce_verbs,
+                                                  consume_verbs,
+                                                  replay_verbs,
+                                                  bench_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 #define VERBS_MAX 128

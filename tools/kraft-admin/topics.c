@@ -79,7 +79,7 @@ static bool parse_assignment(struct admin *a, const char *text,
     return count > 0;
 }
 
-static bool parse_topic_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t)
+bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t)
 {
     struct kp_create_topics_request_creatable_topic_config *configs =
         arena_zalloc(&a->arena, ARGS_OPTIONS_MAX * sizeof(*configs));
@@ -145,7 +145,7 @@ static int topics_create(struct admin *a)
         return admin_usage(a, "--replica-assignment says how many partitions and replicas there are");
     if (assignment && !parse_assignment(a, assignment, &t))
         return admin_usage(a, "--replica-assignment is replicas of each partition, as in 1:2,2:3");
-    if (!parse_topic_configs(a, &t))
+    if (!topics_parse_configs(a, &t))
         return admin_usage(a, "--config is KEY=VALUE");
     q.topics = &t;
     q.topics_count = 1;

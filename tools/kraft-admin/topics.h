@@ -8,6 +8,10 @@
 int topics_describe(struct admin *a);
 int topics_offsets(struct admin *a);
 
+struct kp_create_topics_request_creatable_topic;
+// Adds each --config to the topic. False if one is not KEY=VALUE.
+bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t);
+
 #define OFFSET_EARLIEST (-2) // timestamps of ListOffsets that mean a place
 #define OFFSET_LATEST (-1)
 
