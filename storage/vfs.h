@@ -23,6 +23,11 @@ enum vfs_open_flags {
     VFS_DIRECT = 32,   // with VFS_READ: pread bypasses the page cache where the file system can do that
 };
 
+enum vfs_write_back {
+    VFS_WRITE_BACK_START, // returns once the writes are queued
+    VFS_WRITE_BACK_WAIT,  // returns once the disk has taken them
+};
+
 struct vfs_stat {
     uint64_t size; // bytes
     time_ms mtime; // last modification
@@ -49,6 +54,9 @@ struct vfs_ops {
     int (*allocate)(struct vfs_file *f, uint64_t pos,
                     uint64_t len);   // reserve space, size unchanged; ERR_UNSUPPORTED where it cannot
     int (*sync)(struct vfs_file *f); // fdatasync
+    // Writes the dirty pages of a range of len > 0 bytes (sync_file_range), where the system can. Promises no
+    // durability. An error is a failed sync, and a later `sync` need not report it again.
+    int (*write_back)(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode);
     // Are these bytes in the page cache? 1 yes, 0 no (or not known). Never blocks.
     int (*cached)(struct vfs_file *f, uint64_t pos, uint64_t len);
     int (*readahead)(struct vfs_file *f, uint64_t pos, uint64_t len); // brings them in; may block
@@ -86,6 +94,14 @@ static inline void vfs_make_private(struct vfs *fs, const char *path)
 {
     if (fs->ops->make_private)
         (void)fs->ops->make_private(fs, path);
+}
+
+// For a thread that writes a large file from front to back, after each write: waits for what precedes this
+// range and starts writing it, so that the final sync finds little to do.
+static inline int vfs_pace_writes(struct vfs_file *f, uint64_t pos, uint64_t len)
+{
+    int rc = pos > 0 ? f->fs->ops->write_back(f, 0, pos, VFS_WRITE_BACK_WAIT) : 0;
+    return rc == 0 && len > 0 ? f->fs->ops->write_back(f, pos, len, VFS_WRITE_BACK_START) : rc;
 }
 
 static inline void vfs_file_ref(struct vfs_file *f)

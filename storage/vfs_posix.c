@@ -238,6 +238,19 @@ static int posix_sync(struct vfs_file *f)
 }
 
 // ---- the page cache ---------------------------------------------------------------------------------------
+static int posix_write_back(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode)
+{
+    unsigned waits =
+        mode == VFS_WRITE_BACK_WAIT ? SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER : 0;
+    int rc;
+    do
+        rc = sync_file_range(f->rope.fd, (off_t)pos, (off_t)len, SYNC_FILE_RANGE_WRITE | waits);
+    while (rc != 0 && errno == EINTR);
+    if (rc == 0 || errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM) // the last: a sandbox refuses it
+        return 0;
+    return err_from_errno(errno);
+}
+
 static bool byte_is_cached(int fd, uint64_t pos)
 {
     char byte;
@@ -449,6 +462,7 @@ static const struct vfs_ops posix_ops = {
     .truncate = posix_truncate,
     .allocate = posix_allocate,
     .sync = posix_sync,
+    .write_back = posix_write_back,
     .cached = posix_cached,
     .readahead = posix_readahead,
     .sync_dir = posix_sync_dir,

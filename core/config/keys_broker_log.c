@@ -68,6 +68,16 @@ static const struct config_key keys[] = {
      .flags = CONFIG_OBEYED | CONFIG_OURS,
      .doc =
          "Space in each log directory for records that were cut off its logs; -1 means a tenth of the disk."},
+    {.name = "kraft.log.dir.backlog.bytes",
+     .value = "0",
+     .valid = "[0,...]",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_LONG,
+     .importance = CONFIG_LOW,
+     .flags = CONFIG_OBEYED | CONFIG_OURS,
+     .doc =
+         "Appended bytes that may wait for the disk in each log directory before its producers are slowed "
+         "down; 0 means a twentieth of the memory, divided among the directories, within 16 MiB to 2 GiB."},
     {.name = "kraft.log.dir.stall.timeout.ms",
      .value = "30000",
      .valid = "[100,...]",

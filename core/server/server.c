@@ -16,6 +16,7 @@
 #include "core/base/path.h"
 #include "core/security/tls_provider.h"
 #include "core/server/api/config/config_view.h"
+#include "core/server/partition/write_behind.h"
 #include "core/server/request/limits.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
@@ -234,9 +235,12 @@ void server_budget_loop(struct server *s, struct request_loop *loop)
                             s->data_loops_count + s->config->is_controller);
 }
 
-static void fill_broker(struct server *s)
+static void fill_broker(struct server *s, uint64_t machine_bytes)
 {
     const struct server_config *c = s->config;
+    uint64_t backlog_bytes = c->dir_backlog_bytes > 0
+                                 ? c->dir_backlog_bytes
+                                 : write_behind_default_limit(machine_bytes, (unsigned)c->log_dirs_count);
     struct broker *b = &s->broker;
     b->node = s->node;
     b->vfs = s->opts.fs;
@@ -276,6 +280,7 @@ static void fill_broker(struct server *s)
                                            .flush_scheduler_ms = c->flush_scheduler_ms,
                                            .file_delete_delay_ms = c->file_delete_delay_ms,
                                            .dir_stall_ms = c->dir_stall_ms,
+                                           .dir_backlog_bytes = backlog_bytes,
                                            .rack_aware_reads = c->rack_aware_reads,
                                            .unstable_api_versions = c->unstable_api_versions};
 }
@@ -371,7 +376,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
                 (void)snprintf(name, sizeof name, "data-%02u", i);
             s->data_loops[i] = node_loop_create(s->node, name);
         }
-        fill_broker(s);
+        fill_broker(s, opts->machine_bytes);
         err = broker_init(&s->broker, s->data_loops, s->data_loops_count, msg);
         s->broker_ready = err == 0;
         if (s->broker_ready) {

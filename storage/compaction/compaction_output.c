@@ -42,6 +42,8 @@ static int write_file(struct compaction *c, enum layout_kind kind, struct iovec 
     int rc = log_dir__has_room(c->log_dir, bytes.iov_len) ? 0 : ERR_NOSPACE;
     if (rc == 0 && bytes.iov_len)
         rc = file->fs->ops->pwritev(file, &bytes, 1, pos);
+    if (rc == 0 && !sync)
+        rc = vfs_pace_writes(file, pos, bytes.iov_len);
     if (rc == 0 && sync)
         rc = file->fs->ops->sync(file);
     c->io_bytes += bytes.iov_len;

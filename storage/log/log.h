@@ -316,9 +316,10 @@ struct plog_flush {
 };
 // Everything below the end offset of now that is not yet on disk. Returns false where there is nothing to do.
 bool plog_flush_begin(struct partition_log *log, struct plog_flush *f);
+// The same for closed segments only, except those that reach into the log's last `spared_bytes`.
+bool plog_flush_begin_closed(struct partition_log *log, uint64_t spared_bytes, struct plog_flush *f);
 int plog_flush_run(struct plog_flush *f,
-                   struct errmsg *msg);       // fdatasync of each, and the directory; no lock; slow
-void plog_flush_synced(struct plog_flush *f); // instead of `run`: the caller did log_dir_sync_all; no lock
+                   struct errmsg *msg); // fdatasync of each, and the directory; no lock; slow
 int plog_flush_end(struct plog_flush *f,
                    struct errmsg *msg); // notes the result; an error takes the directory offline
 int plog_flush_all(struct partition_log *log,
@@ -329,6 +330,7 @@ bool plog_flush_due(const struct partition_log *log);
 // Is a flush due: flush.ms passed since the oldest unflushed append, flush.messages reached, or a closed
 // segment unsynced?
 bool plog_flush_wanted(const struct partition_log *log, time_ms now);
+bool plog_flush_promised(const struct partition_log *log, time_ms now); // for one of the first two reasons
 
 // ---- the Raft log -----------------------------------------------------------------------------------------
 // Reserves

@@ -6,7 +6,7 @@
 // directory if names changed. end (lock): if no truncation came in between, the segments' synced sizes and
 // the recovery point move. A failed sync takes the directory offline: the kernel may have thrown the pages
 // away.
-#include "core/base/assert.h"
+#include <limits.h>
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "storage/format/partition_metadata.h"
@@ -71,7 +71,8 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
     return rc;
 }
 
-bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
+// Leaves out the segments from index `stop` on.
+static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f)
 {
     struct log_loaded *l = log->loaded;
     *f = (struct plog_flush){.log = log, .up_to = -1};
@@ -104,7 +105,7 @@ bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
     for (unsigned i = 0; i < l->count && f->result == 0; i++) {
         if (!segment_dirty(l->segments[i]))
             continue;
-        if (f->count + FILES_PER_SEGMENT > PLOG_FLUSH_FILES) { // the rest is for the next time
+        if (i >= stop || f->count + FILES_PER_SEGMENT > PLOG_FLUSH_FILES) { // the rest is for the next time
             f->up_to = l->segments[i]->base;
             f->through = i;
             break;
@@ -118,6 +119,20 @@ bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
         f->names = l->names_changed;
     }
     return f->result || f->count || f->sync_dir || f->up_to > plog__load(&log->recovery);
+}
+
+bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
+{
+    return begin(log, UINT_MAX, f);
+}
+
+bool plog_flush_begin_closed(struct partition_log *log, uint64_t spared_bytes, struct plog_flush *f)
+{
+    const struct log_loaded *l = log->loaded;
+    unsigned stop = l ? l->count : 0;
+    for (uint64_t spared = 0; stop > 0 && (stop == l->count || spared < spared_bytes);)
+        spared += l->segments[--stop]->size;
+    return begin(log, stop, f);
 }
 
 int plog__sync(struct vfs_file *f)
@@ -144,11 +159,6 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
                           err_text(f->result));
     }
     return f->result;
-}
-
-void plog_flush_synced(struct plog_flush *f)
-{
-    MUST(f->log->magic == PARTITION_LOG_MAGIC);
 }
 
 int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
@@ -213,16 +223,17 @@ int plog_flush_all(struct partition_log *log, struct errmsg *msg)
     return rc;
 }
 
-bool plog_flush_wanted(const struct partition_log *log, time_ms now)
+bool plog_flush_promised(const struct partition_log *log, time_ms now)
 {
     const struct log_loaded *l = log->loaded;
     if (!l || !l->count)
         return false;
-    log_offset behind = plog__load(&log->end) - plog__load(&log->recovery);
-    if (behind >= log->config->flush_messages)
-        return true;
-    if (l->unflushed_since >= 0 && log->config->flush_ms != INT64_MAX &&
-        now - l->unflushed_since >= log->config->flush_ms)
-        return true;
-    return l->count > 1 && segment_dirty(l->segments[l->count - 2]);
+    return plog_flush_due(log) || (l->unflushed_since >= 0 && log->config->flush_ms != INT64_MAX &&
+                                   now - l->unflushed_since >= log->config->flush_ms);
+}
+
+bool plog_flush_wanted(const struct partition_log *log, time_ms now)
+{
+    const struct log_loaded *l = log->loaded;
+    return plog_flush_promised(log, now) || (l && l->count > 1 && segment_dirty(l->segments[l->count - 2]));
 }

@@ -162,6 +162,8 @@ static int write_at(struct plog_patch *p, const uint8_t *bytes, size_t len, uint
     struct iovec iov = {(void *)(uintptr_t)bytes, len};
     int rc =
         log_dir__has_room(p->log_dir, len) ? p->file->fs->ops->pwritev(p->file, &iov, 1, pos) : ERR_NOSPACE;
+    if (rc == 0)
+        rc = vfs_pace_writes(p->file, pos, len);
     p->unsynced += len;
     if (rc == 0 && p->unsynced >= UNSYNCED_BYTES_MAX) {
         rc = p->file->fs->ops->sync(p->file);

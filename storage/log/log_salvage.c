@@ -77,6 +77,8 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
             *zeros = buf[i] == 0;
         struct iovec iov = {buf, got};
         rc = fs->ops->pwritev(out, &iov, 1, pos - begin);
+        if (rc == 0)
+            rc = vfs_pace_writes(out, pos - begin, got);
         pos += got;
     }
     if (rc == 0)

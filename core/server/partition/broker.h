@@ -54,6 +54,7 @@ struct broker_settings {
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms; INT64_MAX never
     int64_t file_delete_delay_ms; // log.segment.delete.delay.ms (broker default of file.delete.delay.ms)
     int64_t dir_stall_ms;         // kraft.log.dir.stall.timeout.ms
+    uint64_t dir_backlog_bytes;   // kraft.log.dir.backlog.bytes or its default; 0 = the smallest default
     bool rack_aware_reads;        // replica.selector.class is the rack-aware selector
     bool unstable_api_versions;   // unstable.api.versions.enable
 };

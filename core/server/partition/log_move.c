@@ -6,6 +6,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_future.h"
+#include "storage/log/log_write_back.h"
 
 #define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while the partition is locked
 
@@ -34,6 +35,7 @@ static int write_piece(struct log_move *move, struct piece *piece, struct errmsg
     int err =
         plog_future_extend(move->future, &piece->range, piece->log_start, node_wall(m->broker->node), why);
     throttle_charge(&m->throttles[THROTTLE_LOG_DIRS], (int64_t)piece->range.len);
+    move->unwritten += piece->range.len;
     move->caught_up = piece->range.len == 0 || plog_end_offset(move->future) == piece->log_end;
     plog_range_release(&piece->range);
     return err;
@@ -68,6 +70,19 @@ static int verify_source(struct log_move *move, size_t max_bytes, struct errmsg 
                    (long long)d.from, (long long)d.to - 1);
 }
 
+// Copies at the pace of the target disk, so that the sync before the switch finds little to do.
+static int write_back(struct log_move *move, struct errmsg *why)
+{
+    struct plog_range range;
+    int err = 0;
+    while (err == 0 &&
+           plog_take_unwritten(move->future, &move->unwritten, WRITE_BEHIND_PIECE_BYTES, &range)) {
+        err = plog_write_back(plog_dir(move->future), &range, VFS_WRITE_BACK_WAIT);
+        plog_range_release(&range);
+    }
+    return err != 0 ? err_set(why, err, "cannot write the copy to the disk") : 0;
+}
+
 // The I/O lock keeps the source from being truncated under the range.
 static int copy_some(struct log_move *move, size_t max_bytes, struct errmsg *why)
 {
@@ -80,7 +95,7 @@ static int copy_some(struct log_move *move, size_t max_bytes, struct errmsg *why
     if (err == 0)
         err = write_piece(move, &piece, why);
     mutex_unlock(&p->io_lock);
-    return err;
+    return err == 0 ? write_back(move, why) : err;
 }
 
 static void count_partition(struct replica_manager *m, const struct log_dir *dir, int change)

@@ -20,6 +20,7 @@ struct log_move {
     struct partition *partition;  // one reference
     struct list_node link;        // in the mover's queue
     struct partition_log *future; // NULL before the first step
+    uint64_t unwritten;           // bytes at its end that were not handed to the disk
     bool caught_up;               // the last step reached the end of the source
 };
 

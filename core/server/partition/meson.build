@@ -41,4 +41,5 @@ server_sources += files(
   'topic_rules.c',
   'traffic.c',
   'watch.c',
+  'write_behind.c',
 )

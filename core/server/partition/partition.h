@@ -19,6 +19,7 @@
 #include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
+#include "core/server/partition/write_behind.h"
 #include "storage/log/log_purge.h"
 
 struct replica_manager;
@@ -53,17 +54,19 @@ struct partition {
     struct partition_loss loss;  // the report of that
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
-    struct topic_rules *rules;     // one reference
-    struct partition_state state;  // role, ISR, offsets
-    struct log_tail tail;          // as leader: uncommitted batches
-    struct list watches;           // partition_watch: parked fetches
-    struct list acks;              // partition_ack: appends that wait for the high watermark, by offset
-    struct list flushes;           // partition_ack: appends that wait for the disk, by offset
-    struct list_node flush_link;   // in the flusher's list of partitions
-    struct log_move *move;         // to another log directory; NULL none. Owned by the log mover
-    struct topic_traffic *traffic; // one reference; constant; NULL without a manager
-    int64_t follower_lag;          // offsets below the leader's high watermark after the last fetch
-    struct damage_state damage;    // see partition_damage.h
+    struct topic_rules *rules;        // one reference
+    struct partition_state state;     // role, ISR, offsets
+    struct log_tail tail;             // as leader: uncommitted batches
+    struct list watches;              // partition_watch: parked fetches
+    struct list acks;                 // partition_ack: appends that wait for the high watermark, by offset
+    struct list flushes;              // partition_ack: appends that wait for the disk, by offset
+    struct list_node flush_link;      // in the flusher's list of partitions
+    atomic_uint flushes_asked;        // and not served yet; while it is not 0, a flusher holds the partition
+    struct write_behind_state behind; // what the disk has not been given yet
+    struct log_move *move;            // to another log directory; NULL none. Owned by the log mover
+    struct topic_traffic *traffic;    // one reference; constant; NULL without a manager
+    int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
+    struct damage_state damage;       // see partition_damage.h
 };
 #define PARTITION_MAGIC 0x50415254u
 

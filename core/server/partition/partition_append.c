@@ -210,6 +210,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
         write_out(&s);
         if (s.written > 0) {
             log_offset end = plog_end_offset(p->log);
+            write_behind_appended_locked(p, &p->behind, s.written);
             traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
             traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
             if (partition_state_appended(&p->state, end, now)) {

@@ -81,6 +81,8 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     struct partition_state *s = &p->state;
     plog_purge_inherit(p->log, a->purged_below, a->records);
     int err = plog_append_copied(p->log, a->records, now, why);
+    if (err == 0)
+        write_behind_appended_locked(p, &p->behind, a->records.len);
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark, a->stock_leader);

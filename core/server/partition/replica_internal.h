@@ -29,10 +29,12 @@ struct stored_log {
 
 // A directory of log.dirs.
 struct replica_dir {
-    struct log_dir *dir;   // NULL: could not be opened
-    struct uuid id;        // directory.id
-    atomic_int partitions; // logs in it: new ones go where there are fewest
-    atomic_bool cordoned;  // listed in cordoned.log.dirs
+    struct log_dir *dir;               // NULL: could not be opened
+    struct uuid id;                    // directory.id
+    atomic_int partitions;             // logs in it: new ones go where there are fewest
+    atomic_bool cordoned;              // listed in cordoned.log.dirs
+    struct flusher *flusher;           // NULL without `dir`
+    struct write_behind *write_behind; // the same
 };
 
 struct upkeep_job {
@@ -40,7 +42,7 @@ struct upkeep_job {
     struct replica_manager *m;               // whose
     struct node_timer timer;                 // starts it again
     uint64_t every_ms;                       // pause between two runs
-    struct node_pool *pool;                  // where
+    struct node_pool *pool;                  // where; NULL: on the loop
     void (*work)(struct replica_manager *m); // what; on the pool
     bool (*due)(struct replica_manager *m);  // is there anything to do? NULL: always. On the loop
     bool running;                            // on the pool now
@@ -51,7 +53,7 @@ enum upkeep {
     UPKEEP_RETENTION,       // retention, rolling
     UPKEEP_PRODUCERS,       // producer expiry
     UPKEEP_SESSIONS,        // idle fetch sessions
-    UPKEEP_FLUSH,           // flush.ms
+    UPKEEP_FLUSH,           // flush.ms, rolled segments, write-behind
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
     UPKEEP_ASIDE,           // the bound on cutoff files
     UPKEEP_COUNT
@@ -93,10 +95,6 @@ struct replica_manager {
     struct cleaner *cleaner;                // compaction; NULL until upkeep starts
     atomic_bool timed_flush;                // some topic has flush.ms: look every second
     unsigned flush_looks;                   // times that the flush upkeep ran
-    struct mutex flush_lock;                // guards the two below
-    struct list flush_wanted;               // partitions (one reference each) that wait for a flush
-    bool flush_running;                     // the job is under way
-    struct node_job flush_job;              // on the short pool
 
     struct replica_aside *aside;         // sums of what is set aside
     struct replica_retention *retention; // the clocks that retention goes by
@@ -111,8 +109,11 @@ struct replica_manager {
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
 struct partition *replica_table_put(struct hmap *topics, struct partition *p);
+struct replica_dir *replica_dir_of(struct replica_manager *m, const struct log_dir *dir); // one of its own
 // replica_flush.c
-void replica_flush_work(struct node_job *j);
+struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
+void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
+void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
 // replica_upkeep.c
 void replica_retain(struct replica_manager *m, struct partition *p); // one retention step; blocks

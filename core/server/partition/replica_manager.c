@@ -14,6 +14,16 @@
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
 
+static void start_writers(struct replica_manager *m)
+{
+    for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
+        if (d->dir != NULL) {
+            d->flusher = flusher_create(m, d->dir);
+            d->write_behind = write_behind_create(m->broker, d->dir);
+        }
+    }
+}
+
 int replica_manager_open(struct broker *b, struct replica_manager **out, struct errmsg *msg)
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
@@ -23,11 +33,8 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     m->retention = replica_retention_create(m);
     m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
     mutex_init(&m->lock);
-    mutex_init(&m->flush_lock);
     hmap_init(&m->topics, HMAP_UUID);
     hmap_init(&m->stored, HMAP_SLICE);
-    list_init(&m->flush_wanted);
-    m->flush_job.work = replica_flush_work;
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_init(&m->throttles[i]);
     }
@@ -39,8 +46,19 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
         (void)replica_manager_close(m, -1, NULL);
         return err;
     }
+    start_writers(m);
     *out = m;
     return 0;
+}
+
+struct replica_dir *replica_dir_of(struct replica_manager *m, const struct log_dir *dir)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (m->dirs[i].dir == dir) {
+            return &m->dirs[i];
+        }
+    }
+    UNREACHABLE("every log is in one of the manager's directories");
 }
 
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index)
@@ -158,6 +176,10 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     scrubber_destroy(m->scrubber);
     log_mover_destroy(m->mover);
     damage_tracker_destroy(m->damage);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        flusher_destroy(m->dirs[i].flusher);
+        write_behind_destroy(m->dirs[i].write_behind);
+    }
     int first_error = 0;
     size_t at = 0;
     const struct hmap_slot *slot;
@@ -204,7 +226,6 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     hmap_fini(&m->topics);
     hmap_fini(&m->stored);
     mutex_fini(&m->lock);
-    mutex_fini(&m->flush_lock);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_fini(&m->throttles[i]);
     }

@@ -45,7 +45,7 @@ struct partition *replica_manager_find(struct replica_manager *m, const struct u
 void replica_manager_each(struct replica_manager *m, void (*each)(void *data, struct partition *p),
                           void *data);
 
-// A partition has appends that wait for the disk: group commit on the short pool. Any thread.
+// A partition has appends that wait for the disk: group commit of its directory. Any thread.
 void replica_manager_want_flush(struct replica_manager *m, struct partition *p);
 
 unsigned replica_manager_dirs(const struct replica_manager *m); // log directories

@@ -177,35 +177,6 @@ static void work_checkpoints(struct replica_manager *m)
     }
 }
 
-static void flush_if_wanted(void *data, struct partition *p)
-{
-    struct replica_manager *m = data;
-    mutex_lock(&p->lock);
-    if (p->rules->log->flush_ms != INT64_MAX) {
-        atomic_store(&m->timed_flush, true);
-    }
-    bool wanted = p->log != NULL && plog_flush_wanted(p->log, node_wall(m->broker->node));
-    log_offset end = wanted ? plog_end_offset(p->log) : -1;
-    log_offset flushed = wanted ? plog_recovery_point(p->log) : -1;
-    mutex_unlock(&p->lock);
-    while (wanted) { // one flush takes only a few segments
-        struct wake_list wl = {.count = 0};
-        log_offset before = flushed;
-        (void)replica_flush_partition(p, &wl);
-        wake_list_send(&wl);
-        mutex_lock(&p->lock);
-        flushed = p->log != NULL ? plog_recovery_point(p->log) : end;
-        wanted = flushed > before && flushed < end && plog_flush_wanted(p->log, node_wall(m->broker->node));
-        mutex_unlock(&p->lock);
-    }
-}
-
-// Without flush.ms only rolled segments are still to be synced, which is in no hurry.
-static bool flush_due(struct replica_manager *m)
-{
-    return atomic_exchange(&m->timed_flush, false) || ++m->flush_looks % IDLE_FLUSH_LOOKS == 0;
-}
-
 static bool removal_due(struct replica_manager *m)
 {
     mutex_lock(&m->lock);
@@ -216,7 +187,17 @@ static bool removal_due(struct replica_manager *m)
 
 static void work_flush(struct replica_manager *m)
 {
-    replica_manager_each(m, flush_if_wanted, m);
+    // Without flush.ms only rolled segments are still to be synced, which is in no hurry.
+    bool sweep = atomic_exchange(&m->timed_flush, false) || ++m->flush_looks % IDLE_FLUSH_LOOKS == 0;
+    for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
+        if (d->dir == NULL) {
+            continue;
+        }
+        write_behind_tick(d->write_behind);
+        if (sweep) {
+            flusher_sweep(d->flusher);
+        }
+    }
 }
 
 // ---- timers ---------------------------------------------------------------------------------------------
@@ -248,6 +229,11 @@ static void upkeep_due(struct node_timer *t)
         node_timer_start(upkeep_loop(u->m), &u->timer, u->every_ms);
         return;
     }
+    if (u->pool == NULL) {
+        u->work(u->m);
+        upkeep_done(&u->job);
+        return;
+    }
     u->running = true;
     node_pool_run(u->pool, &u->job);
 }
@@ -277,7 +263,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
         [UPKEEP_SESSIONS] = {FETCH_SESSION_IDLE_US / 2000, m->broker->pool_long, work_sessions, NULL},
         [UPKEEP_FLUSH] = {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms
                                                                                     : 1000,
-                          m->broker->pool_short, work_flush, flush_due},
+                          NULL, work_flush, NULL},
         [UPKEEP_REMOVAL] = {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
         [UPKEEP_ASIDE] = {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review,
                           replica_aside_review_due},

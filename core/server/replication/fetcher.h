@@ -5,7 +5,7 @@
 // It lives on a data loop, has one request in flight, and writes fetched batches straight from the receive
 // buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
 //
-//   FETCHING --error, full disk--> DELAYED --timer--> FETCHING
+//   FETCHING --error, full or congested disk--> DELAYED --timer--> FETCHING
 //   FETCHING --load, truncate, flush, save the log start--> ON_DISK --done--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED

@@ -82,6 +82,8 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
     } else if (result == FOLLOW_READY && e->at.log_start > e->saved_start) {
         enter(e, FOLLOWED_ON_DISK); // the fetch that reports a new log start acknowledges DeleteRecords
         followed__start_checkpoint(e);
+    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition) > 0) {
+        delay(e, WRITE_BEHIND_RETRY_MS);
     } else if (result == FOLLOW_READY) {
         e->saved_start = e->at.log_start;
         enter(e, FOLLOWED_FETCHING);

@@ -46,6 +46,7 @@ struct request_conn {
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
     struct conn_memory memory;               // its part of the budget
     struct produce_window window;            // its unanswered acks=all requests
+    struct produce_hold *hold;               // while it is paused for a congested disk
     uint32_t turn_frames;                    // requests since its responses were last sent
     bool yielded;                            // paused until the end of the turn
     bool has_spoken;                         // a frame has arrived, so the TLS handshake is over

@@ -336,6 +336,16 @@ static int faulty_sync(struct vfs_file *f)
     return leave(h->v, rc);
 }
 
+static int faulty_write_back(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode)
+{
+    struct faulty_file *h;
+    MUST(len > 0);
+    int rc = enter_file(f, VFS_CALL_WRITE_BACK, &h, NULL);
+    if (rc != 0 && h->generation == h->v->generation && rc != ERR_NOSPACE)
+        h->v->lost += fdisk_sync_failed(h->node, &h->v->rng);
+    return leave(h->v, rc);
+}
+
 static int faulty_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct faulty_file *h = (struct faulty_file *)f;
@@ -518,6 +528,7 @@ static const struct vfs_ops faulty_ops = {
     .truncate = faulty_truncate,
     .allocate = faulty_allocate,
     .sync = faulty_sync,
+    .write_back = faulty_write_back,
     .cached = faulty_cached,
     .readahead = faulty_readahead,
     .sync_dir = faulty_sync_dir,

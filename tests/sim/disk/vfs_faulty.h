@@ -34,6 +34,7 @@ enum vfs_call {
     VFS_CALL_STAT,
     VFS_CALL_LIST,
     VFS_CALL_LOCK,
+    VFS_CALL_WRITE_BACK,      // makes nothing durable, and fails like a sync
     VFS_CALLS,                // how many kinds
     VFS_CALL_ANY = VFS_CALLS, // for vfs_faulty_fail: counts calls of all kinds that change something
 };

@@ -310,7 +310,6 @@ static int flush_apart(struct lm_life *f, int k, struct errmsg *msg)
     if (lm_one_in(f->run, 3)) {
         if (fl.result == 0)
             fl.result = log_dir_sync_all(f->dir, msg);
-        plog_flush_synced(&fl);
     } else {
         (void)plog_flush_run(&fl, msg);
     }

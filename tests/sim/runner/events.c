@@ -90,6 +90,14 @@ static enum vfs_call syncs_of(const struct plan_event *e)
     return kinds[(uint64_t)e->b / 2 % 3];
 }
 
+// With `nth` 0 it takes the rule back. A running node syncs no file system, so write-behind fails with that.
+static void fail_syncs(struct vfs_faulty *disk, const struct plan_event *e, uint64_t nth)
+{
+    vfs_faulty_fail(disk, syncs_of(e), nth, ERR_IO, e->b % 2 != 0, false);
+    if (syncs_of(e) == VFS_CALL_SYNC_FS)
+        vfs_faulty_fail(disk, VFS_CALL_WRITE_BACK, nth, ERR_IO, e->b % 2 != 0, false);
+}
+
 static void set_clock_right(struct run *r)
 {
     if (r->wrong_clock)
@@ -121,7 +129,7 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         x->faults[RUN_WRITES_FAIL] = 0;
         break;
     case PLAN_SYNC_ERROR:
-        vfs_faulty_fail(disk, syncs_of(e), 0, 0, false, false);
+        fail_syncs(disk, e, 0);
         x->faults[RUN_SYNCS_FAIL] = 0;
         break;
     case PLAN_DISK_FULL:
@@ -247,7 +255,7 @@ static void disk_fault(struct run *r, const struct plan_event *e, struct sim_nod
         x->faults[RUN_WRITES_FAIL] = 1;
         break;
     case PLAN_SYNC_ERROR:
-        vfs_faulty_fail(disk, syncs_of(e), nth, ERR_IO, e->b % 2 != 0, false);
+        fail_syncs(disk, e, nth);
         x->faults[RUN_SYNCS_FAIL] = 1;
         break;
     case PLAN_DISK_FULL:

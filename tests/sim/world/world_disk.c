@@ -202,6 +202,12 @@ static int d_sync(struct vfs_file *f)
     enum fate fate = begin(h, "sync", vfs_faulty_path(f), 0, 0);
     return end_waiting(h, fate, OUTSIDE(h, inner(f->fs)->ops->sync(f)));
 }
+static int d_write_back(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode)
+{
+    struct world_host *h = host_of(f->fs);
+    enum fate fate = begin(h, "write back", vfs_faulty_path(f), pos, len);
+    return end_waiting(h, fate, OUTSIDE(h, inner(f->fs)->ops->write_back(f, pos, len, mode)));
+}
 static int d_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     return OUTSIDE(host_of(f->fs), inner(f->fs)->ops->cached(f, pos, len));
@@ -312,6 +318,7 @@ static const struct vfs_ops disk_ops = {
     .truncate = d_truncate,
     .allocate = d_allocate,
     .sync = d_sync,
+    .write_back = d_write_back,
     .cached = d_cached,
     .readahead = d_readahead,
     .sync_dir = d_sync_dir,

@@ -19,6 +19,7 @@
 #include "core/server/partition/commit.h"
 #include "core/server/request/error_map.h"
 #include "core/server/api/data/leader_hints.h"
+#include "core/server/api/data/produce_hold.h"
 #include "core/server/partition/preload.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
@@ -189,6 +190,9 @@ static void appended(struct commit *c)
     struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
     if (op->rq->conn != NULL) {
         op->rq->conn->appends--;
+        for (const struct commit_part *part = c->first; part != NULL; part = part->next) {
+            produce_hold_if_congested(op->rq, part->partition);
+        }
     }
     if (commit_will_wait(c)) {
         keep_names(op);

@@ -10,5 +10,6 @@ server_sources += files(
   'fetch_reply.c',
   'fetch_slots.c',
   'leader_hints.c',
+  'produce_hold.c',
   'nearest_replica.c',
 )

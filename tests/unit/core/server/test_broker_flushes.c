@@ -45,7 +45,7 @@ struct run {
     int next;                                      // number of the next one
     unsigned clients, in_flight, width, batch_max; // habits of this run; the last two: partitions, records
     struct producer producers[CLIENTS];            // connections
-    bool failing;                                  // a sync of the file system may fail in this life
+    bool failing;                                  // a sync or a write-back may fail in this life
 };
 
 static uint64_t between(uint64_t min, uint64_t max)
@@ -215,7 +215,8 @@ static void run_with(uint64_t seed)
     for (uint64_t i = 0; i < lives; i++) {
         r->failing = between(0, 3) == 0;
         if (r->failing) {
-            vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_SYNC_FS, between(1, 10), ERR_IO, false, false);
+            enum vfs_call kind = between(0, 1) ? VFS_CALL_SYNC : VFS_CALL_WRITE_BACK;
+            vfs_faulty_fail(world_host_disk(f.host), kind, between(1, 10), ERR_IO, false, false);
         }
         produce_until(r, world_now(f.world) + between(0, 60000));
         uint64_t end = r->failing ? 5 : between(0, 5); // a directory that has failed cannot be closed

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+// Appends reach the disk in the background, and a disk that falls behind slows only its own producers.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/record/builder.h"
+#include "core/server/partition/replica_internal.h"
+#include "tests/unit/core/server/broker_fixture.h"
+
+#define KIB ((size_t)1024)
+#define LARGE_BYTES (512 * KIB)
+#define LIMIT_BYTES (16 * KIB * KIB) // of each directory in the fixture
+#define FLOOD_REQUESTS 60            // of LARGE_BYTES: well above the limit
+#define WIDE_PARTITIONS 12
+
+static struct fixture f;
+static struct client *client;
+
+static int start(unsigned dirs)
+{
+    fixture_start_with(&f, 1, dirs);
+    client = fixture_connect(&f, 0);
+    return 0;
+}
+
+static int setup(void **state)
+{
+    return start(1);
+}
+
+static int setup_two_dirs(void **state)
+{
+    return start(2);
+}
+
+static int teardown(void **state)
+{
+    world_heal(f.world);
+    fixture_stop(&f);
+    return 0;
+}
+
+static struct slice batch_of(size_t bytes)
+{
+    struct builder b;
+    struct builder_options opts = BUILDER_OPTIONS_DEFAULT;
+    struct slice out;
+    builder_init(&b, &opts);
+    builder_append(&b, 1000, SLICE_NULL, slice_of(arena_zalloc(&f.arena, bytes), bytes), NULL, 0);
+    assert_int_equal(builder_finish(&b, &out, NULL), 0);
+    out = arena_dup_slice(&f.arena, out);
+    builder_fini(&b);
+    return out;
+}
+
+static void produce(const char *topic, partition_id index, size_t bytes)
+{
+    assert_int_equal(client_produce(client, topic, index, 1, batch_of(bytes), NULL), KE_NONE);
+}
+
+static struct partition *partition(const char *topic, partition_id index)
+{
+    struct uuid id = topic_id(image_topic_named(f.image, slice_str(topic)));
+    return replica_table_get(&f.broker.replicas->topics, id, index);
+}
+
+static uint64_t backlog(const struct partition *p)
+{
+    return write_behind_backlog(replica_dir_of(f.broker.replicas, p->dir)->write_behind);
+}
+
+static uint64_t calls(enum vfs_call kind)
+{
+    return vfs_faulty_calls(world_host_disk(f.host), kind);
+}
+
+// Sticks the disk and sends far more than the limit to t-0.
+static void flood(int16_t acks)
+{
+    struct slice batch = batch_of(LARGE_BYTES);
+    produce("t", 0, 10);
+    world_disk_stick(f.host, true);
+    for (int i = 0; i < FLOOD_REQUESTS; i++) {
+        client_send_produce(client, "t", 0, acks, batch);
+        world_run(f.world, 10);
+    }
+}
+
+static void a_large_append_is_written_at_once_but_for_its_last_page(void **state)
+{
+    produce("t", 0, LARGE_BYTES);
+    world_run(f.world, 100);
+    assert_int_equal(calls(VFS_CALL_WRITE_BACK), 2); // start and wait
+    assert_in_range(partition("t", 0)->behind.unwritten, 1, 4 * KIB - 1);
+    assert_int_equal(backlog(partition("t", 0)), 0);
+    assert_int_equal(plog_recovery_point(partition("t", 0)->log), 0);
+}
+
+static void slow_writers_are_written_after_a_wait(void **state)
+{
+    for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
+        produce("wide", i, 10); // flushed, so nothing is left to write
+    produce("t", 0, WRITE_BEHIND_STEP_BYTES);
+    produce("t", 1, 10);
+    uint64_t before = calls(VFS_CALL_WRITE_BACK);
+    world_run(f.world, WRITE_BEHIND_WAIT_US / 1000 / 2);
+    assert_int_equal(calls(VFS_CALL_WRITE_BACK), before);
+    world_run(f.world, WRITE_BEHIND_WAIT_US / 1000);
+    assert_int_equal(calls(VFS_CALL_WRITE_BACK), before + 2);
+    assert_int_equal(backlog(partition("t", 0)), 0);
+}
+
+static void expect_offline_when_call_fails(uint64_t nth, int err)
+{
+    vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_WRITE_BACK, nth, err, false, false);
+    produce("t", 0, LARGE_BYTES);
+    world_run(f.world, 100);
+    assert_false(replica_manager_dir_is_online(f.broker.replicas, 0));
+    assert_int_equal(client_produce(client, "flushed", 0, 1, batch_of(10), NULL), KE_KAFKA_STORAGE_ERROR);
+    f.disk_failed = true;
+}
+
+static void a_failed_wait_takes_the_directory_offline(void **state)
+{
+    expect_offline_when_call_fails(2, ERR_IO);
+}
+
+static void a_write_that_finds_the_disk_full_takes_the_directory_offline(void **state)
+{
+    expect_offline_when_call_fails(1, ERR_NOSPACE);
+}
+
+static void a_producer_waits_for_a_slow_disk_while_others_go_on(void **state)
+{
+    struct client *other = fixture_connect(&f, 1);
+    produce("t", 1, 10);
+    flood(0);
+    assert_in_range(backlog(partition("t", 0)), LIMIT_BYTES, LIMIT_BYTES + 2 * LARGE_BYTES);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(client_produce(other, "t", 1, 1, batch_of(WRITE_BEHIND_STEP_BYTES), NULL), KE_NONE);
+    assert_int_equal(client_fetch_of(other, "t", 1, 0)->error_code, KE_NONE);
+    world_disk_stick(f.host, false);
+    world_run(f.world, 2000);
+    assert_int_equal(partition("t", 0)->state.log_end, 1 + FLOOD_REQUESTS);
+    assert_int_equal(backlog(partition("t", 0)), 0);
+}
+
+static void a_full_backlog_does_not_slow_another_directory(void **state)
+{
+    struct client *other = fixture_connect(&f, 1);
+    produce("t", 1, 10);
+    assert_ptr_not_equal(partition("t", 0)->dir, partition("t", 1)->dir);
+    flood(1);
+    assert_true(write_behind_congestion(partition("t", 0)) > 0);
+    for (size_t sent = 0; sent < LIMIT_BYTES * 3 / 4; sent += LARGE_BYTES)
+        assert_int_equal(client_produce(other, "t", 1, 1, batch_of(LARGE_BYTES), NULL), KE_NONE);
+}
+
+static void waiting_producers_are_refused_when_the_directory_fails(void **state)
+{
+    flood(1);
+    vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_WRITE_BACK, 1, ERR_IO, false, false);
+    world_disk_stick(f.host, false);
+    struct kp_produce_response *last = NULL;
+    for (int i = 0; i < FLOOD_REQUESTS; i++)
+        last = client_receive(client, KP_API_PRODUCE, 9);
+    assert_int_equal(last->responses[0].partition_responses[0].error_code, KE_KAFKA_STORAGE_ERROR);
+    f.disk_failed = true;
+}
+
+static void a_group_commit_syncs_only_the_logs_that_wait(void **state)
+{
+    produce("t", 0, 100 * KIB);
+    for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
+        client_send_produce(client, "wide", i, 1, batch_of(10));
+    for (partition_id i = 0; i < WIDE_PARTITIONS; i++) {
+        (void)client_receive(client, KP_API_PRODUCE, 9);
+        assert_int_equal(plog_recovery_point(partition("wide", i)->log), 1);
+    }
+    assert_int_equal(calls(VFS_CALL_SYNC_FS), 0);
+    assert_true(backlog(partition("t", 0)) >= 100 * KIB);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_large_append_is_written_at_once_but_for_its_last_page),
+        TEST(slow_writers_are_written_after_a_wait),
+        TEST(a_failed_wait_takes_the_directory_offline),
+        TEST(a_write_that_finds_the_disk_full_takes_the_directory_offline),
+        TEST(a_producer_waits_for_a_slow_disk_while_others_go_on),
+        cmocka_unit_test_setup_teardown(a_full_backlog_does_not_slow_another_directory, setup_two_dirs,
+                                        teardown),
+        TEST(waiting_producers_are_refused_when_the_directory_fails),
+        TEST(a_group_commit_syncs_only_the_logs_that_wait),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
