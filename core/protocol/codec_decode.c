@@ -9,6 +9,8 @@
 
 #define REQUEST_TAGS_MAX 10000 // tagged fields of one struct in a request, as in Kafka
 
+typedef int struct_decoder(const struct kp_message_type *t, uint8_t *s, struct kp_reader *r);
+
 static int decode_struct(const struct kp_message_type *t, unsigned program, uint8_t *s, struct kp_reader *r);
 
 static int __attribute__((cold, noinline))
@@ -23,15 +25,20 @@ fail_short(const struct kp_message_type *t, const struct kp_op *op, struct kp_re
     return fail(t, op, r, ERR_MALFORMED, "the bytes end here");
 }
 
-static inline bool read_uvarint(struct kp_reader *r, uint32_t *out)
+static bool __attribute__((noinline)) read_long_uvarint(struct kp_reader *r, uint32_t *out)
+{
+    size_t n = uvarint_read(r->pos, kp_reader_left(r), out);
+    r->pos += n;
+    return n != 0;
+}
+
+static inline __attribute__((always_inline)) bool read_uvarint(struct kp_reader *r, uint32_t *out)
 {
     if (r->pos < r->end && *r->pos < 0x80) { // nearly all are one byte
         *out = *r->pos++;
         return true;
     }
-    size_t n = uvarint_read(r->pos, kp_reader_left(r), out);
-    r->pos += n;
-    return n != 0;
+    return read_long_uvarint(r, out);
 }
 
 // Reads the length of a string, bytes or array: -1 is null; what follows is checked by the caller.
@@ -83,7 +90,7 @@ static inline __attribute__((always_inline)) int decode_slice(const struct kp_me
 }
 
 // One value of a kind whose size is fixed. The caller has checked that its bytes are there.
-static inline void decode_fixed(unsigned kind, uint8_t *at, const uint8_t *pos)
+static inline __attribute__((always_inline)) void decode_fixed(unsigned kind, uint8_t *at, const uint8_t *pos)
 {
     switch (kind) {
     case KP_BOOL: {
@@ -117,6 +124,18 @@ static inline void decode_fixed(unsigned kind, uint8_t *at, const uint8_t *pos)
     }
 }
 
+static inline __attribute__((always_inline)) int
+decode_scalar(const struct kp_message_type *t, const struct kp_op *op, uint8_t *at, struct kp_reader *r)
+{
+    unsigned kind = op->code & KP_KIND_MASK;
+    size_t size = kp__element_size(t, kind, 0);
+    if (kp_reader_left(r) < size)
+        return fail_short(t, op, r);
+    decode_fixed(kind, at, r->pos);
+    r->pos += size;
+    return 0;
+}
+
 // Fewest bytes that an element takes on the wire.
 static size_t min_wire_size(const struct kp_message_type *t, const struct kp_op *op, unsigned kind)
 {
@@ -148,10 +167,13 @@ static int decode_elements(const struct kp_message_type *t, const struct kp_op *
     return rc;
 }
 
-static int decode_array(const struct kp_message_type *t, const struct kp_op *op, uint8_t *at,
-                        struct kp_reader *r)
+// Reads the count and reserves elements of `size` bytes, each of which takes `wire_size` bytes of input or
+// more.
+static inline __attribute__((always_inline)) int begin_array(const struct kp_message_type *t,
+                                                             const struct kp_op *op, uint8_t *at,
+                                                             struct kp_reader *r, size_t size,
+                                                             size_t wire_size)
 {
-    unsigned kind = op->code & KP_KIND_MASK;
     int64_t count = 0;
     int rc = read_length(t, op, r, false, &count);
     if (rc)
@@ -160,19 +182,39 @@ static int decode_array(const struct kp_message_type *t, const struct kp_op *op,
     kp__store_count(at, (int32_t)(count < 0 ? -1 : 0));
     if (count <= 0)
         return 0;
-    if ((uint64_t)count > kp_reader_left(r) / min_wire_size(t, op, kind) || count > INT32_MAX)
+    if ((uint64_t)count > kp_reader_left(r) / wire_size || count > INT32_MAX)
         return fail(t, op, r, ERR_MALFORMED, "claims more elements than there are bytes");
     if ((uint64_t)count > r->elements_left)
         return fail(t, op, r, ERR_TOO_LARGE, "has more elements than a message may have");
     r->elements_left -= (size_t)count;
-    uint8_t *elements = arena_try_alloc(r->arena, (size_t)count * kp__element_size(t, kind, op->sub));
+    uint8_t *elements = arena_try_alloc(r->arena, (size_t)count * size);
     if (!elements)
         return fail(t, op, r, ERR_TOO_LARGE, "has more elements than the memory limit of a message allows");
-    if ((rc = decode_elements(t, op, elements, (size_t)count, r)))
-        return rc;
     kp__store_pointer(at, elements);
     kp__store_count(at, (int32_t)count);
     return 0;
+}
+
+static int decode_array(const struct kp_message_type *t, const struct kp_op *op, uint8_t *at,
+                        struct kp_reader *r)
+{
+    unsigned kind = op->code & KP_KIND_MASK;
+    int rc = begin_array(t, op, at, r, kp__element_size(t, kind, op->sub), min_wire_size(t, op, kind));
+    if (rc || kp__load_count(at) <= 0)
+        return rc;
+    return decode_elements(t, op, kp__load_pointer(at), (size_t)kp__load_count(at), r);
+}
+
+// An array in an unrolled program.
+static inline __attribute__((always_inline)) int decode_structs(const struct kp_message_type *t,
+                                                                const struct kp_op *op, uint8_t *at,
+                                                                struct kp_reader *r, size_t size,
+                                                                size_t wire_size, struct_decoder *decode)
+{
+    int rc = begin_array(t, op, at, r, size, wire_size);
+    for (int32_t i = 0; rc == 0 && i < kp__load_count(at); i++)
+        rc = decode(t, (uint8_t *)kp__load_pointer(at) + (size_t)i * size, r);
+    return rc;
 }
 
 // A nullable struct: one byte, negative (in a tagged field: 0) for null, then the struct.
@@ -215,14 +257,8 @@ static inline int decode_value(const struct kp_message_type *t, const struct kp_
         if (t->fields[op->field].code & KP_NULLABLE)
             return decode_nullable_struct(t, op, at, r);
         return decode_struct(t, op->sub, at, r);
-    default: {
-        size_t size = kp__element_size(t, kind, 0);
-        if (kp_reader_left(r) < size)
-            return fail_short(t, op, r);
-        decode_fixed(kind, at, r->pos);
-        r->pos += size;
-        return 0;
-    }
+    default:
+        return decode_scalar(t, op, at, r);
     }
 }
 
@@ -251,11 +287,15 @@ static int keep_unknown(const struct kp_message_type *t, struct kp_reader *r, ui
     return 0;
 }
 
-static int __attribute__((noinline)) decode_tags(const struct kp_message_type *t, const struct kp_program *p,
-                                                 uint8_t *s, struct kp_reader *r, uint32_t count)
+static int __attribute__((noinline))
+decode_tags(const struct kp_message_type *t, const struct kp_program *p, uint8_t *s, struct kp_reader *r)
 {
     struct kp_unknown_tag *last = NULL;
     const struct kp_struct_type *type = &t->structs[p->type];
+    uint32_t count;
+    if (!read_uvarint(r, &count))
+        return err_set(r->err, ERR_MALFORMED, "%s: the bytes end before the tagged fields of %s", t->name,
+                       kp_names + type->name);
     if (count > kp_reader_left(r))
         return err_set(r->err, ERR_MALFORMED, "%s: a tagged field ends early", t->name);
     if (count > r->elements_left || (count > REQUEST_TAGS_MAX && t->kind == KP_KIND_REQUEST))
@@ -283,6 +323,15 @@ static int __attribute__((noinline)) decode_tags(const struct kp_message_type *t
     return 0;
 }
 
+static inline __attribute__((always_inline)) int
+decode_tag_section(const struct kp_message_type *t, unsigned program, uint8_t *s, struct kp_reader *r)
+{
+    if (r->pos == r->end || *r->pos != 0)
+        return decode_tags(t, &t->programs[program], s, r);
+    r->pos++;
+    return 0;
+}
+
 static int decode_struct(const struct kp_message_type *t, unsigned program, uint8_t *s, struct kp_reader *r)
 {
     const struct kp_program *p = &t->programs[program];
@@ -302,19 +351,16 @@ static int decode_struct(const struct kp_message_type *t, unsigned program, uint
     op = kp__ops_init(t, p);
     for (const struct kp_op *end = op + p->inits; op < end; op++)
         kp__field_init(t, &t->fields[op->field], s + op->offset);
-    if (!p->flexible)
-        return 0;
-    uint32_t tags;
-    if (!read_uvarint(r, &tags))
-        return err_set(r->err, ERR_MALFORMED, "%s: the bytes end before the tagged fields of %s", t->name,
-                       kp_names + t->structs[p->type].name);
-    return tags ? decode_tags(t, p, s, r, tags) : 0;
+    return p->flexible ? decode_tag_section(t, program, s, r) : 0;
 }
+
+#include "core/protocol/gen/unrolled_decoders.h"
 
 int kp_message_decode(const struct kp_message_type *t, void *m, struct kp_reader *r, int version)
 {
     if (!kp_message_has_version(t, version))
         return err_set(r->err, ERR_UNSUPPORTED, "%s: version %d is not known (%d to %d are)", t->name,
                        version, t->min_version, t->max_version);
-    return decode_struct(t, t->by_version[version - t->min_version], m, r);
+    struct_decoder *unrolled = unrolled_decoder(t, version);
+    return unrolled ? unrolled(t, m, r) : decode_struct(t, t->by_version[version - t->min_version], m, r);
 }

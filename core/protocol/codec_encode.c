@@ -19,6 +19,8 @@ struct writer {
     int err;           // first error; writing goes on as if nothing was
 };
 
+typedef void struct_encoder(const struct kp_message_type *t, const uint8_t *s, struct writer *w);
+
 static void encode_struct(const struct kp_message_type *t, unsigned program, const uint8_t *s,
                           struct writer *w);
 
@@ -31,7 +33,7 @@ static void __attribute__((noinline)) flush(struct writer *w)
 }
 
 // Room for up to GATHER_BYTES, counted as written.
-static inline uint8_t *take(struct writer *w, size_t size)
+static inline __attribute__((always_inline)) uint8_t *take(struct writer *w, size_t size)
 {
     if (__builtin_expect(w->left < size, 0))
         flush(w);
@@ -60,7 +62,7 @@ static void __attribute__((noinline)) put_long_uvarint(struct writer *w, uint64_
     memcpy(take(w, n), bytes, n);
 }
 
-static inline void put_uvarint(struct writer *w, uint64_t value)
+static inline __attribute__((always_inline)) void put_uvarint(struct writer *w, uint64_t value)
 {
     if (value < 0x80)
         *take(w, 1) = (uint8_t)value;
@@ -141,6 +143,18 @@ static void encode_array(const struct kp_message_type *t, const struct kp_op *op
         else
             put_fixed(w, kind, element);
     }
+}
+
+// An array in an unrolled program.
+static inline __attribute__((always_inline)) void encode_structs(const struct kp_message_type *t,
+                                                                 const struct kp_op *op, const uint8_t *at,
+                                                                 struct writer *w, size_t size,
+                                                                 struct_encoder *encode)
+{
+    int32_t count = kp__load_count(at);
+    put_length(w, op->code, count < 0 ? 0 : (size_t)count, false, count < 0 && (op->code & KP_NULLABLE));
+    for (int32_t i = 0; i < count; i++)
+        encode(t, (const uint8_t *)kp__load_pointer(at) + (size_t)i * size, w);
 }
 
 static void encode_records(const struct kp_op *op, const struct kp_records *r, struct writer *w)
@@ -244,13 +258,24 @@ static void encode_struct(const struct kp_message_type *t, unsigned program, con
         encode_tags(t, p, s, w);
 }
 
+#include "core/protocol/gen/unrolled_encoders.h"
+
+static void encode_message(const struct kp_message_type *t, const void *m, struct writer *w, int version)
+{
+    struct_encoder *unrolled = unrolled_encoder(t, version);
+    if (unrolled)
+        unrolled(t, m, w);
+    else
+        encode_struct(t, t->by_version[version - t->min_version], m, w);
+}
+
 int kp_message_encode(const struct kp_message_type *t, const void *m, struct rope *out, int version)
 {
     if (!kp_message_has_version(t, version))
         return ERR_UNSUPPORTED;
     uint8_t gathered[GATHER_BYTES];
     struct writer w = {.pos = gathered, .left = sizeof(gathered), .out = out, .gathered = gathered};
-    encode_struct(t, t->by_version[version - t->min_version], m, &w);
+    encode_message(t, m, &w, version);
     flush(&w);
     return w.err;
 }
@@ -260,6 +285,6 @@ int kp_message_encode_into(const struct kp_message_type *t, const void *m, uint8
     if (!kp_message_has_version(t, version))
         return ERR_UNSUPPORTED;
     struct writer w = {.pos = out, .left = SIZE_MAX};
-    encode_struct(t, t->by_version[version - t->min_version], m, &w);
+    encode_message(t, m, &w, version);
     return w.err;
 }

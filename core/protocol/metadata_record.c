@@ -27,7 +27,7 @@ int metadata_record_decode(struct metadata_record *m, struct slice value, struct
                            struct errmsg *err)
 {
     struct kp_reader r;
-    uint32_t frame, type, version;
+    uint32_t frame = 0, type = 0, version = 0;
     int rc;
     kp_reader_init(&r, value, arena, err);
     if ((rc = read_uvarint(&r, "frame version", &frame)))

@@ -14,6 +14,7 @@ from pathlib import Path
 import headers
 import schema
 import tables
+import unrolled
 
 SOURCES = ("requests", "responses", "metadata", "coordinators", "others")
 
@@ -28,7 +29,7 @@ def group(message):
 
 def outputs(messages):
     names = [f"{m.c_name}.h" for m in messages]
-    names += ["apis.h", "errors.h", "metadata_records.h"]
+    names += ["apis.h", "errors.h", "metadata_records.h", "unrolled_decoders.h", "unrolled_encoders.h"]
     names += [f"tables_{s}.c" for s in SOURCES]
     return names + ["errors.c", "lookup.c"]
 
@@ -39,6 +40,8 @@ def texts(messages, apis, errors):
     out["apis.h"] = headers.apis_header(apis)
     out["errors.h"] = headers.errors_header(errors)
     out["metadata_records.h"] = headers.metadata_header(messages)
+    out["unrolled_decoders.h"] = unrolled.decoders_source(messages)
+    out["unrolled_encoders.h"] = unrolled.encoders_source(messages)
     for source in SOURCES:
         chosen = [m for m in messages if group(m) == source]
         out[f"tables_{source}.c"] = tables.tables_source(chosen, names, source)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes the C header of each message, and the tables' headers: apis.h, errors.h, metadata_records.h."""
 
-from schema import ANY, snake
+from schema import ANY, Message, Struct, snake
 
 C_TYPES = {
     "bool": "bool",
@@ -20,7 +20,7 @@ C_TYPES = {
 NOTE = "// SPDX-License-Identifier: Apache-2.0\n"
 
 
-def struct_name(message, struct):
+def struct_name(message: Message, struct: Struct) -> str:
     base = "kp_" + message.c_name
     return base if struct is message.structs[0] else f"{base}_{snake(struct.name)}"
 

@@ -55,7 +55,7 @@ class Message:
     def c_name(self):
         return snake(self.name[:-4] if self.name.endswith("Data") else self.name)
 
-    def struct(self, name):
+    def struct(self, name: str) -> Struct:
         for s in self.structs[1:]:
             if s.name == name:
                 return s
@@ -76,7 +76,7 @@ class Api:
         self.cluster_action = False
 
 
-def snake(name):
+def snake(name: str) -> str:
     name = name.replace("KRaft", "Kraft").replace("kRaft", "kraft")
     name = re.sub(r"([a-z0-9])([A-Z])", r"\1_\2", name)
     name = re.sub(r"([A-Z]+)([A-Z][a-z])", r"\1_\2", name)

@@ -2,7 +2,7 @@
 """Writes the C tables of the codec: a program per struct and version, fields, structs, lookups."""
 
 from headers import NOTE, struct_name
-from schema import ANY, SCALARS, SchemaError, snake
+from schema import ANY, SCALARS, Field, Message, SchemaError, Struct, snake
 
 KINDS = {name: f"KP_{name.upper()}" for name in SCALARS}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4, "int64": 8, "float64": 8, "uuid": 16}
@@ -11,8 +11,10 @@ FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
 class Names:
     """One blob of all names; equal names share their bytes."""
 
-    def __init__(self):
-        self.offsets, self.list, self.end = {}, [], 0
+    def __init__(self) -> None:
+        self.offsets: dict[str, int] = {}
+        self.list: list[str] = []
+        self.end = 0
 
     def offset(self, name):
         if name not in self.offsets:
@@ -44,7 +46,7 @@ def zero_default(field):
 class MessageTables:
     """Programs, ops and fields of one message."""
 
-    def __init__(self, message, names):
+    def __init__(self, message: Message, names: Names) -> None:
         self.m, self.names = message, names
         self.ops, self.programs, self.known = [], [], {}
         self.fields, self.first_field = [], {}
@@ -68,7 +70,7 @@ class MessageTables:
     def struct_is_zero(self, struct):
         return all(self.field_is_zero(f) for f in struct.fields)
 
-    def field_is_zero(self, field):
+    def field_is_zero(self, field: Field) -> bool:
         if field.is_struct and not field.array and not field.nullable:
             return self.struct_is_zero(self.m.struct(field.type))
         return zero_default(field)
@@ -102,7 +104,7 @@ class MessageTables:
         where = f"offsetof(struct {struct_name(self.m, struct)}, {snake(field.name)})"
         return f"{{{code}, {index}, {where}, {sub}, {field.tag or 0}}}"
 
-    def program(self, struct, version):
+    def program(self, struct: Struct, version: int) -> int:
         plain, tagged, absent = [], [], []
         flexible = version >= self.m.flexible
         for f in struct.fields:
@@ -135,6 +137,10 @@ class MessageTables:
                     "flexible": int(flexible),
                     "type": self.m.structs.index(struct),
                     "min": max(size, 1),
+                    "version": version,
+                    "plain_fields": plain,
+                    "tagged_fields": tagged,
+                    "absent_fields": absent,
                 }
             )
             self.ops += lines

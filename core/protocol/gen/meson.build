@@ -5,6 +5,7 @@ generate_sources = files(
   '../../../tools/generate/headers.py',
   '../../../tools/generate/schema.py',
   '../../../tools/generate/tables.py',
+  '../../../tools/generate/unrolled.py',
 )
 
 # Reading a file makes meson configure anew when it changes: the list of outputs may have changed with it.

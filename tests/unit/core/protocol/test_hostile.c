@@ -12,6 +12,7 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include "core/protocol/gen/apis.h"
 #include "core/protocol/json.h"
 #include "tests/vectors/vectors.h"
 
@@ -44,6 +45,48 @@ struct input {
     struct arena *arena;
 };
 
+static uint8_t *encoded(const struct kp_message_type *type, const void *message, int version, size_t size)
+{
+    uint8_t *bytes = malloc(size + 1);
+    assert_int_equal(kp_message_encode_into(type, message, bytes, version), 0);
+    return bytes;
+}
+
+// The engine knows the unrolled messages by their address, so it interprets a copy of the type.
+static void expect_same_as_interpreted(const struct input *in, struct slice input,
+                                       const struct kp_reader *unrolled, int rc)
+{
+    struct kp_message_type interpreted = *in->type;
+    void *message = malloc(interpreted.size);
+    struct arena arena;
+    struct kp_reader r;
+    struct errmsg err = {{0}};
+    arena_init(&arena);
+    kp_reader_init(&r, input, &arena, &err);
+    assert_int_equal(kp_message_decode(&interpreted, message, &r, in->version), rc);
+    assert_string_equal(err.text, unrolled->err->text);
+    assert_ptr_equal(r.pos, unrolled->pos);
+    assert_int_equal(r.elements_left, unrolled->elements_left);
+    // Other versions show the defaults of the fields that this one lacks.
+    for (int version = interpreted.min_version; rc == 0 && version <= interpreted.max_version; version++) {
+        size_t size = kp_message_size(&interpreted, message, version);
+        assert_int_equal(kp_message_size(in->type, in->message, version), size);
+        uint8_t *expected = encoded(&interpreted, message, version, size);
+        uint8_t *actual = encoded(in->type, in->message, version, size);
+        assert_memory_equal(actual, expected, size);
+        free(expected);
+        free(actual);
+    }
+    arena_fini(&arena);
+    free(message);
+}
+
+static bool is_unrolled(const struct kp_message_type *t)
+{
+    return (t->kind == KP_KIND_REQUEST || t->kind == KP_KIND_RESPONSE) &&
+           (t->key == KP_API_PRODUCE || t->key == KP_API_FETCH);
+}
+
 static int decode(struct input *in, const uint8_t *bytes, size_t len)
 {
     struct kp_reader r;
@@ -51,6 +94,8 @@ static int decode(struct input *in, const uint8_t *bytes, size_t len)
     arena_reset(in->arena);
     kp_reader_init(&r, slice_of(bytes, len), in->arena, &err);
     int rc = kp_message_decode(in->type, in->message, &r, in->version);
+    if (is_unrolled(in->type))
+        expect_same_as_interpreted(in, slice_of(bytes, len), &r, rc);
     if (rc && !err.text[0])
         fail_msg("%s v%d: no message", in->type->name, in->version);
     if (in->arena->used > BYTES_PER_BYTE * len + 256)
