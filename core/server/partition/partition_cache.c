@@ -8,6 +8,7 @@
 void partition_cache_init(struct partition_cache *c)
 {
     hmap_init(&c->topics, HMAP_UUID);
+    c->last = NULL;
     c->removals = 0;
 }
 
@@ -38,7 +39,11 @@ void partition_cache_refresh(struct partition_cache *c, struct replica_manager *
 struct partition *partition_cache_find(struct partition_cache *c, struct replica_manager *m,
                                        struct uuid topic_id, partition_id index)
 {
-    struct partition *p = replica_table_get(&c->topics, topic_id, index);
+    if (c->last == NULL || !uuid_equal(c->last->id, topic_id)) {
+        c->last = hmap_get_uuid(&c->topics, topic_id);
+    }
+    struct partition *p =
+        c->last != NULL && index >= 0 && index < c->last->slots_count ? c->last->slots[index] : NULL;
     if (p == NULL) {
         p = replica_manager_find(m, &topic_id, index);
         if (p != NULL) {

@@ -8,10 +8,12 @@
 
 struct partition;
 struct replica_manager;
+struct topic_replicas;
 
 struct partition_cache {
-    struct hmap topics; // topic id -> topic_replicas, with a reference of each partition
-    unsigned removals;  // the manager's count of removed partitions when the cache was last emptied
+    struct hmap topics;                // topic id -> topic_replicas, with a reference of each partition
+    const struct topic_replicas *last; // of the previous lookup, or NULL
+    unsigned removals; // the manager's count of removed partitions when the cache was last emptied
 };
 
 void partition_cache_init(struct partition_cache *c);

@@ -18,6 +18,7 @@
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
     struct kp_fetch_request_fetch_partition *next_partition; // unused room
+    struct kp_fetch_request_fetch_partition defaults;        // copying them is faster than setting them
     int32_t *next_forgotten;                                 // unused room
     bool with_high_watermark; // consumers read here, so the leader should report a new one at once
 };
@@ -33,7 +34,7 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     }
     r->topics[r->topics_count - 1].partitions_count++;
     struct kp_fetch_request_fetch_partition *p = b->next_partition++;
-    kp_fetch_request_fetch_partition_init(p);
+    *p = b->defaults;
     p->partition = e->key.index;
     p->current_leader_epoch = e->at.epoch;
     p->fetch_offset = e->at.log_end;
@@ -136,6 +137,7 @@ void fetcher__send_fetch(struct fetcher *f)
     }
     struct fetch_builder b = {.with_high_watermark =
                                   version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
+    kp_fetch_request_fetch_partition_init(&b.defaults);
     fill_header(f, &b.request, version);
     add_clock(f, &b.request);
     if (f->session_epoch == 0)

@@ -70,6 +70,11 @@ static inline bool fetch_slot_has_records(const struct fetch_slot *s)
     return !s->read.cold && s->read.range.len > 0;
 }
 
+static inline bool fetch_items_share_topic(const struct fetch_item *a, const struct fetch_item *b)
+{
+    return uuid_equal(a->topic_id, b->topic_id) && slice_equal(a->topic, b->topic);
+}
+
 // fetch_slots.c
 void fetch_slots_begin(struct fetch_op *op);              // takes the session's pending items
 struct fetch_tally fetch_slots_read(struct fetch_op *op); // adds what changed, reads what is not current

@@ -14,6 +14,7 @@
 #include "core/server/request/request_stats.h"
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
+#define COPY_BYTES_MAX 2048             // up to it a copy costs less than two more pieces in the send
 #define HINTS_FROM 16                   // version with leader hints
 #define UNKNOWN_PARTITIONS_MAX 1000     // that any session may remember
 #define TAGS_FROM 12                    // version with tagged fields
@@ -26,6 +27,11 @@ typedef struct kp_fetch_response_partition_data partition_answer;
 static void take_bytes(struct request *rq, const struct partition_read *r, partition_answer *a)
 {
     const struct plog_range *range = &r->range;
+    if (r->memory != NULL &&
+        range->len <= COPY_BYTES_MAX) { // the slot holds it until the response is encoded
+        a->records.bytes = slice_of(r->memory->data + range->pos, range->len);
+        return;
+    }
     struct rope *rope = arena_alloc(&rq->arena, sizeof *rope);
     rope_init(rope);
     if (r->memory != NULL) {
@@ -134,11 +140,6 @@ static bool to_tell(struct fetch_op *op, struct fetch_slot *s)
     return true;
 }
 
-static bool same_topic(const struct fetch_item *a, const struct fetch_item *b)
-{
-    return uuid_equal(a->topic_id, b->topic_id) && slice_equal(a->topic, b->topic);
-}
-
 static void add_endpoints(struct request *rq, const struct leader_hints *hints, struct kp_fetch_response *out)
 {
     const struct image *image = request_image(rq);
@@ -203,7 +204,7 @@ void fetch_reply(struct fetch_op *op)
         if (!to_tell(op, s)) {
             continue;
         }
-        if (last == NULL || !same_topic(last, s->item)) {
+        if (last == NULL || !fetch_items_share_topic(last, s->item)) {
             struct kp_fetch_response_fetchable_topic_response *t = &out.responses[out.responses_count++];
             kp_fetch_response_fetchable_topic_response_init(t);
             t->topic = s->item->topic;

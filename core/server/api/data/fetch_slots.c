@@ -67,31 +67,52 @@ static void refuse(struct fetch_slot *s, int16_t error, const struct image_parti
     leader_hints_of(known, &s->read.leader, &s->read.epoch);
 }
 
-// The local replica, or NULL with the error in the slot.
-static struct partition *find_partition(const struct fetch_op *op, struct fetch_slot *s)
+// The topic that the previous slot was allowed to read. Slots of one topic usually follow each other.
+struct last_topic {
+    const struct fetch_item *item;   // of that slot; NULL none
+    const struct image_topic *topic; // NULL if it does not exist
+};
+
+// False: the error is in the slot.
+static bool find_topic(const struct fetch_op *op, struct fetch_slot *s, struct last_topic *last)
 {
+    const struct fetch_item *item = s->item;
+    if (last->item != NULL && fetch_items_share_topic(last->item, item)) {
+        return true;
+    }
     if (op->denied) {
         refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
-        return NULL;
+        return false;
     }
-    const struct fetch_item *item = s->item;
     bool by_id = op->session->by_id;
     const struct image *image = request_image(op->rq);
     const struct image_topic *t =
         by_id ? image_topic(image, item->topic_id) : image_topic_named(image, item->topic);
     if (t == NULL && by_id) { // reveals nothing, so it needs no authorization
         refuse(s, KE_UNKNOWN_TOPIC_ID, NULL);
-        return NULL;
+        return false;
     }
     if (op->replica < 0 && !op->repair &&
         !authorize(op->rq->ctx, ACL_READ, ACL_TOPIC, by_id ? topic_name(t) : item->topic)) {
         refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
+        return false;
+    }
+    *last = (struct last_topic){item, t};
+    return true;
+}
+
+// The local replica, or NULL with the error in the slot.
+static struct partition *find_partition(const struct fetch_op *op, struct fetch_slot *s,
+                                        struct last_topic *last)
+{
+    if (!find_topic(op, s, last)) {
         return NULL;
     }
-    struct partition *p = t != NULL ? request_partition(op->rq, topic_id(t), item->index) : NULL;
+    const struct image_topic *t = last->topic;
+    partition_id index = s->item->index;
+    struct partition *p = t != NULL ? request_partition(op->rq, topic_id(t), index) : NULL;
     if (p == NULL) {
-        const struct image_partition *known =
-            t != NULL && item->index >= 0 ? topic_partition(t, item->index) : NULL;
+        const struct image_partition *known = t != NULL && index >= 0 ? topic_partition(t, index) : NULL;
         refuse(s, known != NULL ? KE_NOT_LEADER_OR_FOLLOWER : KE_UNKNOWN_TOPIC_OR_PARTITION, known);
     }
     return p;
@@ -174,11 +195,12 @@ struct fetch_tally fetch_slots_read(struct fetch_op *op)
 {
     struct fetch_tally tally = {0};
     struct wake_list wl = {.count = 0};
+    struct last_topic last = {0};
     watch_set_collect(&op->session->watches, note_change, op);
     for (int32_t i = 0; i < op->slots_count; i++) {
         struct fetch_slot *s = &op->slots[i];
         if (!s->current) {
-            struct partition *p = find_partition(op, s);
+            struct partition *p = find_partition(op, s, &last);
             fetch_item_bind(s->item, p);
             if (p != NULL && partition_needs_load(p) && !op->loaded) {
                 tally.unloaded++;
