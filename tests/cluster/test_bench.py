@@ -12,6 +12,7 @@ import pytest
 import replicated
 import sasl
 import tls_node
+import wire
 
 SHORT = ('--duration', '1', '--warmup', '0')
 
@@ -34,11 +35,11 @@ def wait_deleted(node, topic):
 
 
 @contextlib.contextmanager
-def running(node, topic, *args):
+def running(node, topic, *args, command=('--topic',)):
     """A run without warm-up whose first records are stored."""
-    command = [kraft.tool('kraft-admin'), 'bench', '--bootstrap-server', node.address, '--topic', topic, '--warmup', '0',
-               '--output', 'json', *args]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+    words = [kraft.tool('kraft-admin'), 'bench', *command, topic, '--bootstrap-server', node.address, '--warmup', '0',
+             '--output', 'json', *args]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         try:
             kraft.wait_for('the first records', lambda: stored(node, topic))
             yield process
@@ -76,6 +77,12 @@ def test_an_existing_topic_is_used_only_on_request_and_stays(shared_node):
     assert stored(shared_node, 'mine') == 301
 
 
+@pytest.mark.parametrize('topic', ['missing', 'not a name'])
+def test_an_unusable_topic_is_reported_without_waiting_for_the_timeout(shared_node, topic):
+    done = kraft.admin(shared_node.address, 'bench', '--existing-topic', topic, '--timeout', '600', check=False)
+    assert done.returncode == 1 and f'{topic}: ' in done.stderr
+
+
 def test_consume_fills_its_own_topic(shared_node):
     result = bench(shared_node.address, 'consume', '--fill', '1MB', *SHORT)
     assert result['rate'] is None and result['consume']['bytes'] == 1000 * result['consume']['records'] > 0
@@ -104,6 +111,22 @@ def test_another_topic_of_the_same_name_is_not_deleted(shared_node):
         process.send_signal(signal.SIGCONT)
         assert 'created again' in finish(process, 1)[1]
     assert 'taken' in topics(shared_node)
+
+
+@pytest.mark.slow
+def test_a_consumer_that_the_log_start_overtakes_goes_on(shared_node):
+    kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'trimmed', '--partitions', '1')
+    kraft.wait_for('the topic', lambda: 'trimmed' in topics(shared_node))
+    kraft.admin(shared_node.address, 'produce', '--topic', 'trimmed', input='old\nold\nnewer\n')
+    with running(shared_node, 'trimmed', '--duration', '600', command=('consume', '--rate', '300', '--existing-topic')) as process:
+        assert 'Using topic' in process.stderr.readline() and 'records/s' in process.stderr.readline()
+        with wire.Client(shared_node.port) as client:
+            client.delete_records('trimmed', 2)
+        assert all('records/s' in process.stderr.readline() for _ in range(2))
+        process.send_signal(signal.SIGINT)
+        result, _ = finish(process, 130)
+    last = result['intervals'][-1]['consume']
+    assert result['retries'] >= 1 and last['bytes'] == len('newer') * last['records'] > 0
 
 
 def test_a_stall_delays_every_record_that_was_due_in_it(cluster):
@@ -135,7 +158,8 @@ def test_tls_and_sasl_with_expiring_sessions(cluster, tmp_path):
     wait_deleted(node, result['topic'])
 
 
-@pytest.mark.parametrize('number', [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.slow)])
+@pytest.mark.parametrize('number', [signal.SIGKILL, signal.SIGSTOP])
+@pytest.mark.slow
 def test_the_run_follows_a_new_leader(cluster, number):
     brokers = replicated.start(cluster)
     lost, survivor = brokers.nodes[:2]

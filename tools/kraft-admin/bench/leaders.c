@@ -11,11 +11,13 @@ static struct bench_partition *find_partition(const struct bench *b, int32_t ind
     return index >= 0 && index < b->partitions_count ? &b->partitions[index] : NULL;
 }
 
-// ERR_INVALID if another topic has taken the name, which must not be written to.
+// ERR_INVALID if asking again cannot help, or if another topic has taken the name and must not be written to.
 static int describe(struct bench *b, const topic_metadata **out)
 {
-    struct kp_metadata_response m;
+    struct kp_metadata_response m = {0};
     int rc = admin_find_leaders(b->a, b->topic, &m);
+    if (rc == ERR_AGAIN && m.topics_count == 1 && !kafka_error_is_retriable(m.topics[0].error_code))
+        return ERR_INVALID;
     if (rc)
         return rc;
     *out = &m.topics[0];
