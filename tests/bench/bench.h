@@ -67,6 +67,9 @@ uint32_t get_uvarint(const uint8_t **p, const uint8_t *end);
 // of at most `bytes` bytes made of records with `record_bytes` of random value each, CRC correct. Returns the
 // number of records. The timestamp is the time of the call.
 uint32_t batch_build(struct out *o, size_t bytes, size_t record_bytes, uint64_t seed);
+// The same with values that compress, as an LZ4 batch; `bytes` is the size before compression.
+uint32_t batch_build_lz4(struct out *o, size_t bytes, size_t record_bytes, uint64_t seed);
+typedef uint32_t batch_builder(struct out *o, size_t bytes, size_t record_bytes, uint64_t seed);
 uint32_t batch_crc(const uint8_t *batch, size_t len); // CRC-32C over what the header's CRC covers
 
 // ---- requests
@@ -91,7 +94,7 @@ struct produce_frame {
 };
 // Produce v9 to partitions [first, first + count) of a topic, one batch each.
 void produce_frame_build(struct produce_frame *f, const char *topic, int acks, uint32_t first, uint32_t count,
-                         size_t batch_bytes, size_t record_bytes);
+                         size_t batch_bytes, size_t record_bytes, batch_builder *build);
 
 // ---- sockets
 // ---------------------------------------------------------------------------------------------------
@@ -119,7 +122,7 @@ struct bench_opts {
     size_t batch_bytes, record_bytes;
     uint64_t requests; // stop after this many; 0 = by time
     double seconds, rate;
-    bool create, check;
+    bool lz4, create, check;
 };
 int bench_produce(const struct bench_opts *o);
 int bench_fetch(const struct bench_opts *o);

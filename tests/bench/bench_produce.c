@@ -157,7 +157,7 @@ static void conn_open(struct produce_run *r, struct pconn *c, int index)
         uint32_t first =
             (uint32_t)(((uint64_t)index * count + i) * (uint64_t)o->per_request % (uint64_t)o->partitions);
         produce_frame_build(&f, o->topic, o->acks, first, (uint32_t)o->per_request, o->batch_bytes,
-                            o->record_bytes);
+                            o->record_bytes, o->lz4 ? batch_build_lz4 : batch_build);
         put_u32(f.bytes.data + f.correlation_at, i);
         if (i == 0) {
             size_t most = 16u << 20;

@@ -100,7 +100,7 @@ static void header(struct out *o, int api, int version, bool flexible, size_t *c
 }
 
 void produce_frame_build(struct produce_frame *f, const char *topic, int acks, uint32_t first, uint32_t count,
-                         size_t batch_bytes, size_t record_bytes)
+                         size_t batch_bytes, size_t record_bytes, batch_builder *build)
 {
     struct out *o = &f->bytes, batch = {0};
     memset(f, 0, sizeof *f);
@@ -113,7 +113,7 @@ void produce_frame_build(struct produce_frame *f, const char *topic, int acks, u
     out_uvarint(o, count + 1);
     for (uint32_t i = 0; i < count; i++) {
         batch.len = 0;
-        f->records += batch_build(&batch, batch_bytes, record_bytes, first + i + 1);
+        f->records += build(&batch, batch_bytes, record_bytes, first + i + 1);
         f->payload_bytes += batch.len;
         out_i32(o, first + i);
         out_uvarint(o, (uint32_t)batch.len + 1);

@@ -17,6 +17,7 @@ static const char help[] =
     "  --acks A                 -1 or 1 (1)\n"
     "  --batch-bytes B --record-bytes B --per-request N   size of a batch, of a record's value, batches in a "
     "request\n"
+    "  --lz4                    LZ4 batches of --batch-bytes before compression, for one partition\n"
     "  --requests N | --seconds S   how much (10 s)\n"
     "  --rate R                 open loop: R requests a second, latency counts from when each was due\n"
     "  --max-bytes B            fetch: bytes of an answer (1 MiB)\n";
@@ -44,25 +45,16 @@ int main(int argc, char **argv)
                            .batch_bytes = 1024,
                            .record_bytes = 1024,
                            .seconds = 10};
-    static const struct option options[] = {{"host", 1, 0, 'h'},
-                                            {"port", 1, 0, 'p'},
-                                            {"topic", 1, 0, 't'},
-                                            {"partitions", 1, 0, 'n'},
-                                            {"create", 0, 0, 'c'},
-                                            {"check", 0, 0, 'k'},
-                                            {"conns", 1, 0, 'C'},
-                                            {"window", 1, 0, 'w'},
-                                            {"acks", 1, 0, 'a'},
-                                            {"batch-bytes", 1, 0, 'b'},
-                                            {"record-bytes", 1, 0, 'r'},
-                                            {"per-request", 1, 0, 'P'},
-                                            {"requests", 1, 0, 'N'},
-                                            {"seconds", 1, 0, 's'},
-                                            {"rate", 1, 0, 'R'},
-                                            {"max-bytes", 1, 0, 'm'},
-                                            {"help", 0, 0, 'H'},
-                                            {"tls", 0, 0, 'T'},
-                                            {0, 0, 0, 0}};
+    static const struct option options[] = {{"host", 1, 0, 'h'},         {"port", 1, 0, 'p'},
+                                            {"topic", 1, 0, 't'},        {"partitions", 1, 0, 'n'},
+                                            {"create", 0, 0, 'c'},       {"check", 0, 0, 'k'},
+                                            {"conns", 1, 0, 'C'},        {"window", 1, 0, 'w'},
+                                            {"acks", 1, 0, 'a'},         {"batch-bytes", 1, 0, 'b'},
+                                            {"record-bytes", 1, 0, 'r'}, {"per-request", 1, 0, 'P'},
+                                            {"requests", 1, 0, 'N'},     {"seconds", 1, 0, 's'},
+                                            {"rate", 1, 0, 'R'},         {"max-bytes", 1, 0, 'm'},
+                                            {"help", 0, 0, 'H'},         {"tls", 0, 0, 'T'},
+                                            {"lz4", 0, 0, 'z'},          {0, 0, 0, 0}};
     if (argc < 2 || strcmp(argv[1], "--help") == 0) {
         fputs(help, argc < 2 ? stderr : stdout);
         return argc < 2 ? 2 : 0;
@@ -117,6 +109,9 @@ int main(int argc, char **argv)
             break;
         case 'm':
             o.max_bytes = (int)number(optarg);
+            break;
+        case 'z':
+            o.lz4 = true;
             break;
         case 'T':
             bench_tls_enable(NULL);

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Load generator and null broker; `run.py` beside them compares Kraft, Apache Kafka and the null broker.
 bench_common = files('bench_bytes.c', 'bench_wire.c')
-executable('load', files('load.c', 'bench_produce.c', 'bench_fetch.c', 'bench_tls.c'), bench_common,
-  include_directories: root_inc, dependencies: [latency_dep, isal_dep, ssl_dep, crypto_dep])
+executable('load', files('load.c', 'bench_produce.c', 'bench_fetch.c', 'bench_lz4.c', 'bench_tls.c'), bench_common,
+  include_directories: root_inc, dependencies: [latency_dep, isal_dep, lz4_dep, ssl_dep, crypto_dep])
 executable('null_broker', files('null_broker.c', 'null_followers.c', 'bench_tls.c'), bench_common,
   include_directories: root_inc, dependencies: [latency_dep, isal_dep, ssl_dep, crypto_dep])
 executable('bench_quorum', 'bench_quorum.c', include_directories: root_inc, dependencies: [raft_room_dep, net_dep])
