@@ -28,20 +28,25 @@ static bool may_deliver(const struct node_conn *c)
     return c->state == CONN_OPEN && !c->paused && !c->choked;
 }
 
-static bool budget_left(struct node *n)
+static bool budget_left(const struct node_loop *l)
 {
-    return atomic_load_explicit(&n->frame_bytes, memory_order_relaxed) < n->opts.frame_memory_bytes;
+    int64_t used = atomic_load_explicit(&l->node->frame_bytes, memory_order_relaxed) + l->frame_bytes;
+    return used <= 0 || (uint64_t)used < l->node->opts.frame_memory_bytes;
 }
 
 static void charge(struct node_conn *c)
 {
-    struct node *n = c->loop->node;
+    struct node_loop *l = c->loop;
     uint64_t bytes = c->in ? c->in->cap : 0;
-    if (bytes == c->charged)
-        return;
-    atomic_fetch_add_explicit(&n->frame_bytes, bytes - c->charged, memory_order_relaxed);
-    net_count(n, NET_FRAME_BYTES, (int64_t)bytes - (int64_t)c->charged);
+    int64_t change = (int64_t)bytes - (int64_t)c->charged;
     c->charged = bytes;
+    loop_count(l, NET_FRAME_BYTES, change);
+    l->frame_bytes += change;
+    int64_t slack = (int64_t)(l->node->opts.frame_memory_bytes / NET_FRAME_SLACK_SHARE);
+    if (l->frame_bytes > slack || l->frame_bytes < -slack) {
+        atomic_fetch_add_explicit(&l->node->frame_bytes, l->frame_bytes, memory_order_relaxed);
+        l->frame_bytes = 0;
+    }
 }
 
 static void input_set(struct node_conn *c, struct chunk *in, uint32_t len)
@@ -113,7 +118,7 @@ static void give_up(struct node_conn *c)
 
 void conn_starved_check(struct node_loop *l)
 {
-    bool left = budget_left(l->node);
+    bool left = budget_left(l);
     struct node_conn *first = oldest(l);
     LIST_FOR_EACH_SAFE(it, &l->starved)
     {
@@ -166,7 +171,7 @@ static size_t frame_size(struct node_conn *c, const uint8_t *head)
 static void deliver(struct node_conn *c, uint8_t *frame, size_t len)
 {
     c->last_frame = (uint32_t)len;
-    net_count(c->loop->node, NET_FRAMES_IN, 1);
+    loop_count(c->loop, NET_FRAMES_IN, 1);
     int err = c->ops->frame(c, frame, len);
     if (err)
         conn_fail(c, err);
@@ -350,7 +355,7 @@ static void received(struct node_conn *c, uint8_t *shared, size_t len)
 static bool receive(struct node_conn *c)
 {
     struct node_loop *l = c->loop;
-    bool pressed = !budget_left(l->node);
+    bool pressed = !budget_left(l);
     if (pressed && c->in && own_missing(c) > NET_RECV_BYTES_PRESSED && c != oldest(l)) {
         starve(c);
         return false;
@@ -373,7 +378,7 @@ static bool receive(struct node_conn *c)
     uint8_t *shared = shared_room(l, &room);
     iov[count++] = (struct iovec){shared, room};
     ssize_t n = c->transport->recv(c, iov, count);
-    net_count(l->node, NET_RECEIVES, 1);
+    loop_count(l, NET_RECEIVES, 1);
     if (n <= 0) {
         if (n == 0)
             conn_fail(c, 0);
@@ -384,7 +389,7 @@ static bool receive(struct node_conn *c)
     loop_touch(l);
     c->last_io = node_now(l);
     l->turn_bytes += (size_t)n;
-    net_count(l->node, NET_BYTES_IN, n);
+    loop_count(l, NET_BYTES_IN, n);
     size_t to_own = (size_t)n < own ? (size_t)n : own, to_shared = (size_t)n - to_own;
     l->recv_used += to_shared;
     if (to_own) {

@@ -105,7 +105,7 @@ static void consume(struct node_conn *c, size_t bytes)
 
 static ssize_t write_step(struct node_conn *c, const struct step *s)
 {
-    net_count(c->loop->node, NET_SENDS, 1);
+    loop_count(c->loop, NET_SENDS, 1);
     if (!s->file)
         return c->transport->send(c, s->iov, s->count, s->more);
     size_t len = s->file->bytes.len - c->out_skip;
@@ -187,7 +187,7 @@ void conn_flush(struct node_conn *c)
     }
     if (written) {
         c->last_io = node_now(l);
-        net_count(l->node, NET_BYTES_OUT, (int64_t)written);
+        loop_count(l, NET_BYTES_OUT, (int64_t)written);
     }
     if (c->out.len && !full && !list_is_linked(&c->dirty_link))
         list_add_tail(&l->dirty, &c->dirty_link); // the rest in the next turn

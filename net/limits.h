@@ -32,18 +32,19 @@
 #define NET_FRAME_STEP_BYTES ((2u << 20) - 64) // most room for a frame of which little has arrived ...
 #define NET_FRAME_GROWTH 4                     // ... and beyond that, this many times what has arrived
 #define NET_FIRST_BYTES ((16u << 10) - 64) // of a frame must be there before memory for all of it is taken
-#define NET_STALL_MS 2000         // under memory pressure a frame is given up after this long without a byte
-#define NET_SLOW_MS 60000         // ... and after this long in any case
-#define NET_PRESSURE_CHECK_MS 20  // how often connections that wait for memory are looked at
-#define NET_TIDY_MS 5000          // how often unused memory is given back while there is traffic
-#define NET_TIDY_ROUNDS 4         // quiet rounds until nothing ticks any more
-#define NET_SHUTDOWN_MS_MAX 10000 // posted tasks and jobs get this long at the end
-#define NET_LOOKUPS_OF_NAME 2     // by one loop at once: a lost packet must not hold up the next dial
-#define NET_LOOKUPS_MAX 32        // by one loop at once; each has a thread
-#define NET_ADDRESSES_MAX 16      // used of one name
-#define NET_CONNECT_MS_MAX 2000   // for one address while others are untried; covers one lost SYN
-#define NET_SILENT_ADDRESSES 16   // remembered by a loop and tried last
-#define NET_WARNED_NAMES 32       // unresolved names that are logged in one period ...
+#define NET_STALL_MS 2000          // under memory pressure a frame is given up after this long without a byte
+#define NET_SLOW_MS 60000          // ... and after this long in any case
+#define NET_PRESSURE_CHECK_MS 20   // how often connections that wait for memory are looked at
+#define NET_FRAME_SLACK_SHARE 1024 // a loop reports its frame memory in steps of this part of the limit
+#define NET_TIDY_MS 5000           // how often unused memory is given back while there is traffic
+#define NET_TIDY_ROUNDS 5          // quiet rounds until nothing ticks any more
+#define NET_SHUTDOWN_MS_MAX 10000  // posted tasks and jobs get this long at the end
+#define NET_LOOKUPS_OF_NAME 2      // by one loop at once: a lost packet must not hold up the next dial
+#define NET_LOOKUPS_MAX 32         // by one loop at once; each has a thread
+#define NET_ADDRESSES_MAX 16       // used of one name
+#define NET_CONNECT_MS_MAX 2000    // for one address while others are untried; covers one lost SYN
+#define NET_SILENT_ADDRESSES 16    // remembered by a loop and tried last
+#define NET_WARNED_NAMES 32        // unresolved names that are logged in one period ...
 #define NET_NAME_WARN_US 30000000ull  // ... of this length
 #define NET_LOG_LINES 5               // of one kind in a period ...
 #define NET_LOG_PERIOD_US 10000000ull // ... of this length

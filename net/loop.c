@@ -13,6 +13,7 @@
 #include "core/base/assert.h"
 #include "core/base/chunk.h"
 #include "core/base/mem.h"
+#include "core/base/thread_slot.h"
 
 static _Thread_local struct node_loop *current;
 
@@ -55,7 +56,7 @@ void loop_wake(struct node_loop *l)
 
 void node_loop_post(struct node_loop *l, struct node_task *t)
 {
-    net_pending_add(l->node, 1);
+    work_begin(&l->count);
     struct node_task *head = atomic_load(&l->inbox);
     do
         t->next = head;
@@ -89,7 +90,7 @@ static void run_tasks(struct node_loop *l)
         in_order = t->next;
         loop_touch(l);
         t->run(t);
-        net_pending_add(l->node, -1);
+        work_end(&l->count);
     }
 }
 
@@ -107,7 +108,7 @@ static void run_jobs_done(struct node_loop *l)
         in_order = j->next;
         loop_touch(l);
         j->done(j);
-        net_pending_add(l->node, -1);
+        work_end(&l->count);
     }
 }
 
@@ -163,7 +164,7 @@ static void loop_turn(struct node_loop *l)
     conn_bury(l);
     recycle(l);
     l->active = false;
-    net_count(l->node, NET_TURNS, 1);
+    loop_count(l, NET_TURNS, 1);
     conn_read_late(l); // the next turn begins with them
 }
 
@@ -230,6 +231,17 @@ static void on_spin(uv_idle_t *h) {}
 
 static void on_wake(uv_async_t *h) {}
 
+// Every busy loop comes here once a period, but the allocators belong to the process and age by each call.
+static void tidy_process(struct node *n, mono_us now)
+{
+    mono_us due = atomic_load(&n->tidy_due);
+    if (now < due || !atomic_compare_exchange_strong(&n->tidy_due, &due, now + NET_TIDY_MS * 1000ULL / 2))
+        return;
+    chunk_trim();
+    if (atomic_exchange(&n->heap_untidy, false))
+        (void)malloc_trim(0); // what large requests left in the heap
+}
+
 // Gives back what a burst took, once it is over.
 static void on_tidy(struct node_timer *t)
 {
@@ -242,9 +254,9 @@ static void on_tidy(struct node_timer *t)
         chunk_unref(l->scratch);
         l->scratch = NULL;
     }
-    chunk_trim();
     if (quiet && l->tidy_rounds == 0)
-        (void)malloc_trim(0); // what large requests left in the heap
+        atomic_store(&l->node->heap_untidy, true);
+    tidy_process(l->node, node_now(l));
     // Some quiet rounds more, so that the pool's own rounds pass; then nothing ticks in an idle process.
     l->tidy_rounds = quiet ? l->tidy_rounds + 1 : 0;
     if (l->tidy_rounds < NET_TIDY_ROUNDS)
@@ -265,6 +277,7 @@ static void *loop_main(void *arg)
 {
     struct node_loop *l = arg;
     current = l;
+    thread_slot_set(l->number);
     (void)pthread_setname_np(pthread_self(), l->name);
     (void)uv_run(&l->uv, UV_RUN_DEFAULT);
     return NULL;
@@ -276,6 +289,7 @@ struct node_loop *node_loop_create(struct node *n, const char *name)
     l->magic = LOOP_MAGIC;
     l->node = n;
     (void)snprintf(l->name, sizeof l->name, "%s", name);
+    l->metrics = metric_add_part(n->metrics);
     l->hooks_end = &l->hooks;
     list_init(&l->conns);
     list_init(&l->dirty);
@@ -301,6 +315,7 @@ struct node_loop *node_loop_create(struct node *n, const char *name)
     MUST(uv_check_start(&l->check, on_check) == 0);
     pthread_mutex_lock(&n->mutex);
     list_add_tail(&n->loops, &l->link);
+    l->number = ++n->loops_made;
     pthread_mutex_unlock(&n->mutex);
     int err = pthread_create(&l->thread, NULL, loop_main, l);
     if (err)

@@ -69,12 +69,6 @@ void net_log_limited(struct node *n, struct log_limit *l, enum log_level level, 
         log_write(n->opts.log, level, "net", message, "%s", fields);
 }
 
-void net_pending_add(struct node *n, int64_t by)
-{
-    int64_t was = atomic_fetch_add_explicit(&n->pending, by, memory_order_acq_rel);
-    MUST(was + by >= 0);
-}
-
 // ---- time, randomness, the hard end
 // ------------------------------------------------------------------------------
 
@@ -334,7 +328,7 @@ static size_t count_conns(struct node_loop *l)
     while (!p.done)
         pthread_cond_wait(&n->changed, &n->mutex);
     pthread_mutex_unlock(&n->mutex);
-    // The probe's own count is taken back just after it ran; whoever reads `pending` next waits for that.
+    // The probe counts as ended only just after it ran, so the caller naps before it reads the counts.
     return p.conns;
 }
 
@@ -342,6 +336,27 @@ static void nap(void)
 {
     struct timespec t = {.tv_nsec = 1000000};
     (void)nanosleep(&t, NULL);
+}
+
+static uint64_t read_count(struct work_count *c, bool ended)
+{
+    return atomic_load_explicit(ended ? &c->ended : &c->begun, memory_order_acquire);
+}
+
+static uint64_t sum_counts(struct node *n, bool ended)
+{
+    uint64_t sum = 0;
+    pthread_mutex_lock(&n->mutex);
+    LIST_FOR_EACH(it, &n->loops)
+    {
+        sum += read_count(&LIST_ENTRY(it, struct node_loop, link)->count, ended);
+    }
+    LIST_FOR_EACH(it, &n->pools)
+    {
+        sum += read_count(&LIST_ENTRY(it, struct node_pool, link)->count, ended);
+    }
+    pthread_mutex_unlock(&n->mutex);
+    return sum;
 }
 
 static bool is_quiet(struct node *n)
@@ -352,7 +367,9 @@ static bool is_quiet(struct node *n)
             return false;
     }
     nap();
-    return atomic_load(&n->pending) == 0;
+    // Both sums only grow. Read in this order, they are equal only if nothing was under way in between.
+    uint64_t ended = sum_counts(n, true);
+    return sum_counts(n, false) == ended;
 }
 
 void node_shutdown(struct node *n, uint32_t flush_ms)

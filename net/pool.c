@@ -61,7 +61,7 @@ static void *pool_main(void *arg)
         if (has_done)
             job_finish(j);
         else
-            net_pending_add(p->node, -1); // `j` may be gone
+            work_end(&p->count); // `j` may be gone
         pthread_mutex_lock(&p->mutex);
     }
     pthread_mutex_unlock(&p->mutex);
@@ -71,7 +71,7 @@ static void *pool_main(void *arg)
 void node_pool_run(struct node_pool *p, struct node_job *j)
 {
     MUST(!j->done || j->loop);
-    net_pending_add(p->node, 1);
+    work_begin(&p->count);
     j->next = NULL;
     pthread_mutex_lock(&p->mutex);
     *p->end = j;

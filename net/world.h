@@ -59,6 +59,20 @@ struct warned_name {
     mono_us quiet_until; // no further warning before this
 };
 
+// Only the sums over all loops and pools mean something: they are equal when no task or job is left. The
+// counts order nothing but the reader of these sums, so they hide no race from ThreadSanitizer.
+struct work_count {
+    _Atomic uint64_t begun, ended;
+};
+static inline void work_begin(struct work_count *c)
+{
+    atomic_fetch_add_explicit(&c->begun, 1, memory_order_relaxed);
+}
+static inline void work_end(struct work_count *c)
+{
+    atomic_fetch_add_explicit(&c->ended, 1, memory_order_release);
+}
+
 struct node {
     uint32_t magic;                               // NODE_MAGIC
     struct net_options opts;                      // with defaults filled in
@@ -70,8 +84,10 @@ struct node {
     struct list pools;                            // node_pool
     struct list listeners;                        // node_listener
     struct warned_name warned[NET_WARNED_NAMES];  // see resolver_warn
-    _Atomic uint64_t frame_bytes;                 // memory in received frames
-    _Atomic int64_t pending;                      // posted tasks and pool jobs that are not finished
+    _Atomic int64_t frame_bytes;                  // memory in received frames, as the loops have reported it
+    _Atomic mono_us tidy_due;                     // when a loop may trim the process's memory again
+    atomic_bool heap_untidy;                      // a loop has become quiet since then
+    unsigned loops_made;                          // so far
     struct signal_hook signals[SIGNAL_HOOKS_MAX]; // hooks in use
     unsigned signals_count;                       // of them
     int signal_fd, stop_fd;                       // what the main thread waits for
@@ -99,7 +115,11 @@ struct node_loop {
     struct wheel wheel;                   // all timers
     _Atomic(struct node_task *) inbox;    // posted tasks, newest first
     _Atomic(struct node_job *) jobs_done; // finished jobs, newest first
+    struct work_count count;              // tasks posted to it; tasks and jobs that ended on it
     atomic_int sleeping;                  // 1: the loop polls and must be woken
+    unsigned number;                      // from 1, in order of creation
+    struct metric_part *metrics;          // its share of node.metrics
+    int64_t frame_bytes;                  // change of frame memory that is not in node.frame_bytes yet
     struct node_hook *hooks, **hooks_end; // turn-end hooks, in order
     mono_us now;                          // time of this turn; 0: not yet taken
     bool active;                          // something happened in this turn
@@ -137,6 +157,7 @@ struct node_pool {
     unsigned threads;             // started
     unsigned idle;                // that wait
     unsigned queued;              // jobs that no thread has taken
+    struct work_count count;      // jobs given to it; jobs without `done` that have ended
     bool stopping;                // threads end when the queue is empty
     pthread_mutex_t mutex;        // guards this struct
     pthread_cond_t work;          // a job was queued
@@ -231,10 +252,13 @@ struct node_listener {
 // ---- node.c
 void net_log_limited(struct node *n, struct log_limit *l, enum log_level level, const char *message,
                      const char *fmt, ...) __attribute__((format(printf, 5, 6)));
-void net_pending_add(struct node *n, int64_t by);
 static inline void net_count(struct node *n, enum net_metric m, int64_t by)
 {
     metric_add(n->metrics, (unsigned)m, by);
+}
+static inline void loop_count(struct node_loop *l, enum net_metric m, int64_t by) // on that loop
+{
+    metric_add_owned(&l->metrics->values[m], (uint64_t)by);
 }
 
 // ---- loop.c

@@ -7,8 +7,8 @@
 
 struct file_cache {
     struct mutex lock;      // around everything below
-    struct file_slot *head; // most recently used
-    struct file_slot *tail; // least recently used
+    struct file_slot *head; // newest
+    struct file_slot *tail; // next to be considered for closing
     unsigned open;          // slots in the list
     unsigned files_max;     // most of them
 };
@@ -56,27 +56,52 @@ static void link_first(struct file_cache *c, struct file_slot *s)
     c->open++;
 }
 
+static struct vfs_file *swap_file(struct file_slot *s, struct vfs_file *f)
+{
+    mutex_lock(&s->lock);
+    struct vfs_file *old = s->file;
+    s->file = f;
+    s->used = false;
+    mutex_unlock(&s->lock);
+    return old;
+}
+
 // Takes a slot out; gives its file, to be unreferenced without the lock (that may close it).
 static struct vfs_file *evict(struct file_cache *c, struct file_slot *s)
 {
-    struct vfs_file *f = s->file;
     unlink_slot(c, s);
-    s->file = NULL;
-    return f;
+    return swap_file(s, NULL);
+}
+
+static bool take_used(struct file_slot *s)
+{
+    mutex_lock(&s->lock);
+    bool used = s->used;
+    s->used = false;
+    mutex_unlock(&s->lock);
+    return used;
+}
+
+// Evicts the oldest slot that was not used since its last turn. NULL if no file is open.
+static struct vfs_file *evict_oldest(struct file_cache *c)
+{
+    for (unsigned turns = c->open; turns > 0 && take_used(c->tail); turns--) {
+        struct file_slot *s = c->tail;
+        unlink_slot(c, s);
+        link_first(c, s);
+    }
+    return c->tail ? evict(c, c->tail) : NULL;
 }
 
 struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s)
 {
-    mutex_lock(&c->lock);
+    mutex_lock(&s->lock);
     struct vfs_file *f = s->file;
     if (f) {
-        if (c->head != s) {
-            unlink_slot(c, s);
-            link_first(c, s);
-        }
+        s->used = true;
         vfs_file_ref(f);
     }
-    mutex_unlock(&c->lock);
+    mutex_unlock(&s->lock);
     return f;
 }
 
@@ -87,10 +112,10 @@ void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *
     mutex_lock(&c->lock);
     if (s->file)
         old = evict(c, s);
-    s->file = f;
+    if (c->open >= c->files_max)
+        oldest = evict_oldest(c);
+    (void)swap_file(s, f);
     link_first(c, s);
-    if (c->open > c->files_max)
-        oldest = evict(c, c->tail);
     mutex_unlock(&c->lock);
     if (old)
         vfs_file_unref(old);
@@ -102,7 +127,7 @@ void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *
 static bool shed(struct file_cache *c)
 {
     mutex_lock(&c->lock);
-    struct vfs_file *oldest = c->tail ? evict(c, c->tail) : NULL;
+    struct vfs_file *oldest = evict_oldest(c);
     mutex_unlock(&c->lock);
     if (oldest)
         vfs_file_unref(oldest);

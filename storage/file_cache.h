@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The node's open files: an LRU of descriptors, so that 100,000 partitions need only as many as are in use.
 //
-// Any thread: has a mutex of its own, never held over I/O. A file that is handed out is counted and stays
-// open for its user even when the cache closes its own reference.
+// Any thread. Using an open file locks only its slot; opening and closing lock the cache first, never over
+// I/O. Recency is approximate: a file that was used gets a second chance instead of moving in the list. A
+// file that is handed out is counted and stays open for its user even when the cache closes its own
+// reference.
 #ifndef KRAFT_STORAGE_FILE_CACHE_H
 #define KRAFT_STORAGE_FILE_CACHE_H
 
@@ -13,8 +15,10 @@
 // Where a file that may be open is remembered; zero it before first use. Belongs to its owner, who closes it
 // before freeing it. One slot is used under its owner's lock; the cache may close its file at any time.
 struct file_slot {
+    struct mutex lock;             // guards `used`, and with the cache's lock changes of `file`
     struct vfs_file *file;         // the cache's reference; NULL: not open
-    struct file_slot *prev, *next; // most recently used first; owned by the cache
+    bool used;                     // since it last came to the front of the list
+    struct file_slot *prev, *next; // newest first; owned by the cache
 };
 
 struct file_cache;

@@ -8,7 +8,9 @@
 // pages. Blocks above 2 MiB are mappings of their own, of which freed ones are kept for a while.
 //
 // A block begins with its header (struct chunk and the pool's own part, 64 bytes); the bytes follow.
-// Locks: one for each class, then the one of the arenas.
+//
+// Each thread slot has a heap with its own lists and lock, and a block returns to the heap that it came from.
+// Locks: a heap's, then the pool's, which only new spans and blocks above 2 MiB need.
 #include "core/base/chunk.h"
 
 #include "core/base/assert.h"
@@ -17,6 +19,7 @@
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/base/page.h"
+#include "core/base/thread_slot.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define CHUNK_PLAIN 1 // the sanitizer sees each chunk as a block of its own
@@ -36,6 +39,7 @@
 #define SMALL_ARENAS 4                // arenas on ordinary pages, before huge ones come
 #define TRIM_ROUNDS 2                 // rounds of chunk_trim for which an empty span is kept
 #define LARGE_KEEP_BYTES (256u << 20) // most bytes in large blocks that are kept for reuse
+#define HEAP_KEEP_BYTES (32u << 20) // empty spans of one heap; more are passed on to the other heaps at once
 
 _Static_assert(ARENA_BYTES == 2u << 20, "an arena is one huge page");
 
@@ -49,6 +53,7 @@ struct chunk_arena {
 struct chunk_span {
     struct list_node link;     // in its class's list while it has room
     struct chunk_arena *arena; // where its units are
+    struct heap *heap;         // whose lock guards it
     struct block *free;        // freed blocks
     uint16_t first, units;     // run of units
     uint16_t class;            // index of the size class
@@ -98,38 +103,36 @@ static const uint32_t class_bytes[] = {
 };
 #define CLASSES (sizeof class_bytes / sizeof class_bytes[0])
 
-struct class_pool {
-    struct mutex mutex; // guards the list and its spans
-    struct list spans;  // those with room, last used first
+struct heap {
+    _Alignas(CACHE_LINE_BYTES) struct mutex mutex; // guards the rest and its spans
+    size_t used_bytes, used_chunks;                // of its blocks that are out
+    size_t empty_bytes;                            // of its spans that have no block out
+    struct list spans[CLASSES];                    // those with room, last used first
 };
 
 // The process-wide state that mem.h names.
 static struct {
-    struct class_pool classes[CLASSES];
-    struct mutex mutex;             // guards what follows
-    struct list arenas;             // chunk_arena
-    struct list_node *spare_spans;  // descriptors for reuse, linked by `next`
-    struct list_node *spare_arenas; // the same
-    uint8_t *descriptors;           // memory for descriptors
-    size_t descriptors_left;        // bytes of it
-    struct block *large;            // kept large blocks
-    size_t large_bytes;             // their bytes
-    size_t large_bytes_max;         // that are kept
-    unsigned arena_count;           // arenas now
-    _Atomic uint32_t round;         // calls of chunk_trim
-    _Atomic size_t used_bytes;      // in blocks that are out
-    _Atomic size_t used_chunks;     // blocks that are out
-    _Atomic size_t held_bytes;      // taken from the kernel
-    bool ready;                     // lists are initialised
+    _Atomic(struct heap *) heaps[THREAD_SLOTS];    // made on first use, under `mutex`
+    _Atomic uint32_t round;                        // calls of chunk_trim
+    _Alignas(CACHE_LINE_BYTES) struct mutex mutex; // guards what follows
+    struct list arenas;                            // chunk_arena
+    struct list_node *spare_spans;                 // descriptors for reuse, linked by `next`
+    struct list_node *spare_arenas;                // the same
+    uint8_t *descriptors;                          // memory for descriptors
+    size_t descriptors_left;                       // bytes of it
+    struct block *large;                           // kept large blocks
+    size_t large_bytes;                            // their bytes
+    size_t large_bytes_max;                        // that are kept
+    unsigned arena_count;                          // arenas now
+    _Atomic size_t used_bytes;                     // in large and plain blocks that are out
+    _Atomic size_t used_chunks;                    // the number of these blocks
+    _Atomic size_t held_bytes;                     // taken from the kernel
+    bool ready;                                    // lists are initialised
     pthread_once_t once;
 } pool = {.once = PTHREAD_ONCE_INIT};
 
 static void pool_init(void)
 {
-    for (unsigned i = 0; i < CLASSES; i++) {
-        mutex_init(&pool.classes[i].mutex);
-        list_init(&pool.classes[i].spans);
-    }
     mutex_init(&pool.mutex);
     list_init(&pool.arenas);
     pool.large_bytes_max = LARGE_KEEP_BYTES;
@@ -162,7 +165,7 @@ static void *descriptor_new(struct list_node **spare, size_t size)
         *spare = n->next;
         return memset(n, 0, size);
     }
-    size = (size + 15) & ~(size_t)15;
+    size = (size + CACHE_LINE_BYTES - 1) & ~(size_t)(CACHE_LINE_BYTES - 1); // heaps share no line
     if (pool.descriptors_left < size) {
         pool.descriptors_left = UNIT_BYTES;
         pool.descriptors = page_alloc(pool.descriptors_left, 4096, false);
@@ -203,7 +206,33 @@ static struct chunk_arena *arena_new(void)
     return a;
 }
 
-static struct chunk_span *span_new(unsigned class)
+static struct heap *heap_at(unsigned slot)
+{
+    return atomic_load_explicit(&pool.heaps[slot], memory_order_acquire);
+}
+
+static struct heap *heap_make(unsigned slot)
+{
+    (void)pthread_once(&pool.once, pool_init);
+    mutex_lock(&pool.mutex);
+    struct heap *h = heap_at(slot);
+    if (!h) {
+        h = descriptor_new(&(struct list_node *){NULL}, sizeof *h);
+        mutex_init(&h->mutex);
+        for (unsigned i = 0; i < CLASSES; i++)
+            list_init(&h->spans[i]);
+        atomic_store_explicit(&pool.heaps[slot], h, memory_order_release);
+    }
+    mutex_unlock(&pool.mutex);
+    return h;
+}
+
+static size_t span_bytes(const struct chunk_span *s)
+{
+    return (size_t)s->units * UNIT_BYTES;
+}
+
+static struct chunk_span *span_new(struct heap *h, unsigned class)
 {
     uint32_t bytes = class_bytes[class];
     unsigned units = bytes <= UNIT_BYTES ? 1 : bytes / UNIT_BYTES;
@@ -226,6 +255,7 @@ static struct chunk_span *span_new(unsigned class)
     arena->used |= mask << first;
     struct chunk_span *s = descriptor_new(&pool.spare_spans, sizeof *s);
     mutex_unlock(&pool.mutex);
+    s->heap = h;
     s->arena = arena;
     s->first = (uint16_t)first;
     s->units = (uint16_t)units;
@@ -239,7 +269,7 @@ static void span_free(struct chunk_span *s)
 {
     struct chunk_arena *a = s->arena;
     if (!a->huge)
-        page_discard(a->base + (size_t)s->first * UNIT_BYTES, (size_t)s->units * UNIT_BYTES);
+        page_discard(a->base + (size_t)s->first * UNIT_BYTES, span_bytes(s));
     uint32_t mask = s->units == 32 ? UINT32_MAX : (1u << s->units) - 1;
     mutex_lock(&pool.mutex);
     a->used &= ~(mask << s->first);
@@ -258,9 +288,13 @@ static struct chunk *block_init(struct block *b, size_t bytes, void (*free)(stru
     b->chunk.cap = (uint32_t)(bytes - HEADER_BYTES);
     b->chunk.data = (uint8_t *)b + HEADER_BYTES;
     b->chunk.free = free;
+    return &b->chunk;
+}
+
+static void block_count_in(size_t bytes)
+{
     atomic_fetch_add_explicit(&pool.used_bytes, bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&pool.used_chunks, 1, memory_order_relaxed);
-    return &b->chunk;
 }
 
 static void block_count_out(size_t bytes)
@@ -271,15 +305,18 @@ static void block_count_out(size_t bytes)
 
 static struct chunk *class_alloc(unsigned class)
 {
-    struct class_pool *cp = &pool.classes[class];
-    mutex_lock(&cp->mutex);
-    struct list_node *n = list_first(&cp->spans);
+    struct heap *h = heap_at(thread_slot());
+    if (!h)
+        h = heap_make(thread_slot());
+    mutex_lock(&h->mutex);
+    struct list_node *n = list_first(&h->spans[class]);
     struct chunk_span *s;
     if (n) {
         s = LIST_ENTRY(n, struct chunk_span, link);
+        h->empty_bytes -= s->used == 0 ? span_bytes(s) : 0;
     } else {
-        s = span_new(class);
-        list_add_head(&cp->spans, &s->link);
+        s = span_new(h, class);
+        list_add_head(&h->spans[class], &s->link);
     }
     struct block *b = s->free;
     if (b) {
@@ -294,7 +331,9 @@ static struct chunk *class_alloc(unsigned class)
     s->round = pool_round();
     if (s->used == s->blocks)
         list_remove(&s->link);
-    mutex_unlock(&cp->mutex);
+    h->used_bytes += class_bytes[class];
+    h->used_chunks++;
+    mutex_unlock(&h->mutex);
     return block_init(b, class_bytes[class], block_free);
 }
 
@@ -302,21 +341,31 @@ static void block_free(struct chunk *c)
 {
     struct block *b = (struct block *)(void *)c;
     struct chunk_span *s = b->span;
-    struct class_pool *cp = &pool.classes[s->class];
-    block_count_out(class_bytes[s->class]);
-    mutex_lock(&cp->mutex);
+    struct heap *h = s->heap;
+    mutex_lock(&h->mutex);
+    h->used_bytes -= class_bytes[s->class];
+    h->used_chunks--;
     b->next = s->free;
     s->free = b;
     if (s->used == s->blocks)
-        list_add_head(&cp->spans, &s->link);
+        list_add_head(&h->spans[s->class], &s->link);
     s->used--;
     s->round = pool_round();
-    mutex_unlock(&cp->mutex);
+    // Only spans on huge pages can change heaps without being discarded and faulted in again.
+    bool surplus = s->used == 0 && h->empty_bytes >= HEAP_KEEP_BYTES && s->arena->huge;
+    if (surplus)
+        list_remove(&s->link);
+    else if (s->used == 0)
+        h->empty_bytes += span_bytes(s);
+    mutex_unlock(&h->mutex);
+    if (surplus)
+        span_free(s);
 }
 
 static struct chunk *large_alloc(size_t bytes)
 {
     bytes = (bytes + ARENA_BYTES - 1) & ~(size_t)(ARENA_BYTES - 1);
+    (void)pthread_once(&pool.once, pool_init);
     mutex_lock(&pool.mutex);
     struct block **best = NULL;
     for (struct block **at = &pool.large; *at; at = &(*at)->next)
@@ -334,6 +383,7 @@ static struct chunk *large_alloc(size_t bytes)
         atomic_fetch_add(&pool.held_bytes, bytes);
     }
     b->span = NULL;
+    block_count_in(b->bytes);
     return block_init(b, b->bytes, large_free);
 }
 
@@ -365,6 +415,7 @@ static struct chunk *plain_alloc(size_t bytes)
     struct block *b = mem_aligned(HEADER_BYTES, bytes);
     b->bytes = bytes;
     b->span = NULL;
+    block_count_in(bytes);
     return block_init(b, bytes, plain_free);
 }
 
@@ -381,7 +432,6 @@ struct chunk *chunk_alloc(size_t size)
     size_t bytes = size + HEADER_BYTES;
     if (CHUNK_PLAIN || mem_is_hooked())
         return plain_alloc(bytes);
-    (void)pthread_once(&pool.once, pool_init);
     if (bytes > ARENA_BYTES)
         return large_alloc(bytes);
     return class_alloc(class_of(bytes));
@@ -411,6 +461,15 @@ void chunk_stats(struct chunk_stats *out)
     mutex_unlock(&pool.mutex);
     out->used_bytes = atomic_load(&pool.used_bytes);
     out->chunks_used = atomic_load(&pool.used_chunks);
+    for (unsigned slot = 0; slot < THREAD_SLOTS; slot++) {
+        struct heap *h = heap_at(slot);
+        if (!h)
+            continue;
+        mutex_lock(&h->mutex);
+        out->used_bytes += h->used_bytes;
+        out->chunks_used += h->used_chunks;
+        mutex_unlock(&h->mutex);
+    }
     out->held_bytes = atomic_load(&pool.held_bytes);
 }
 
@@ -419,22 +478,22 @@ static bool is_old(uint32_t round, uint32_t now, uint32_t rounds)
     return now - round >= rounds;
 }
 
-static void trim_classes(uint32_t now, uint32_t rounds)
+static void trim_heap(struct heap *h, uint32_t now, uint32_t rounds)
 {
     for (unsigned i = 0; i < CLASSES; i++) {
-        struct class_pool *cp = &pool.classes[i];
         struct list old;
         list_init(&old);
-        mutex_lock(&cp->mutex);
-        LIST_FOR_EACH_SAFE(it, &cp->spans)
+        mutex_lock(&h->mutex);
+        LIST_FOR_EACH_SAFE(it, &h->spans[i])
         {
             struct chunk_span *s = LIST_ENTRY(it, struct chunk_span, link);
             if (s->used == 0 && is_old(s->round, now, rounds)) {
                 list_remove(it);
                 list_add_tail(&old, it);
+                h->empty_bytes -= span_bytes(s);
             }
         }
-        mutex_unlock(&cp->mutex);
+        mutex_unlock(&h->mutex);
         struct list_node *n;
         while ((n = list_pop(&old)) != NULL)
             span_free(LIST_ENTRY(n, struct chunk_span, link));
@@ -445,7 +504,9 @@ static void trim(uint32_t rounds)
 {
     (void)pthread_once(&pool.once, pool_init);
     uint32_t now = atomic_fetch_add(&pool.round, 1) + 1;
-    trim_classes(now, rounds);
+    for (unsigned slot = 0; slot < THREAD_SLOTS; slot++)
+        if (heap_at(slot))
+            trim_heap(heap_at(slot), now, rounds);
     struct block *large = NULL;
     struct list arenas;
     list_init(&arenas);
@@ -502,9 +563,10 @@ void chunk_keep_large(size_t bytes)
 
 void chunk_release_excess(void)
 {
-    (void)pthread_once(&pool.once, pool_init);
+    struct chunk_stats stats;
+    chunk_stats(&stats);
     mutex_lock(&pool.mutex);
-    bool excess = atomic_load(&pool.held_bytes) > atomic_load(&pool.used_bytes) + pool.large_bytes_max;
+    bool excess = stats.held_bytes > stats.used_bytes + pool.large_bytes_max;
     mutex_unlock(&pool.mutex);
     if (excess)
         trim(0);

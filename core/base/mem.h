@@ -2,8 +2,8 @@
 // The allocator of core/, storage/ and raft/ (and, through raft_heap_set, of libraft).
 //
 // A node's memory comes from the hooks that are set at program start. The simulator sets hooks that give each
-// node a heap of its own, so that a crash drops a node whole. This pointer and the page allocator behind
-// chunk.h are the only process-wide mutable state of these rooms.
+// node a heap of its own, so that a crash drops a node whole. This pointer, the page allocator behind
+// chunk.h and thread_slot.h are the only process-wide mutable state of these rooms.
 #ifndef KRAFT_BASE_MEM_H
 #define KRAFT_BASE_MEM_H
 

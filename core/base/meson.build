@@ -22,6 +22,7 @@ base_lib = static_library('base', files(
     'rope.c',
     'slice.c',
     'strbuf.c',
+    'thread_slot.c',
     'unicode.c',
     'uuid.c',
     'uuid_random.c',

@@ -2,7 +2,10 @@
 // The metrics registry and its histograms.
 #include "core/base/metrics.h"
 
+#include <string.h>
+
 #include "core/base/mem.h"
+#include "core/base/thread_slot.h"
 
 #define LINEAR 16     // values below stand alone
 #define SUB_BITS 3    // eight buckets to a power of two
@@ -20,6 +23,10 @@ static void set_free(struct metric_set *s)
     for (unsigned i = 0; i < s->count; i++)
         if (s->defs[i].kind == METRIC_HISTOGRAM)
             mem_free(atomic_load(&s->values[i].histogram));
+    for (struct metric_part *p = atomic_load(&s->parts), *next; p; p = next) {
+        next = p->next;
+        mem_free(p);
+    }
     mem_free(s->labels);
     mem_free(s);
 }
@@ -51,6 +58,25 @@ void metrics_unregister(struct metrics *m, struct metric_set *s)
     list_remove(&s->link);
     mutex_unlock(&m->mutex);
     set_free(s);
+}
+
+struct metric_part *metric_add_part(struct metric_set *s)
+{
+    size_t lines = (sizeof(struct metric_part) + s->count * sizeof(uint64_t)) / CACHE_LINE_BYTES + 1;
+    struct metric_part *p = mem_aligned(CACHE_LINE_BYTES, lines * CACHE_LINE_BYTES);
+    memset(p, 0, lines * CACHE_LINE_BYTES);
+    p->next = atomic_load(&s->parts);
+    while (!atomic_compare_exchange_weak(&s->parts, &p->next, p))
+        ;
+    return p;
+}
+
+int64_t metric_get(const struct metric_set *s, unsigned index)
+{
+    uint64_t sum = (uint64_t)atomic_load_explicit(&s->values[index].number, memory_order_relaxed);
+    for (const struct metric_part *p = atomic_load(&s->parts); p; p = p->next)
+        sum += atomic_load_explicit(&p->values[index], memory_order_relaxed);
+    return (int64_t)sum;
 }
 
 static unsigned bucket_of(uint64_t v)

@@ -36,12 +36,18 @@ union metric_value {
     _Atomic int64_t number;                     // counter or gauge
     struct metric_histogram *_Atomic histogram; // NULL before the first number
 };
+// One thread's share of a set's counters and gauges, on cache lines of its own.
+struct metric_part {
+    struct metric_part *next;  // of the set
+    _Atomic uint64_t values[]; // one for each entry; written with metric_add_owned
+};
 struct metric_set {
-    struct list_node link;         // in the registry
-    const struct metric_def *defs; // the table
-    unsigned count;                // entries of it
-    char *labels;                  // Prometheus labels without braces: `listener="PLAINTEXT"`; "" = none
-    union metric_value values[];   // one for each entry
+    struct metric_part *_Atomic parts; // added to `values` when they are read
+    struct list_node link;             // in the registry
+    const struct metric_def *defs;     // the table
+    unsigned count;                    // entries of it
+    char *labels;                      // Prometheus labels without braces: `listener="PLAINTEXT"`; "" = none
+    union metric_value values[];       // one for each entry
 };
 
 struct metrics {
@@ -69,10 +75,8 @@ static inline void metric_set_value(struct metric_set *s, unsigned index, int64_
 {
     atomic_store_explicit(&s->values[index].number, v, memory_order_relaxed);
 }
-static inline int64_t metric_get(const struct metric_set *s, unsigned index)
-{
-    return atomic_load_explicit(&s->values[index].number, memory_order_relaxed);
-}
+int64_t metric_get(const struct metric_set *s, unsigned index);
+struct metric_part *metric_add_part(struct metric_set *s); // lives as long as the set
 void metric_record(struct metric_set *s, unsigned index,
                    uint64_t value); // into a histogram; memory at the first number
 

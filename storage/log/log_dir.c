@@ -14,7 +14,8 @@
 #include "storage/small_file.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)
-#define ROOM_BYTES_MAX (16ll << 20) // appended at most before free space is looked at again
+#define ROOM_BYTES_MAX (16ll << 20)     // appended at most before free space is looked at again
+#define ROOM_LUMPS (4LL * THREAD_SLOTS) // parts in which loops take that room
 
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES])
 {
@@ -128,21 +129,36 @@ bool log_dir_is_full(const struct log_dir *d)
 }
 void log_dir__note_full(struct log_dir *d, bool full)
 {
-    atomic_store_explicit(&d->full, full, memory_order_relaxed);
+    if (log_dir_is_full(d) != full)
+        atomic_store_explicit(&d->full, full, memory_order_relaxed);
+}
+
+// Room is taken in lumps, so that small appends on different loops write no common counter.
+static bool take_room(struct log_dir *d, int64_t bytes)
+{
+    _Atomic int64_t *own = &d->room_taken[thread_slot()].value;
+    if (atomic_fetch_sub_explicit(own, bytes, memory_order_relaxed) >= bytes)
+        return true;
+    int64_t lump = bytes + atomic_load_explicit(&d->room_lump, memory_order_relaxed);
+    bool taken = atomic_fetch_sub_explicit(&d->room, lump, memory_order_relaxed) >= lump;
+    atomic_fetch_add_explicit(own, taken ? lump : bytes, memory_order_relaxed);
+    return taken;
 }
 
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
 {
-    if (!d->keep_free_bytes ||
-        atomic_fetch_sub_explicit(&d->room, (int64_t)bytes, memory_order_relaxed) >= (int64_t)bytes)
+    if (!d->keep_free_bytes || take_room(d, (int64_t)bytes))
         return true;
+    for (unsigned i = 0; i < THREAD_SLOTS; i++) // the disk may have filled since these lumps were taken
+        atomic_store_explicit(&d->room_taken[i].value, 0, memory_order_relaxed);
     uint64_t available = 0, total = 0, room = 0;
     bool known = log_dir_space(d, &available, &total) == 0;
     if (available > d->keep_free_bytes)
         room = available - d->keep_free_bytes;
     // A quarter: others write there, too.
-    atomic_store_explicit(&d->room, (int64_t)(room / 4 < ROOM_BYTES_MAX ? room / 4 : ROOM_BYTES_MAX),
-                          memory_order_relaxed);
+    int64_t usable = (int64_t)(room / 4 < ROOM_BYTES_MAX ? room / 4 : ROOM_BYTES_MAX);
+    atomic_store_explicit(&d->room_lump, usable / ROOM_LUMPS, memory_order_relaxed);
+    atomic_store_explicit(&d->room, usable, memory_order_relaxed);
     return !known || bytes <= room;
 }
 
@@ -424,7 +440,9 @@ void log_dir__detach(struct log_dir *d, struct partition_log *log)
 
 void log_dir__touch(struct log_dir *d, bool watermark_only)
 {
-    atomic_store_explicit(&d->touched_hw, true, memory_order_relaxed);
+    // Every commit comes here, after an atomic exchange that orders its high watermark before this load.
+    if (!watermark_only || !atomic_load(&d->touched_hw))
+        atomic_store_explicit(&d->touched_hw, true, memory_order_relaxed);
     if (!watermark_only)
         atomic_store_explicit(&d->touched, true, memory_order_relaxed);
 }

@@ -4,6 +4,7 @@
 #define KRAFT_STORAGE_LOG_DIR_IMPL_H
 
 #include <stdatomic.h>
+#include "core/base/thread_slot.h"
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mutex.h"
@@ -74,13 +75,15 @@ struct log_dir {
     struct budget_share *producers_budget; // NULL: no limit
     uint64_t keep_free_bytes;              // free space that appends leave; 0 no limit
     _Atomic int64_t room;                  // bytes that may be appended before the file system is asked again
-    uint64_t device;                       // file system that it is on
-    atomic_bool fs_lost;                   // that one could not be synced
-    atomic_bool is_offline;                // for the life of the process
-    atomic_bool reason_set;                // `reason` is being or was written
-    struct errmsg reason;                  // why
-    atomic_bool full;                      // the last write found no space
-    atomic_bool touched_hw, touched;       // checkpointed values have changed
+    _Atomic int64_t room_lump;             // how much of it a loop takes ahead
+    struct slot_counter room_taken[THREAD_SLOTS]; // what each thread slot has taken from `room` and not used
+    uint64_t device;                              // file system that it is on
+    atomic_bool fs_lost;                          // that one could not be synced
+    atomic_bool is_offline;                       // for the life of the process
+    atomic_bool reason_set;                       // `reason` is being or was written
+    struct errmsg reason;                         // why
+    atomic_bool full;                             // the last write found no space
+    atomic_bool touched_hw, touched;              // checkpointed values have changed
 };
 
 struct file_cache *log_dir__files(const struct log_dir *d);

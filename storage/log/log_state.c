@@ -49,7 +49,7 @@ uint64_t plog_size(const struct partition_log *log)
 
 void plog_set_high_watermark(struct partition_log *log, log_offset hw)
 {
-    if (atomic_exchange_explicit(&log->watermark, hw, memory_order_acq_rel) != hw)
+    if (atomic_exchange(&log->watermark, hw) != hw)
         log_dir__touch(log->dir, true);
 }
 

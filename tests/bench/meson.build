@@ -10,3 +10,4 @@ executable('fill_keyed', 'fill_keyed.c', dependencies: [kclient_dep, record_dep]
 executable('bench_groups', 'bench_groups.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_transactions', 'bench_transactions.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_planner', 'bench_planner.c', include_directories: root_inc, dependencies: [controller_dep])
+shared_module('lock_counter', 'lock_counter.c', name_prefix: '', override_options: ['b_sanitize=none'], dependencies: dependency('dl'))

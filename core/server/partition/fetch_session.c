@@ -6,26 +6,83 @@
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
+#include "core/base/thread_slot.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/partition.h"
 
 #define TOPIC_IDS_FROM 13       // fetch version that asks by topic id
 #define ITEM_OVERHEAD_BYTES 112 // its slot in the map, and the allocator's part
+#define REFUSAL_US 1000000      // for which a full cache refuses sessions of no higher rank without a search
+
+// The sessions whose ids have the same remainder.
+struct session_shard {
+    _Alignas(CACHE_LINE_BYTES) struct mutex lock; // guards the map, and its sessions' `epoch`, `in_use`,
+                                                  // `closed`, `size` and `last_used`
+    struct hmap by_id;                            // id -> session; changed under the cache's lock too
+};
 
 struct fetch_sessions {
-    struct mutex lock;           // guards all that follows, and `in_use` and `closed` of the sessions
-    int32_t slots;               // most sessions
-    struct hmap by_id;           // id -> session
-    _Atomic int64_t evictions;   // for lack of slots or memory
-    struct budget_share *budget; // NULL: no limit
+    struct mutex lock;             // held to add, remove or search sessions; before a shard's
+    int32_t slots;                 // most sessions
+    int32_t count;                 // in the shards; under `lock`
+    _Atomic mono_us refuses_until; // before this, no session of `refused_rank` or less gets a slot
+    _Atomic uint64_t refused_rank; // the lowest rank in the full cache
+    _Atomic int64_t evictions;     // for lack of slots or memory
+    struct budget_share *budget;   // NULL: no limit
+    struct session_shard shards[THREAD_SLOTS];
 };
+
+// What a search knows of a session; these fields change while no search holds its shard.
+struct candidate {
+    struct fetch_session *session; // NULL none
+    bool in_use;                   // then `charged` is 0
+    mono_us last_used;
+    size_t size;
+    int64_t charged;
+};
+
+struct search {
+    unsigned shard; // position
+    size_t at;      // in that shard's map
+};
+
+static struct session_shard *shard_of(struct fetch_sessions *c, int32_t id)
+{
+    return &c->shards[(uint32_t)id % THREAD_SLOTS];
+}
+
+// With the cache's lock or the shard's.
+static struct fetch_session *lookup(struct fetch_sessions *c, int32_t id)
+{
+    return hmap_get_u64(&shard_of(c, id)->by_id, (uint64_t)(uint32_t)id);
+}
+
+// With the cache's lock. False: there is no further session.
+static bool search_next(struct fetch_sessions *c, struct search *at, struct candidate *out)
+{
+    for (; at->shard < THREAD_SLOTS; at->shard++, at->at = 0) {
+        struct session_shard *shard = &c->shards[at->shard];
+        const struct hmap_slot *slot = hmap_next(&shard->by_id, &at->at);
+        if (slot != NULL) {
+            struct fetch_session *s = slot->value;
+            mutex_lock(&shard->lock);
+            *out = (struct candidate){s, s->in_use, s->last_used, s->size, s->in_use ? 0 : s->charged};
+            mutex_unlock(&shard->lock);
+            return true;
+        }
+    }
+    return false;
+}
 
 struct fetch_sessions *fetch_sessions_create(int32_t slots)
 {
-    struct fetch_sessions *c = mem_zalloc(sizeof *c);
+    struct fetch_sessions *c = memset(mem_aligned(CACHE_LINE_BYTES, sizeof *c), 0, sizeof *c);
     mutex_init(&c->lock);
     c->slots = slots;
-    hmap_init(&c->by_id, HMAP_U64);
+    for (unsigned i = 0; i < THREAD_SLOTS; i++) {
+        mutex_init(&c->shards[i].lock);
+        hmap_init(&c->shards[i].by_id, HMAP_U64);
+    }
     return c;
 }
 
@@ -81,12 +138,14 @@ void fetch_sessions_destroy(struct fetch_sessions *c)
     if (c == NULL) {
         return;
     }
-    size_t at = 0;
-    const struct hmap_slot *slot;
-    while ((slot = hmap_next(&c->by_id, &at)) != NULL) {
-        free_session(slot->value);
+    for (struct session_shard *shard = c->shards; shard < c->shards + THREAD_SLOTS; shard++) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&shard->by_id, &at)) != NULL;) {
+            free_session(slot->value);
+        }
+        hmap_fini(&shard->by_id);
+        mutex_fini(&shard->lock);
     }
-    hmap_fini(&c->by_id);
     mutex_fini(&c->lock);
     mem_free(c);
 }
@@ -94,7 +153,7 @@ void fetch_sessions_destroy(struct fetch_sessions *c)
 int32_t fetch_sessions_count(struct fetch_sessions *c)
 {
     mutex_lock(&c->lock);
-    int32_t n = (int32_t)hmap_count(&c->by_id);
+    int32_t n = c->count;
     mutex_unlock(&c->lock);
     return n;
 }
@@ -107,11 +166,10 @@ int64_t fetch_sessions_evictions(const struct fetch_sessions *c)
 int32_t fetch_sessions_busy(struct fetch_sessions *c)
 {
     int32_t n = 0;
-    size_t at = 0;
-    const struct hmap_slot *slot;
+    struct search at = {0};
     mutex_lock(&c->lock);
-    while ((slot = hmap_next(&c->by_id, &at)) != NULL)
-        n += ((const struct fetch_session *)slot->value)->in_use;
+    for (struct candidate o; search_next(c, &at, &o);)
+        n += o.in_use;
     mutex_unlock(&c->lock);
     return n;
 }
@@ -119,11 +177,10 @@ int32_t fetch_sessions_busy(struct fetch_sessions *c)
 int64_t fetch_sessions_partitions(struct fetch_sessions *c)
 {
     int64_t n = 0;
-    size_t at = 0;
-    const struct hmap_slot *slot;
+    struct search at = {0};
     mutex_lock(&c->lock);
-    while ((slot = hmap_next(&c->by_id, &at)) != NULL)
-        n += (int64_t)((const struct fetch_session *)slot->value)->size;
+    for (struct candidate o; search_next(c, &at, &o);)
+        n += (int64_t)o.size;
     mutex_unlock(&c->lock);
     return n;
 }
@@ -224,21 +281,27 @@ static void update(struct fetch_session *s, const struct kp_fetch_request *in)
 
 // ---- slots ----------------------------------------------------------------------------------------------
 
-// Returns the session if the caller has to free it.
+// With the cache's lock. Returns the session if the caller has to free it.
 static struct fetch_session *evict(struct fetch_sessions *c, struct fetch_session *s)
 {
-    (void)hmap_remove_u64(&c->by_id, (uint64_t)(uint32_t)s->id);
+    struct session_shard *shard = shard_of(c, s->id);
+    mutex_lock(&shard->lock);
+    (void)hmap_remove_u64(&shard->by_id, (uint64_t)(uint32_t)s->id);
     s->closed = true;
-    if (s->in_use) {
+    bool in_use = s->in_use;
+    mutex_unlock(&shard->lock);
+    c->count--;
+    c->refuses_until = 0;
+    if (in_use) {
         return NULL;
     }
     budget_add(c->budget, -s->charged);
     return s;
 }
 
-static bool is_idle(const struct fetch_session *s, mono_us now)
+static bool is_idle(const struct candidate *o, mono_us now)
 {
-    return !s->in_use && now >= s->last_used + FETCH_SESSION_IDLE_US;
+    return !o->in_use && now >= o->last_used + FETCH_SESSION_IDLE_US;
 }
 
 // Takes the session with the most memory out of the cache, among those that give way to `s`. With `s` NULL,
@@ -246,20 +309,19 @@ static bool is_idle(const struct fetch_session *s, mono_us now)
 static struct fetch_session *take_largest(struct fetch_sessions *c, const struct fetch_session *s,
                                           mono_us now)
 {
-    struct fetch_session *largest = NULL;
-    size_t at = 0;
+    struct candidate largest = {0};
+    struct search at = {0};
     mutex_lock(&c->lock);
-    for (const struct hmap_slot *slot; (slot = hmap_next(&c->by_id, &at)) != NULL;) {
-        struct fetch_session *o = slot->value;
-        bool yields = s != NULL && !o->in_use &&
-                      (o->privileged == s->privileged ? o->charged > s->bytes : s->privileged);
-        if ((yields || is_idle(o, now)) && (largest == NULL || o->charged > largest->charged)) {
+    for (struct candidate o; search_next(c, &at, &o);) {
+        bool yields = s != NULL && !o.in_use &&
+                      (o.session->privileged == s->privileged ? o.charged > s->bytes : s->privileged);
+        if ((yields || is_idle(&o, now)) && (largest.session == NULL || o.charged > largest.charged)) {
             largest = o;
         }
     }
-    largest = largest != NULL ? evict(c, largest) : NULL;
+    struct fetch_session *taken = largest.session != NULL ? evict(c, largest.session) : NULL;
     mutex_unlock(&c->lock);
-    return largest;
+    return taken;
 }
 
 void fetch_sessions_drop_idle(struct fetch_sessions *c, mono_us now)
@@ -290,36 +352,56 @@ static bool charge(struct fetch_sessions *c, struct fetch_session *s, mono_us no
     return true;
 }
 
-static bool ranks_below(const struct fetch_session *a, const struct fetch_session *b)
+// Followers above consumers, then more partitions above fewer.
+static uint64_t rank_of(const struct fetch_session *s, size_t size)
 {
-    if (a->privileged != b->privileged) {
-        return !a->privileged;
-    }
-    return a->size < b->size;
+    return (uint64_t)s->privileged << 63 | size;
 }
 
-// The session that gives way to `s`; NULL if none ranks below it.
+// The session that gives way to `s`; NULL if none ranks below it. With the cache's lock.
 static struct fetch_session *find_victim(struct fetch_sessions *c, const struct fetch_session *s, mono_us now)
 {
-    struct fetch_session *idle = NULL;
+    struct candidate idle = {0};
     struct fetch_session *least = NULL;
-    size_t at = 0;
-    const struct hmap_slot *slot;
-    while ((slot = hmap_next(&c->by_id, &at)) != NULL) {
-        struct fetch_session *o = slot->value;
-        if (is_idle(o, now) && (idle == NULL || o->last_used < idle->last_used)) {
+    uint64_t least_rank = UINT64_MAX;
+    struct search at = {0};
+    for (struct candidate o; search_next(c, &at, &o);) {
+        if (is_idle(&o, now) && (idle.session == NULL || o.last_used < idle.last_used)) {
             idle = o;
         }
-        if (least == NULL || ranks_below(o, least)) {
-            least = o;
+        if (rank_of(o.session, o.size) < least_rank) {
+            least = o.session;
+            least_rank = rank_of(least, o.size);
         }
     }
-    return idle != NULL ? idle : least != NULL && ranks_below(least, s) ? least : NULL;
+    if (idle.session != NULL || least_rank < rank_of(s, s->size)) {
+        return idle.session != NULL ? idle.session : least;
+    }
+    c->refused_rank = least_rank;
+    c->refuses_until = now + REFUSAL_US;
+    return NULL;
+}
+
+// A client that got no session asks again with every fetch. Takes no lock.
+static bool was_just_refused(struct fetch_sessions *c, const struct fetch_session *s, mono_us now)
+{
+    return now < c->refuses_until && rank_of(s, hmap_count(&s->by_key)) <= c->refused_rank;
 }
 
 static bool is_full(const struct fetch_sessions *c)
 {
-    return (int32_t)hmap_count(&c->by_id) >= c->slots;
+    return c->count >= c->slots;
+}
+
+// An unused id in the calling loop's shard.
+static int32_t choose_id(struct fetch_sessions *c, uint64_t random)
+{
+    for (;; random++) {
+        int32_t id = (int32_t)((random * THREAD_SLOTS + thread_slot()) & INT32_MAX);
+        if (id != 0 && lookup(c, id) == NULL) {
+            return id;
+        }
+    }
 }
 
 static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us now, uint64_t random)
@@ -330,14 +412,14 @@ static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us
     c->evictions += victim != NULL;
     struct fetch_session *unused = victim != NULL ? evict(c, victim) : NULL;
     if (!is_full(c)) {
-        int32_t id = (int32_t)(random & INT32_MAX);
-        while (id == 0 || hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id) != NULL) {
-            id = id == INT32_MAX ? 1 : id + 1;
-        }
-        s->id = id;
+        s->id = choose_id(c, random);
         s->epoch = FETCH_SESSION_FIRST_EPOCH + 1;
         s->closed = false;
-        (void)hmap_put_u64(&c->by_id, (uint64_t)(uint32_t)id, s);
+        struct session_shard *shard = shard_of(c, s->id);
+        mutex_lock(&shard->lock);
+        (void)hmap_put_u64(&shard->by_id, (uint64_t)(uint32_t)s->id, s);
+        mutex_unlock(&shard->lock);
+        c->count++;
     }
     mutex_unlock(&c->lock);
     free_session(unused);
@@ -346,7 +428,7 @@ static void take_slot(struct fetch_sessions *c, struct fetch_session *s, mono_us
 void fetch_session_close(struct fetch_sessions *c, int32_t id)
 {
     mutex_lock(&c->lock);
-    struct fetch_session *s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)id);
+    struct fetch_session *s = lookup(c, id);
     struct fetch_session *unused = s != NULL ? evict(c, s) : NULL;
     mutex_unlock(&c->lock);
     free_session(unused);
@@ -356,8 +438,9 @@ static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *i
                       struct fetch_session **out)
 {
     int16_t error = KE_NONE;
-    mutex_lock(&c->lock);
-    struct fetch_session *s = hmap_get_u64(&c->by_id, (uint64_t)(uint32_t)in->session_id);
+    struct session_shard *shard = shard_of(c, in->session_id);
+    mutex_lock(&shard->lock);
+    struct fetch_session *s = lookup(c, in->session_id);
     if (s == NULL) {
         error = KE_FETCH_SESSION_ID_NOT_FOUND;
     } else if (s->in_use || s->epoch != in->session_epoch) {
@@ -368,7 +451,7 @@ static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *i
         s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
         s->in_use = true;
     }
-    mutex_unlock(&c->lock);
+    mutex_unlock(&shard->lock);
     *out = NULL;
     if (error != KE_NONE) {
         return error;
@@ -407,7 +490,7 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
     list_init(&s->pending);
     watch_set_init(&s->watches);
     update(s, in);
-    if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH && charge(c, s, now)) {
+    if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH && !was_just_refused(c, s, now) && charge(c, s, now)) {
         take_slot(c, s, now, random);
     }
     *out = s;
@@ -416,12 +499,16 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
 
 void fetch_session_end(struct fetch_sessions *c, struct fetch_session *s, mono_us now)
 {
-    mutex_lock(&c->lock);
-    s->in_use = false;
-    s->size = hmap_count(&s->by_key);
-    s->last_used = now;
-    bool drop = s->closed;
-    mutex_unlock(&c->lock);
+    bool drop = s->id == 0; // it never had a slot
+    if (!drop) {
+        struct session_shard *shard = shard_of(c, s->id);
+        mutex_lock(&shard->lock);
+        s->in_use = false;
+        s->size = hmap_count(&s->by_key);
+        s->last_used = now;
+        drop = s->closed;
+        mutex_unlock(&shard->lock);
+    }
     if (drop) {
         budget_add(c->budget, -s->charged);
         free_session(s);

@@ -9,7 +9,8 @@
 // Sessions in slots are charged to the memory budget. At its limit, larger sessions that are not in use give
 // way. Followers' sessions never give way to consumers', and may exceed the limit by half.
 //
-// The cache is used from any thread. A session is used by one fetch at a time (`in_use`).
+// The cache is used from any thread. A session is used by one fetch at a time (`in_use`). An incremental
+// fetch locks only the shard of the loop that made its session.
 #ifndef KRAFT_SERVER_FETCH_SESSION_H
 #define KRAFT_SERVER_FETCH_SESSION_H
 
@@ -54,7 +55,7 @@ struct fetch_session {
     bool in_use;                // a fetch works with it
     bool closed;                // out of the cache: freed when no longer in use
     mono_us last_used;          // end of the last fetch
-    size_t size;                // partitions when the last fetch ended; under the cache's lock
+    size_t size;                // partitions when the last fetch ended; under its shard's lock
     int64_t bytes;              // memory of its items
     int64_t charged;            // of them, to the budget
     broker_id replica;          // who read last; -1 a consumer

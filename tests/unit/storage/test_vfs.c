@@ -376,7 +376,7 @@ static void the_file_cache_keeps_the_most_recently_used(void **state)
     struct world w;
     world_init(&w, 1);
     struct file_cache *c = file_cache_new(2);
-    struct file_slot slots[3] = {{NULL, NULL, NULL}};
+    struct file_slot slots[3] = {0};
     struct vfs_file *f[3];
     for (int i = 0; i < 3; i++) {
         char name[8];
