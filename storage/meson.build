@@ -5,6 +5,7 @@ storage_sources = files(
   'layout.c',
   'small_file.c',
   'vfs_posix.c',
+  'vfs_watch.c',
 )
 subdir('format')
 subdir('log')

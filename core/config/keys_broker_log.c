@@ -86,7 +86,7 @@ static const struct config_key keys[] = {
      .importance = CONFIG_LOW,
      .flags = CONFIG_OBEYED | CONFIG_OURS,
      .doc =
-         "How long a metadata change may wait for a log directory before that directory is taken offline."},
+         "How long a disk call or an event loop may hang before the directory or the node counts as failed."},
     {.name = "kraft.log.retention.clock.wait.ms",
      .value = "3600000",
      .valid = "[0,...]",

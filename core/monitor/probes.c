@@ -42,6 +42,9 @@ static struct readiness readiness_of(const struct monitor *m, const struct probe
     const struct image_broker *self = image_broker(s->image, m->config->id);
     if (state == BROKER_RECOVERY)
         return (struct readiness){"recovery", "the node is loading its logs; see /startupz"};
+    if (watchdog_level(s->server->watchdog) != STALL_NONE)
+        return (struct readiness){"stalled",
+                                  "a disk or an event loop does not respond; the node's log says which"};
     if (!has_key_sets(m, s->server))
         return (struct readiness){"starting", "the node has no OAuth key set yet; its log says why"};
     if (needs_leader && m->config->is_controller && !s->knows_leader)
@@ -92,7 +95,7 @@ void probe_publish(struct monitor *m)
         .committed = m->committed,
         .committed_seen = m->committed_seen,
         .started = m->server != NULL,
-        // Data loops are left out: they stop when a disk stalls, and a restart does not cure that.
+        // The watchdog covers the data loops, and gives them longer since they may wait for a disk.
         .live = !is_stuck(m, m->broker_watch) && !is_stuck(m, m->controller_watch),
         .leaving = m->broker && m->broker_watch->latest.leaving,
         .stopped = m->stopped,
@@ -131,7 +134,8 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
 
 void probe_live(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
-    reply_json(call, s->live ? 200 : 503, json_pack("{s:b}", "live", s->live));
+    bool live = s->live && !(s->server && watchdog_level(s->server->watchdog) == STALL_HUNG);
+    reply_json(call, live ? 200 : 503, json_pack("{s:b}", "live", live));
 }
 
 static struct log_extent left_to_recover(const struct monitor *m, const struct probe_state *s,
@@ -177,7 +181,7 @@ void probe_ready(const struct monitor *m, const struct probe_state *s, struct ht
 
 void probe_strimzi_ready(const struct monitor *m, const struct probe_state *s, struct http_call *call)
 {
-    if (state_of(m, s) >= BROKER_RUNNING)
+    if (state_of(m, s) >= BROKER_RUNNING && watchdog_level(s->server->watchdog) == STALL_NONE)
         reply_text(call, 204, "");
     else
         reply_json(call, 503, json_pack("{s:i}", "brokerState", state_of(m, s)));

@@ -7,6 +7,8 @@ server_sources = files(
   'server_controller.c',
   'server_quotas.c',
   'server_sasl.c',
+  'stall_rules.c',
+  'watchdog.c',
 )
 subdir('request')
 subdir('partition')

@@ -64,6 +64,8 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
 static int accept_broker(struct node_conn *c, void *data)
 {
     struct server_listener *l = data;
+    if (watchdog_wants_fence(l->server->watchdog)) // its metadata may be stuck and still name it as leader
+        return ERR_STATE;
     return atomic_load(&l->server->broker_accepts) ? request_accept(c, &l->request) : ERR_STATE;
 }
 
@@ -355,6 +357,8 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     atomic_store(&s->active_controller, -1);
     server_size_budget(c, opts->machine_bytes, &s->budget);
     mutex_init(&s->mail_lock);
+    s->watchdog = watchdog_create(s);
+    s->opts.fs = watchdog_fs(s->watchdog);
     server_init_authorizer(s);
     s->broker.threads = thread_plan_make(c, opts->cores, opts->machine_bytes);
     if (opts->data_loops > 0)
@@ -446,12 +450,14 @@ int server_start(struct server *s, struct errmsg *msg)
         node_loop_post(s->controller_loop, &s->start_controller);
     if (s->broker_loop)
         node_loop_post(s->broker_loop, &s->start_broker);
+    watchdog_start(s->watchdog);
     return 0;
 }
 
 void server_stop(struct server *s)
 {
     server_sasl_stop(s);
+    watchdog_stop(s->watchdog);
     if (s->broker_loop)
         node_loop_post(s->broker_loop, &s->stop_broker);
     else
@@ -507,6 +513,7 @@ void server_free(struct server *s)
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);
     server_sasl_free(s);
+    watchdog_free(s->watchdog);
     mem_free(s->listeners);
     mem_free(s->data_loops);
     mem_free(s->validator);

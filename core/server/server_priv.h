@@ -33,6 +33,7 @@
 #include "core/server/link/suspects.h"
 #include "core/server/server.h"
 #include "core/server/server_quotas.h"
+#include "core/server/watchdog.h"
 #include "storage/file_cache.h"
 #include "storage/vfs.h"
 
@@ -55,6 +56,7 @@ struct server {
     struct node *node;                  // opts.node
     struct log_sink *log;               // opts.log
     struct budget budget;               // of memory
+    struct watchdog *watchdog;          // of the disks and loops; opts.fs goes through it
 
     // loops, pools, listeners
     struct node_loop **data_loops;                           // of broker listeners

@@ -35,6 +35,7 @@ struct broker_lifecycle {
     bool in_flight;                        // it is with the channel
     bool registering;                      // it is a registration
     bool again;                            // something changed while it was under way: another one at once
+    bool wants_fence;                      // see broker_lifecycle_want_fence
     bool ever_registered;                  // the first registration has succeeded
     bool in_doubt;                         // a registration was sent and has not succeeded
     struct node_timer timer;               // next heartbeat or retry
@@ -179,8 +180,8 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
     q.broker_id = lc->opts.id;
     q.broker_epoch = lc->epoch;
     q.current_metadata_offset = lc->replayed;
-    q.want_fence =
-        lc->replayed < lc->epoch || (lc->state == LC_CATCHING_UP && !lc->opts.may_unfence(lc->opts.data));
+    q.want_fence = lc->wants_fence || lc->replayed < lc->epoch ||
+                   (lc->state == LC_CATCHING_UP && !lc->opts.may_unfence(lc->opts.data));
     q.want_shut_down = lc->state == LC_STOPPING;
     q.offline_log_dirs = lc->offline;
     q.offline_log_dirs_count = (int32_t)lc->offline_count;
@@ -219,7 +220,7 @@ static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_hea
             log_warn(lc->opts.log, "lifecycle", "the controller has fenced this broker",
                      "broker=%d epoch=%lld", lc->opts.id, (long long)lc->epoch);
         lc->state = LC_CATCHING_UP;
-        if (lc->replayed >= lc->epoch) // else broker_lifecycle_replayed goes on
+        if (lc->replayed >= lc->epoch && (!lc->wants_fence || lc->again)) // else a change of either goes on
             later(lc, CATCH_UP_MS);
         else
             later(lc, lc->opts.heartbeat_ms);
@@ -345,6 +346,14 @@ void broker_lifecycle_hurry(struct broker_lifecycle *lc)
 {
     if (lc->state == LC_RUNNING || lc->state == LC_CATCHING_UP)
         next_request(lc);
+}
+
+void broker_lifecycle_want_fence(struct broker_lifecycle *lc, bool wanted)
+{
+    if (lc->wants_fence == wanted)
+        return;
+    lc->wants_fence = wanted;
+    broker_lifecycle_hurry(lc);
 }
 
 void broker_lifecycle_dir_offline(struct broker_lifecycle *lc, struct uuid dir)

@@ -51,6 +51,8 @@ struct broker_lifecycle *broker_lifecycle_start(const struct broker_lifecycle_op
 void broker_lifecycle_replayed(struct broker_lifecycle *lc, log_offset offset);
 // Sends the next heartbeat now: a stopping broker waits for it, or the connection to the controller broke.
 void broker_lifecycle_hurry(struct broker_lifecycle *lc);
+// Asks the controller to fence this broker, or withdraws that request.
+void broker_lifecycle_want_fence(struct broker_lifecycle *lc, bool wanted);
 void broker_lifecycle_dir_offline(struct broker_lifecycle *lc,
                                   struct uuid dir); // told with every heartbeat from now on
 struct uuid broker_lifecycle_incarnation(const struct broker_lifecycle *lc);

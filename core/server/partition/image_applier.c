@@ -38,6 +38,8 @@ struct image_applier {
     struct list after_next;        // image_barrier: wait for `next`
     struct node_timer watchdog;    // ticks while a job runs
     struct node_timer probe_timer; // runs after a stall
+    struct log_dir **to_strand;    // abandoned directories whose partitions are still in the table
+    unsigned to_strand_count;      // of them
     atomic_uint probes;            // data loops that have not answered since
     bool stopped;                  // image_applier_stop was called
 };
@@ -115,7 +117,8 @@ static void start(struct image_applier *a, struct image *to, struct log_dir *sta
     arena_init(&job->arena);
     image_diff(job->from, job->to, &job->arena, &job->delta);
     a->running = job;
-    if (job->delta.partitions_count + job->delta.configs_count + job->delta.brokers_count == 0) {
+    if (stalled == NULL &&
+        job->delta.partitions_count + job->delta.configs_count + job->delta.brokers_count == 0) {
         apply(&job->job); // touches no partition: an idle cluster's no-op records wake no thread
         finish(job);
         return;
@@ -124,13 +127,18 @@ static void start(struct image_applier *a, struct image *to, struct log_dir *sta
     node_pool_run(a->pool, &job->job);
 }
 
+static bool has_work(const struct image_applier *a)
+{
+    return a->next != NULL || (a->to_strand_count > 0 && image_offset(a->applied) >= 0);
+}
+
 static void apply_next(struct image_applier *a)
 {
-    while (a->running == NULL && a->next != NULL && !a->stopped) {
-        struct image *to = a->next;
+    while (a->running == NULL && has_work(a) && !a->stopped) {
+        struct image *to = a->next != NULL ? a->next : image_ref(a->applied);
         a->next = NULL;
         list_splice_tail(&a->after_running, &a->after_next);
-        start(a, to, NULL);
+        start(a, to, a->to_strand_count > 0 ? a->to_strand[--a->to_strand_count] : NULL);
     }
 }
 
@@ -175,25 +183,74 @@ static void probe_data_loops(struct image_applier *a)
     node_timer_start(a->loop, &a->probe_timer, timeout_ms(a));
 }
 
+// The last directory is waited for: without it the node would stop, and its disk may yet respond.
+static bool has_other_dir(const struct image_applier *a, const struct log_dir *dir)
+{
+    const struct replica_manager *m = a->broker->replicas;
+    for (unsigned i = 0; i < replica_manager_dirs(m); i++) {
+        if (replica_manager_dir(m, i) != dir && replica_manager_dir_is_online(m, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void take_offline(struct image_applier *a, struct log_dir *dir)
+{
+    log_dir_abandon(dir, "the disk did not respond within kraft.log.dir.stall.timeout.ms");
+    probe_data_loops(a);
+}
+
+// Starts the running job anew if it waits for a directory that was abandoned.
+static bool replace_blocked_job(struct image_applier *a)
+{
+    for (unsigned i = 0; i < a->to_strand_count; i++) {
+        struct log_dir *dir = a->to_strand[i];
+        if (stall_guard_give_up(&a->running->guard, dir)) {
+            a->to_strand[i] = a->to_strand[--a->to_strand_count];
+            start(a, image_ref(a->running->to), dir);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void watchdog_cb(struct node_timer *t)
 {
     struct image_applier *a = LIST_ENTRY(t, struct image_applier, watchdog);
-    struct log_dir *stalled = stall_guard_tick(&a->running->guard, TICKS_PER_TIMEOUT);
     pass_all(a);
+    if (replace_blocked_job(a)) {
+        return;
+    }
+    struct stall_guard *guard = &a->running->guard;
+    struct log_dir *stalled =
+        has_other_dir(a, stall_guard_dir(guard)) ? stall_guard_tick(guard, TICKS_PER_TIMEOUT) : NULL;
     if (stalled == NULL) {
         node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
         return;
     }
-    log_dir_abandon(stalled, "the disk did not respond within kraft.log.dir.stall.timeout.ms");
-    probe_data_loops(a);
+    take_offline(a, stalled);
     start(a, image_ref(a->running->to), stalled);
+}
+
+void image_applier_abandon(struct image_applier *a, struct log_dir *dir)
+{
+    if (a->stopped || log_dir_is_offline(dir) || !has_other_dir(a, dir)) {
+        return;
+    }
+    take_offline(a, dir);
+    a->to_strand[a->to_strand_count++] = dir;
+    if (a->running != NULL) {
+        (void)replace_blocked_job(a);
+    }
+    apply_next(a);
 }
 
 struct image_applier *image_applier_create(struct broker *b, struct node_loop *loop, void *data,
                                            image_applied_cb *applied)
 {
     struct image_applier *a = mem_alloc(sizeof *a);
-    // Each stalled directory can block two threads, and the node stops with the last directory.
+    // Each stalled directory can block two threads, and the last directory is never abandoned.
     unsigned threads = 2 * b->settings.log_dirs_count - 1;
     *a = (struct image_applier){.broker = b,
                                 .loop = loop,
@@ -201,6 +258,7 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
                                 .applied_cb = applied,
                                 .data = data,
                                 .applied = image_empty(),
+                                .to_strand = mem_calloc(b->settings.log_dirs_count, sizeof *a->to_strand),
                                 .watchdog.fire = watchdog_cb,
                                 .probe_timer.fire = probe_timer_cb};
     list_init(&a->after_running);
@@ -237,6 +295,7 @@ void image_applier_free(struct image_applier *a)
     if (a != NULL) {
         image_unref(a->applied);
         image_unref(a->next);
+        mem_free(a->to_strand);
         mem_free(a);
     }
 }

@@ -34,3 +34,20 @@ struct log_dir *stall_guard_tick(struct stall_guard *g, unsigned ticks_max)
     mutex_unlock(&g->lock);
     return stalled;
 }
+
+struct log_dir *stall_guard_dir(struct stall_guard *g)
+{
+    mutex_lock(&g->lock);
+    struct log_dir *dir = g->dir;
+    mutex_unlock(&g->lock);
+    return dir;
+}
+
+bool stall_guard_give_up(struct stall_guard *g, const struct log_dir *dir)
+{
+    mutex_lock(&g->lock);
+    bool there = g->dir == dir;
+    g->abandoned |= there;
+    mutex_unlock(&g->lock);
+    return there;
+}

@@ -23,6 +23,7 @@ foreach t : [
     'stress',
     'txn_sequences',
     'vfs',
+    'vfs_watch',
   ]
   exe = executable('test_storage_' + t, 'test_@0@.c'.format(t), link_with: storage_fixture_lib,
     include_directories: root_inc, dependencies: [storage_dep, record_dep, base_dep, cmocka_dep, jansson_dep])

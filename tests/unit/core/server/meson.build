@@ -23,3 +23,5 @@ test('server_address', executable('test_server_address', 'test_address.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
 test('server_throttle', executable('test_server_throttle', 'test_throttle.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
+test('server_stall_rules', executable('test_server_stall_rules', 'test_stall_rules.c',
+    dependencies: [server_dep, cmocka_dep]), suite: 'quick')

@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A disk that stops responding is noticed without a metadata change, and the node returns with its disk."""
+import contextlib
+import os
+import pathlib
+import signal
+import subprocess
+import time
+
+import kraft
+import monitoring
+import pytest
+import quorum
+import replicated
+import wire
+
+pytestmark = pytest.mark.skipif(kraft.SANITIZED, reason="a sanitizer's library must be the first that is loaded")
+TIMEOUT = {'kraft.log.dir.stall.timeout.ms': 2000}
+
+
+@pytest.fixture(scope='module')
+def library(tmp_path_factory):
+    built = tmp_path_factory.mktemp('hang') / 'hang_disk.so'
+    subprocess.run(['cc', '-shared', '-fPIC', '-o', built, pathlib.Path(__file__).with_name('hang_disk.c')], check=True)
+    return str(built)
+
+
+def prepare(node, library, settings=None):
+    node.env = {'LD_PRELOAD': library, 'HANG_LINK': f'{node.config}.hang'}
+    return monitoring.enable(node, {**TIMEOUT, **(settings or {})})
+
+
+def trio(cluster, library, combined):
+    controllers, nodes = quorum.build(cluster, 3 if combined else 1, 3, combined, replicated.SETTINGS)
+    for node in cluster.nodes:
+        prepare(node, library).start(wait=False)
+    for node in nodes:
+        node.wait_answer()
+    return replicated.Brokers(nodes, controllers)
+
+
+def single(cluster, library, settings=None):
+    node = prepare(cluster.add(1), library, settings)
+    node.format(cluster.cluster_id, '--standalone')
+    return replicated.Brokers([node.start()])
+
+
+@contextlib.contextmanager
+def hung(node, path):
+    os.symlink(os.path.realpath(path), node.env['HANG_LINK'])
+    yield
+    os.unlink(node.env['HANG_LINK'])
+
+
+def wait_probes(node, status):
+    for path in ('/readyz', '/livez'):
+        monitoring.until(f'{status} from {path}', lambda p=path: monitoring.status(node.http_port, p) == status)
+
+
+def fail_over_and_return(brokers, victim, below):
+    others = replicated.Brokers([node for node in brokers.nodes if node is not victim])
+    ids = [victim.id, *(node.id for node in others.nodes)]
+    brokers.create_topic('t', [ids])
+    brokers.produce('t', wire.batch())
+    with wire.Client(victim.port) as blocked, hung(victim, os.path.join(victim.data, below)):
+        blocked.send_produce('t', wire.batch([b'never acknowledged']))
+        others.wait_isr('t', sorted(ids[1:]))
+        others.produce('t', wire.batch())
+        wait_probes(victim, 503)
+        assert monitoring.request(victim.http_port, '/readyz').text.count('stalled') == 1
+        assert f'dir={victim.data}' in victim.log_tail(1000)
+    wait_probes(victim, 200)
+    brokers.wait_isr('t', sorted(ids))
+    brokers.wait_equal('t', ids)
+    assert b'never acknowledged' not in replicated.log_bytes(victim.data, 't')
+    assert all(node.running() for node in brokers.nodes)
+
+
+def test_a_leader_whose_write_hangs_is_fenced_until_it_returns(cluster, library):
+    brokers = trio(cluster, library, combined=False)
+    fail_over_and_return(brokers, brokers[11], 't-0')
+
+
+@pytest.mark.slow
+def test_the_active_controller_hands_over_when_its_only_disk_hangs(cluster, library):
+    brokers = trio(cluster, library, combined=True)
+    fail_over_and_return(brokers, brokers[quorum.wait_leader(brokers[1])], '')
+
+
+@pytest.mark.slow
+def test_a_broker_hands_over_when_its_only_disk_hangs(cluster, library):
+    brokers = trio(cluster, library, combined=False)
+    fail_over_and_return(brokers, brokers[11], '')
+
+
+def test_a_lone_broker_fails_its_probes_and_waits_for_its_disk(cluster, library):
+    brokers = single(cluster, library)
+    node = brokers[1]
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch())
+    with wire.Client(node.port) as blocked:
+        with hung(node, f'{node.data}/t-0'):
+            blocked.send_produce('t', wire.batch(), timeout=60000)
+            wait_probes(node, 503)
+        assert blocked.produced() == (wire.NONE, 1)
+    wait_probes(node, 200)
+    assert 'asking to be fenced' not in node.log_tail(1000)
+
+
+@pytest.mark.slow
+def test_a_directory_that_hangs_in_the_background_goes_offline_alone(cluster, library):
+    root = pathlib.Path(cluster.root)
+    brokers = single(cluster, library, {'log.dirs': f'{root}/a,{root}/b', 'metadata.log.dir': root / 'metadata',
+                                        'replica.high.watermark.checkpoint.interval.ms': 500})
+    node = brokers[1]
+    for topic in ('stalled', 'healthy'):  # one in each directory
+        brokers.create_topic(topic, [[1]])
+        brokers.produce(topic, wire.batch())
+    with hung(node, next(root.glob('*/stalled-0')).parent / 'replication-offset-checkpoint'):
+        brokers.produce('stalled', wire.batch())
+        monitoring.until('the partition offline', lambda: replicated.partitions(node, 'stalled')[0].leader == -1)
+        brokers.produce('healthy', wire.batch())
+        wait_probes(node, 200)
+    node.stop()
+
+
+@pytest.mark.slow
+def test_a_pause_in_the_middle_of_a_write_is_no_alarm(cluster, library):
+    brokers = single(cluster, library, {'kraft.log.dir.stall.timeout.ms': 4000})
+    node = brokers[1]
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch())
+    with wire.Client(node.port) as blocked:
+        with hung(node, f'{node.data}/t-0'):
+            blocked.send_produce('t', wire.batch(), timeout=60000)
+            time.sleep(0.2)
+            node.signal(signal.SIGSTOP)
+            time.sleep(5)
+            node.signal(signal.SIGCONT)
+            assert monitoring.status(node.http_port, '/livez')
+            time.sleep(0.5)
+        assert blocked.produced() == (wire.NONE, 1)
+    assert 'does not respond' not in node.log_tail(1000)
