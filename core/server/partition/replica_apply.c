@@ -67,6 +67,15 @@ static unsigned find_unread_dir(const struct replica_manager *m)
     return i < m->dirs_count && replica_manager_dir_is_online(m, i) ? m->dirs_count : i;
 }
 
+static unsigned find_offline_dir(const struct replica_manager *m)
+{
+    unsigned i = 0;
+    while (i < m->dirs_count && replica_manager_dir_is_online(m, i)) {
+        i++;
+    }
+    return i;
+}
+
 static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b)
 {
     return a->cordoned != b->cordoned ? b->cordoned : a->partitions < b->partitions;
@@ -77,9 +86,11 @@ static bool is_better_dir(const struct replica_dir *a, const struct replica_dir 
 static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted)
 {
     unsigned best = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
-    // So may one whose directory the controller was not told yet, where it is older than this start.
-    if (best == m->dirs_count && (!uuid_is_reserved(wanted) || !m->seen_image)) {
+    if (best == m->dirs_count && !uuid_is_reserved(wanted)) {
         best = find_unread_dir(m);
+    } else if (best == m->dirs_count && !m->seen_image) {
+        // The replica may have been written before this start without the controller learning where.
+        best = find_offline_dir(m);
     }
     if (best < m->dirs_count) {
         return best;
@@ -290,7 +301,10 @@ static struct partition *create(struct applying *a, const struct delta_partition
     if (a->abandoned) {
         return NULL;
     }
-    if (log != NULL && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
+    // The controller moves leadership away from a replica that it knows to be in an offline directory.
+    bool placed = log != NULL || (!held && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
+                                  !replica_manager_dir_is_online(m, dir));
+    if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
         m->broker->ops->assign_replica_dir != NULL) {
         m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
     }
