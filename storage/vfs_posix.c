@@ -280,10 +280,16 @@ static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 
 // readahead(2) alone only starts the reading and is cut at the device's read-ahead size: so read it, into a
 // small buffer.
+//
+// A large range comes from a reader that is catching up, so the disk also starts on the next ones while this one
+// is sent. The kernel's own read-ahead would do that from sendfile, where it can block a data loop.
 static int posix_readahead(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
-    enum { STEP = 256 * 1024 };
-    (void)readahead(f->rope.fd, (off_t)pos, (size_t)len);
+    enum { STEP = 256 * 1024, AHEAD_RANGES = 3, AHEAD_MAX = 4 << 20 };
+    uint64_t ahead = len < STEP ? 0 : AHEAD_RANGES * len;
+    uint64_t total = len + (ahead < AHEAD_MAX ? ahead : AHEAD_MAX);
+    for (uint64_t at = 0; at < total; at += STEP)
+        (void)readahead(f->rope.fd, (off_t)(pos + at), total - at < STEP ? (size_t)(total - at) : STEP);
     char *buf = mem_alloc(STEP);
     int rc = 0;
     while (len > 0 && rc == 0) {
