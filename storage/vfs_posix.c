@@ -281,8 +281,8 @@ static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 // readahead(2) alone only starts the reading and is cut at the device's read-ahead size: so read it, into a
 // small buffer.
 //
-// A large range comes from a reader that is catching up, so the disk also starts on the next ones while this one
-// is sent. The kernel's own read-ahead would do that from sendfile, where it can block a data loop.
+// A large range comes from a reader that is catching up, so the disk also starts on the next ones while this
+// one is sent. The kernel's own read-ahead would do that from sendfile, where it can block a data loop.
 static int posix_readahead(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     enum { STEP = 256 * 1024, AHEAD_RANGES = 3, AHEAD_MAX = 4 << 20 };

@@ -119,6 +119,8 @@ def fill_cold_topics(bench, peer):
         create_topic(bench, peer, topic)
         bench.load(peer, 'produce', '--topic', topic, '--batch-bytes', MIB, '--requests', cold_batches(bench))
     os.sync()  # only clean pages can be evicted
+    for topic in COLD_TOPICS:  # a virtual disk can be much slower on the first read
+        read_cold(bench, peer, topic)
 
 
 def read_cold(bench, peer, topic):
