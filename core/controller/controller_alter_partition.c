@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
+#include "core/base/bytes.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_partition_request.h"
@@ -44,7 +45,7 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
     return leader;
 }
 
-// A leader with a damaged log names another in-sync replica to lead.
+// A leader that has a damaged log or reaches no follower names another in-sync replica to lead.
 static bool is_hand_over(const struct image_partition *p, const proposal *in, const struct proposed *isr)
 {
     return !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HAND_OVER)) && isr->count == 1 &&
@@ -57,6 +58,19 @@ static bool eligible(const struct controller *c, const struct image_partition *p
     const struct image_broker *b = image_broker(c->image, id);
     return image_broker_active(b) && (epoch == -1 || epoch == b->epoch) &&
            image_broker_dir_online(b, partition_directory_of(p, id));
+}
+
+// A leader cannot tell a follower that it is cut from and one that has failed. A heartbeat that came after
+// the silence began shows the difference.
+static bool successor_is_alive(const struct controller *c, const proposal *in, broker_id id)
+{
+    struct slice within_ms = kp_tag_get(&in->unknown_tags, KP_TAG_HEARD_WITHIN);
+    if (slice_is_null(within_ms))
+        return true;
+    const struct controller_session *session =
+        controller_session_of(c->sessions, id, image_broker(c->image, id)->epoch);
+    return within_ms.len == sizeof(int32_t) && session->contacted && !session->gone &&
+           session->heard + (mono_us)bytes_load_be32(within_ms.data) * 1000 >= c->now;
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -82,6 +96,8 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
     for (int32_t i = 0; i < isr->count; i++)
         if (!eligible(c, p, isr->ids[i], isr->epochs[i]))
             return KE_INELIGIBLE_REPLICA;
+    if (is_hand_over(p, in, isr) && !successor_is_alive(c, in, isr->ids[0]))
+        return KE_INELIGIBLE_REPLICA;
     return KE_NONE;
 }
 

@@ -24,6 +24,9 @@
 // AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
 // it is (one byte, 1).
 #define KP_TAG_HAND_OVER 10002
+// AlterPartition request, per partition: hand over only if the controller has heard from the successor within
+// this many milliseconds (int32).
+#define KP_TAG_HEARD_WITHIN 10003
 // Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
 // see core/replica/repair_rules.h.
 #define KP_TAG_REPAIR 10002

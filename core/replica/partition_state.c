@@ -113,10 +113,15 @@ int32_t partition_state_min_isr(const struct partition_state *s)
     return s->min_isr < s->replicas_count ? s->min_isr : s->replicas_count;
 }
 
+static bool is_kept_out(const struct partition_state *s, const struct replica_progress *o)
+{
+    return o->standing.silent || (o->standing.barred && isr_has_enough_members(s));
+}
+
 static bool waits_for(const struct partition_state *s, const struct replica_progress *o, time_ms now)
 {
     bool keeps_up = o->eligible && o->kept_pace && now - o->caught_up_ms <= s->lag_ms_max &&
-                    o->epoch == o->registered_epoch;
+                    o->epoch == o->registered_epoch && !is_kept_out(s, o);
     return keeps_up || partition_state_in_maximal_isr(s, o->id);
 }
 
@@ -160,6 +165,11 @@ bool partition_state_refresh(struct partition_state *s, time_ms now)
 
 void partition_state_drop_proposal(struct partition_state *s)
 {
+    for (int32_t i = 0; i < s->others_count; i++) {
+        if (partition_state_in_isr(s, s->others[i].id)) {
+            s->others[i].removal_reason = ISR_REMOVAL_NONE;
+        }
+    }
     s->isr_change = ISR_SETTLED;
     s->pending_member = -1;
     mem_free(s->pending_isr);
@@ -303,6 +313,17 @@ void partition_state_set_broker(struct partition_state *s, broker_id id, bool el
     }
 }
 
+void partition_state_set_standing(struct partition_state *s, broker_id id, struct follower_standing standing)
+{
+    struct replica_progress *o = find_other(s, id);
+    if (o != NULL) {
+        if (standing.silent) {
+            forget_pace(o);
+        }
+        o->standing = standing;
+    }
+}
+
 bool partition_state_appended(struct partition_state *s, log_offset log_end, time_ms now)
 {
     MUST(log_end >= s->log_end);
@@ -397,7 +418,7 @@ bool partition_state_may_expand(const struct partition_state *s, broker_id id)
 {
     const struct replica_progress *o = find_other(s, id);
     return s->role == REPLICA_LEADER && o != NULL && s->isr_change == ISR_SETTLED &&
-           !partition_state_in_isr(s, id) && o->eligible &&
+           !partition_state_in_isr(s, id) && o->eligible && !is_kept_out(s, o) &&
            (o->epoch == -1 || o->epoch == o->registered_epoch) && o->log_end >= s->high_watermark &&
            o->log_end >= s->epoch_start && (o->log_start < 0 || o->log_start >= s->log_start);
 }
@@ -430,6 +451,18 @@ void partition_state_propose_shrink(struct partition_state *s, const broker_id *
     s->isr_change = ISR_SHRINKING;
     replace_ids(&s->pending_isr, &s->pending_isr_count, isr, isr_count);
     check_members(s);
+}
+
+void partition_state_note_removal(struct partition_state *s, enum isr_removal_reason reason, time_ms now)
+{
+    MUST(s->isr_change == ISR_SHRINKING);
+    for (int32_t i = 0; i < s->others_count; i++) {
+        struct replica_progress *o = &s->others[i];
+        if (partition_state_in_isr(s, o->id) && !contains(s->pending_isr, s->pending_isr_count, o->id)) {
+            o->removal_reason = reason;
+            o->removed_at = now;
+        }
+    }
 }
 
 int32_t partition_state_proposed_isr(const struct partition_state *s, broker_epoch own_epoch,

@@ -12,6 +12,7 @@
 
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "core/replica/isr_removal.h"
 
 #define PARTITION_STATE_REPLICAS_MAX                                                                         \
     1024 // more replicas than brokers anybody runs; bounds what a record can ask for
@@ -34,6 +35,9 @@ struct replica_progress {
     log_offset leader_end_at_fetch; // our log end when it last fetched
     time_ms last_fetch_ms;          // when it last fetched; 0 never in this epoch
     time_ms caught_up_ms; // last time it had all that was there at its fetch before; 0 never in this epoch
+    struct follower_standing standing;      // by the failure detector
+    enum isr_removal_reason removal_reason; // why this leader has removed it from the ISR, or proposes to
+    time_ms removed_at;                     // when it proposed that
 };
 
 enum isr_change {
@@ -61,6 +65,7 @@ struct partition_state {
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;            // number of them
     int32_t min_isr;                 // min.insync.replicas of the topic
+    uint32_t hand_overs;             // attempts to hand over to a silent follower
     log_offset epoch_start;          // log end when we became leader of `epoch`; -1 as follower
     log_offset log_start;            // first offset that may be read
     log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
@@ -113,6 +118,9 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
 void partition_state_set_broker(struct partition_state *s, broker_id id, bool eligible,
                                 broker_epoch registered_epoch);
 
+// What the failure detector says of another broker. Call partition_state_refresh afterwards.
+void partition_state_set_standing(struct partition_state *s, broker_id id, struct follower_standing standing);
+
 // Whether a fetch with this broker epoch comes from a process that has since been replaced.
 bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch);
 
@@ -137,7 +145,7 @@ bool partition_state_log_start(struct partition_state *s, log_offset log_start);
 
 // May this replica be proposed for the ISR now? (not in it, no proposal under way, eligible, epoch as
 // registered, log end at or past both the high watermark and the start of this leader epoch, log start not
-// below ours)
+// below ours, not silent, not waiting after a removal for silence unless the ISR needs it)
 bool partition_state_may_expand(const struct partition_state *s, broker_id id);
 // Writes to `out` (room for isr_count) the ISR without those that have not caught up within lag_ms; answers
 // how many are left, isr_count when nobody is to go or a proposal is under way.
@@ -145,6 +153,8 @@ int32_t partition_state_shrunk_isr(const struct partition_state *s, time_ms now,
                                    broker_id *out);
 void partition_state_propose_expand(struct partition_state *s, broker_id id);
 void partition_state_propose_shrink(struct partition_state *s, const broker_id *isr, int32_t isr_count);
+// Records why the members that the shrink just proposed leaves out have to go.
+void partition_state_note_removal(struct partition_state *s, enum isr_removal_reason reason, time_ms now);
 // Writes the ISR of the proposal just made to `out` (room for isr_count + 1) and returns its size.
 int32_t partition_state_proposed_isr(const struct partition_state *s, broker_epoch own_epoch,
                                      struct isr_member *out);

@@ -5,6 +5,8 @@ server_sources = files(
   'server_access.c',
   'server_broker.c',
   'server_controller.c',
+  'server_failover.c',
+  'server_isolation.c',
   'server_quotas.c',
   'server_sasl.c',
   'stall_rules.c',

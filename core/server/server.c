@@ -64,6 +64,8 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
 static int accept_broker(struct node_conn *c, void *data)
 {
     struct server_listener *l = data;
+    if (atomic_load(&l->server->turns_away))
+        return ERR_STATE;
     if (watchdog_wants_fence(l->server->watchdog)) // its metadata may be stuck and still name it as leader
         return ERR_STATE;
     return atomic_load(&l->server->broker_accepts) ? request_accept(c, &l->request) : ERR_STATE;
@@ -488,6 +490,7 @@ void server_free(struct server *s)
     controller_channel_free(s->forwards);
     controller_channel_free(s->isr_changes);
     isr_proposals_free(s->proposals);
+    server_failover_free(s);
     log_reports_free(s->log_reports);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);

@@ -104,6 +104,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_loss = op_report_loss,
                                       .propose_isr = op_propose_isr,
+                                      .follower_standing = server_failover_standing,
                                       .restart = op_restart,
                                       .controller_id = op_controller};
 
@@ -236,6 +237,8 @@ static void on_applied(void *data, struct image *image, const struct image_delta
         server_quotas_update(s, image);
     if (!s->published)
         broker_start(&s->broker);
+    if (!s->published || delta->brokers_count > 0)
+        server_failover_image(s, image);
     image_unref(s->published);
     s->published = image_ref(image);
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
@@ -358,6 +361,7 @@ static void close_lines(struct server *s)
                       msg.text);
         s->metadata_dir = NULL;
     }
+    server_failover_stop(s);
     broker_presence_free(s->presence);
     s->presence = NULL;
     s->registration_in_doubt = broker_lifecycle_in_doubt(s->lifecycle);
@@ -451,6 +455,7 @@ void server_broker_start(struct server *s)
     if (!c->is_controller)
         start_follower(s);
     watch_other_brokers(s);
+    server_failover_start(s);
     uint32_t dirs_count = list_online_dirs(s);
     struct broker_lifecycle_opts o = {.node = s->node,
                                       .loop = s->broker_loop,

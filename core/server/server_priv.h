@@ -102,6 +102,8 @@ struct server {
     struct uuid incarnation;            // of this process's broker; zero without the role
     struct broker_presence *presence;   // connections to the other brokers; NULL when turned off
     struct suspects suspects;           // what they have shown
+    struct server_isolation *isolation; // NULL without a failure detector
+    atomic_bool turns_away;             // it is isolated, and refuses connections for a while
     int64_t min_isr_seen;               // dynamic min.insync.replicas in the last image; 0 none
     bool leaving;                       // the controlled shutdown has begun
     struct uuid offline_dirs[64];       // that failed before the lifecycle began
@@ -145,6 +147,13 @@ void server_guard_listener(struct server *s, struct request_listener *listener);
 bool server_admits_peer(struct server *s, const struct request_context *peer);
 // Makes peers connect again if the ACLs that admitted them have changed.
 void server_recheck_peers(struct server *s, const struct image *image);
+
+// server_failover.c; on the broker loop, except for the last two
+void server_failover_start(struct server *s);
+void server_failover_image(struct server *s, const struct image *image); // after brokers have changed
+void server_failover_stop(struct server *s);
+struct follower_standing server_failover_standing(struct broker *b, broker_id id); // for broker_ops
+void server_failover_free(struct server *s);
 
 // server_sasl.c
 int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks

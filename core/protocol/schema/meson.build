@@ -84,6 +84,7 @@ schema_files = files(
   'initialize_share_group_state.schema',
   'join_group.schema',
   'kraft/alter_move_plan.schema',
+  'kraft/await_probe.schema',
   'kraft/describe_broker_stats.schema',
   'kraft/describe_followers.schema',
   'kraft/describe_move_plan.schema',

@@ -3,8 +3,10 @@ server_sources += files(
   'broker_calls.c',
   'broker_endpoint.c',
   'broker_presence.c',
+  'failure_detector.c',
   'outbound.c',
   'peer_line.c',
   'peer_login.c',
+  'probe_line.c',
   'suspects.c',
 )

@@ -15,6 +15,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/config/thread_plan.h"
+#include "core/replica/isr_removal.h"
 #include "core/server/partition/partition_cache.h"
 #include "core/server/request/request.h"
 
@@ -82,6 +83,8 @@ struct broker_ops {
     void (*report_loss)(struct broker *b, const struct uuid *topic_id, partition_id partition);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
+    // What the failure detector says about a follower. Any thread, with the partition's lock held.
+    struct follower_standing (*follower_standing)(struct broker *b, broker_id id);
     // Stops the node in order and starts it again in the same process. False: it cannot. Any thread.
     bool (*restart)(struct broker *b);
     // Controller that we know of, -1 none. Any thread.
@@ -112,6 +115,7 @@ struct broker {
     struct forwarder *forwarder;              // sends admin requests to the active controller
     struct budget_share *budget[BUDGET_USES]; // of memory; NULL: no limit
     struct suspects *suspects;                // brokers that may just have died; may be NULL
+    struct failure_detector *detector;        // which brokers are silent; NULL when turned off
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
     const struct broker_ops *ops;     // actions of the assembly

@@ -16,13 +16,49 @@ static bool leads_others(const struct partition *p)
     return p->state.others_count > 0 && partition_check_locked(p, -1, true) == KE_NONE;
 }
 
+static void update_standings(struct partition *p)
+{
+    struct partition_state *s = &p->state;
+    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
+    if (b == NULL || b->ops == NULL || b->ops->follower_standing == NULL)
+        return;
+    for (int32_t i = 0; i < s->others_count; i++)
+        partition_state_set_standing(s, s->others[i].id, b->ops->follower_standing(b, s->others[i].id));
+}
+
+static bool has_follower_in_doubt(const struct partition_state *s)
+{
+    for (int32_t i = 0; i < s->others_count; i++)
+        if (s->others[i].standing.silent || s->others[i].standing.barred)
+            return true;
+    return false;
+}
+
+static void shrink(struct partition *p, const broker_id *isr, int32_t count, enum isr_removal_reason reason,
+                   time_ms now)
+{
+    if (count == p->state.isr_count)
+        return;
+    partition_state_propose_shrink(&p->state, isr, count);
+    partition_state_note_removal(&p->state, reason, now);
+    send_proposal(p);
+}
+
+static void remove_silent(struct partition *p, time_ms now)
+{
+    broker_id isr[PARTITION_STATE_REPLICAS_MAX];
+    shrink(p, isr, isr_without_silent(&p->state, isr), ISR_REMOVAL_SILENT, now);
+}
+
 // Only a fetch lets a replica join, because its recorded position may be old. A fetch session does not read
 // an idle partition again by itself, so the sessions are woken.
 static void reconsider(struct partition *p, time_ms now, struct wake_list *wl)
 {
     struct partition_state *s = &p->state;
+    update_standings(p);
     if (partition_state_refresh(s, now))
         partition_high_watermark_moved_locked(p, 0, wl);
+    remove_silent(p, now);
     for (int32_t i = 0; i < s->others_count; i++) {
         if (s->others[i].eligible && !partition_state_in_maximal_isr(s, s->others[i].id)) {
             partition_wake_watches_locked(p, 0, true, wl);
@@ -37,9 +73,14 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
     struct partition_state *s = &p->state;
     if (partition_state_is_stale_broker(s, args->replica, args->replica_epoch))
         return KE_NOT_LEADER_OR_FOLLOWER;
+    bool in_doubt = has_follower_in_doubt(s);
+    if (in_doubt)
+        update_standings(p);
     if (partition_state_fetched(s, args->replica, args->replica_epoch, args->offset, args->replica_log_start,
                                 now))
         partition_high_watermark_moved_locked(p, 0, wl);
+    if (in_doubt) // this fetch may show that writes now wait for a silent follower alone
+        remove_silent(p, now);
     if (partition_state_may_expand(s, args->replica)) {
         partition_state_propose_expand(s, args->replica);
         send_proposal(p);
@@ -65,20 +106,21 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
     mutex_unlock(&p->lock);
 }
 
-void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
+bool partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
 {
     struct partition_state *s = &p->state;
     broker_id isr[PARTITION_STATE_REPLICAS_MAX];
+    bool stranded = false;
     mutex_lock(&p->lock);
     if (leads_others(p)) {
         reconsider(p, now, wl);
-        int32_t count = partition_state_shrunk_isr(s, now, s->lag_ms_max, isr);
-        if (count < s->isr_count) {
-            partition_state_propose_shrink(s, isr, count);
-            send_proposal(p);
-        }
+        shrink(p, isr, partition_state_shrunk_isr(s, now, s->lag_ms_max, isr), ISR_REMOVAL_LAG, now);
+        stranded = isr_followers_are_silent(s);
+        if (stranded && partition_hand_over_locked(p, isr_successor(s, s->hand_overs)))
+            s->hand_overs++;
     }
     mutex_unlock(&p->lock);
+    return stranded;
 }
 
 // It travels as a proposal to shrink the ISR to the successor, so the high watermark keeps waiting for all

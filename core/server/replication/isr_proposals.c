@@ -8,14 +8,17 @@
 // This loop also sends heartbeats, so it never takes a partition's lock; the pool does.
 #include "core/server/replication/isr_proposals.h"
 
+#include "core/base/bytes.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
+#include "core/config/server_config.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/controller_client/controller_channel.h"
+#include "core/server/link/failure_detector.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_manager.h"
@@ -23,24 +26,28 @@
 #define GATHER_MS 1                 // one fetch may let thousands of replicas join
 #define RETRY_MS 100                // after any failure or refusal
 #define REQUEST_PARTITIONS_MAX 2000 // keeps the controller's batch of records small
+#define HAND_OVER_RETRY_PERIODS 2   // of kraft.failover.silence.ms, while a leader reaches no follower
 #define LOG_LINES_PER_SECOND 20     // a restarted broker changes every ISR
 
 typedef struct kp_alter_partition_request_partition_data partition_request;
 typedef struct kp_alter_partition_response_partition_data partition_response;
 
 struct proposal {
-    struct list_node link;       // in `waiting` or `sent`
-    struct node_task arrival;    // to the loop
-    struct node_job refusal;     // to the pool
-    struct isr_proposals *owner; // whose
-    struct partition_key key;    // which partition
-    leader_epoch epoch;          // when it was made
-    int32_t partition_epoch;     // when it was made
-    bool expands;                // else it shrinks
-    bool hands_over;             // its one member is to lead
-    bool repeated;               // it was sent before
-    int32_t count;               // of members
-    struct isr_member members[]; // the new ISR
+    struct list_node link;          // in `waiting` or `sent`
+    struct node_task arrival;       // to the loop
+    struct node_job refusal;        // to the pool
+    struct isr_proposals *owner;    // whose
+    struct partition_key key;       // which partition
+    leader_epoch epoch;             // when it was made
+    int32_t partition_epoch;        // when it was made
+    bool expands;                   // else it shrinks
+    bool hands_over;                // its one member is to lead
+    bool repeated;                  // it was sent before
+    int32_t count;                  // of members
+    int32_t removed_count;          // of followers that leave
+    enum isr_removal_reason reason; // why they do
+    int32_t silent_ms;              // of the successor, if that is why it hands over; else 0
+    struct isr_member members[];    // the new ISR, then the followers that leave
 };
 
 struct isr_proposals {
@@ -54,6 +61,9 @@ struct isr_proposals {
     struct node_timer review_timer;     // starts review_job
     struct node_job review_job;         // looks for lagging followers
     struct log_limit log_limit;         // of the lines about changes
+    bool reviewing;                     // review_job is under way
+    bool review_again;                  // a verdict has changed meanwhile
+    bool stranded;                      // of review_job: a leader reaches none of its followers
     bool stopped;                       // nothing is sent or reviewed any more
 };
 
@@ -67,6 +77,11 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
+    if (p->silent_ms > 0) {
+        uint8_t within_ms[sizeof(int32_t)];
+        bytes_store_be32(within_ms, (uint32_t)p->silent_ms);
+        kp_tag_add(&out->unknown_tags, KP_TAG_HEARD_WITHIN, slice_of(within_ms, sizeof within_ms), arena);
+    }
     if (p->hands_over)
         kp_tag_add(&out->unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), arena);
     if (p->repeated)
@@ -143,6 +158,27 @@ static void refuse_work(struct node_job *j)
     mem_free(refused);
 }
 
+static void print_ids(struct strbuf *out, const struct isr_member *members, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++)
+        strbuf_printf(out, "%s%d", i ? "," : "", members[i].id);
+}
+
+static const char *describe_change(const struct proposal *p, struct strbuf *fields)
+{
+    strbuf_add_str(fields, p->hands_over ? "leader=" : "isr=");
+    print_ids(fields, p->members, p->count);
+    if (p->hands_over)
+        return "handed over the leadership: no follower shows a sign of life";
+    if (p->expands)
+        return "expanded the ISR";
+    strbuf_add_str(fields, " removed=");
+    print_ids(fields, p->members + p->count, p->removed_count);
+    strbuf_printf(fields, " reason=%s", isr_removal_reason_name(p->reason));
+    return p->reason == ISR_REMOVAL_SILENT ? "shrank the ISR: writes waited for a silent follower"
+                                           : "shrank the ISR: a follower exceeded replica.lag.time.max.ms";
+}
+
 static void log_change(struct isr_proposals *q, const struct proposal *p)
 {
     uint32_t suppressed = 0;
@@ -150,17 +186,14 @@ static void log_change(struct isr_proposals *q, const struct proposal *p)
         return;
     const struct image *image = broker_image(q->broker);
     const struct image_topic *topic = image_topic(image, p->key.topic_id);
-    struct strbuf isr;
-    strbuf_init(&isr);
-    for (int32_t i = 0; i < p->count; i++)
-        strbuf_printf(&isr, "%s%d", i ? "," : "", p->members[i].id);
+    struct strbuf fields;
+    strbuf_init(&fields);
+    const char *message = describe_change(p, &fields);
     if (topic)
-        log_write(q->broker->log, p->expands ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "replica",
-                  p->expands ? "expanded the ISR"
-                             : "shrank the ISR: a follower exceeded replica.lag.time.max.ms",
-                  "log=" SLICE_FMT "-%d isr=%s suppressed=%u", SLICE_ARG(topic_name(topic)), p->key.index,
-                  isr.data, suppressed);
-    strbuf_fini(&isr);
+        log_write(q->broker->log, p->expands ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "replica", message,
+                  "log=" SLICE_FMT "-%d %s suppressed=%u", SLICE_ARG(topic_name(topic)), p->key.index,
+                  fields.data, suppressed);
+    strbuf_fini(&fields);
     image_unref(image);
 }
 
@@ -174,7 +207,7 @@ static enum isr_outcome settle(struct isr_proposals *q, struct uuid topic_id, co
         return outcome;
     (void)hmap_remove(&q->sent_by_key, partition_key_bytes(&key));
     list_remove(&p->link);
-    if (r->error_code == KE_NONE)
+    if (r->error_code == KE_NONE || (r->error_code == KE_NEW_LEADER_ELECTED && p->silent_ms > 0))
         log_change(q, p);
     if (outcome == ISR_OUTCOME_REFUSED)
         node_pool_run(q->broker->pool_failover, &p->refusal);
@@ -233,9 +266,23 @@ static void arrive_cb(struct node_task *t)
 {
     struct proposal *p = LIST_ENTRY(t, struct proposal, arrival);
     struct isr_proposals *q = p->owner;
+    for (int32_t i = 0; i < p->removed_count && p->reason == ISR_REMOVAL_SILENT; i++)
+        failure_detector_removed(q->broker->detector, p->members[p->count + i].id);
     list_add_tail(&q->waiting, &p->link);
     if (!q->stopped && list_is_empty(&q->sent) && !node_timer_running(&q->send_timer))
         node_timer_start(q->loop, &q->send_timer, GATHER_MS);
+}
+
+static void copy_reason(struct proposal *p, const struct partition_state *s)
+{
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
+        if (p->hands_over && o->id == p->members[0].id)
+            p->silent_ms = o->standing.silent_ms;
+        if (o->removal_reason != ISR_REMOVAL_NONE && partition_state_in_isr(s, o->id)) {
+            p->members[p->count + p->removed_count++] = (struct isr_member){o->id, o->epoch};
+            p->reason = o->removal_reason;
+        }
+    }
 }
 
 void isr_proposals_add(struct isr_proposals *q, struct partition *p)
@@ -251,26 +298,33 @@ void isr_proposals_add(struct isr_proposals *q, struct partition *p)
                               .expands = s->isr_change == ISR_EXPANDING};
     copy->count = partition_state_proposed_isr(s, atomic_load(&q->broker->epoch), copy->members);
     copy->hands_over = copy->count == 1 && copy->members[0].id != s->self;
+    copy_reason(copy, s);
     node_loop_post(q->loop, &copy->arrival);
 }
 
 static void review_partition(void *data, struct partition *p)
 {
+    struct isr_proposals *q = data;
     struct wake_list wl = {.count = 0};
-    partition_review_isr(p, node_wall(data), &wl);
+    q->stranded |= partition_review_isr(p, node_wall(q->broker->node), &wl);
     wake_list_send(&wl);
 }
 
 static void review_work(struct node_job *j)
 {
-    struct broker *b = LIST_ENTRY(j, struct isr_proposals, review_job)->broker;
-    replica_manager_each(b->replicas, review_partition, b->node);
+    struct isr_proposals *q = LIST_ENTRY(j, struct isr_proposals, review_job);
+    q->stranded = false;
+    replica_manager_each(q->broker->replicas, review_partition, q);
 }
 
 static void schedule_review(struct node_job *j)
 {
     struct isr_proposals *q = LIST_ENTRY(j, struct isr_proposals, review_job);
     int32_t every_ms = q->broker->settings.replica_lag_time_ms_max / 4;
+    int32_t retry_ms =
+        q->stranded ? HAND_OVER_RETRY_PERIODS * (int32_t)q->broker->config->quick_isr_ms : every_ms;
+    every_ms = q->review_again ? 0 : retry_ms < every_ms ? retry_ms : every_ms;
+    q->reviewing = q->review_again = false;
     if (!q->stopped)
         node_timer_start(q->loop, &q->review_timer, (uint64_t)(every_ms > 1 ? every_ms : 1));
 }
@@ -278,7 +332,16 @@ static void schedule_review(struct node_job *j)
 static void review_cb(struct node_timer *t)
 {
     struct isr_proposals *q = LIST_ENTRY(t, struct isr_proposals, review_timer);
+    q->reviewing = true;
     node_pool_run(q->broker->pool_failover, &q->review_job);
+}
+
+void isr_proposals_review(struct isr_proposals *q)
+{
+    if (q->reviewing)
+        q->review_again = true;
+    else if (!q->stopped)
+        node_timer_start(q->loop, &q->review_timer, 0);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------

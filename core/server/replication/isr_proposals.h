@@ -13,6 +13,8 @@ struct isr_proposals;
 struct isr_proposals *isr_proposals_start(struct broker *b, struct node_loop *loop,
                                           struct controller_channel *channel);
 void isr_proposals_stop(struct isr_proposals *q);
+// Has all leaders check their followers now, because the failure detector has changed a verdict. On `loop`.
+void isr_proposals_review(struct isr_proposals *q);
 void isr_proposals_free(struct isr_proposals *q); // after the loops and pools have ended; NULL is allowed
 // broker_ops.propose_isr: copies the partition's pending proposal. Any thread, with the partition's lock
 // held.

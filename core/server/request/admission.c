@@ -51,8 +51,8 @@ struct admission {
     int64_t per_ip_max;
     struct strbuf overrides_text;
     struct ip_limits *overrides, *ip_rates;
-    struct hmap peers;              // by address
-    struct list evictable, evicted; // tickets
+    struct hmap peers;                          // by address
+    struct list privileged, evictable, evicted; // tickets
 };
 
 struct admission *admission_create(const struct admission_opts *opts)
@@ -61,6 +61,7 @@ struct admission *admission_create(const struct admission_opts *opts)
     a->opts = *opts;
     mutex_init(&a->lock);
     hmap_init_for_peers(&a->peers, HMAP_SLICE);
+    list_init(&a->privileged);
     list_init(&a->evictable);
     list_init(&a->evicted);
     return a;
@@ -229,8 +230,7 @@ static void count_in(struct admission_listener *l, struct admission_ticket *t, s
     t->peer->count++;
     l->scope.count++;
     a->scope.count++;
-    if (!l->privileged)
-        list_add_tail(&a->evictable, &t->link);
+    list_add_tail(l->privileged ? &a->privileged : &a->evictable, &t->link);
 }
 
 static void count_out(struct admission_ticket *t)
@@ -282,18 +282,31 @@ struct eviction {
     struct admission *admission;
 };
 
-static void close_evicted(struct node_task *task)
+static void close_on_this_loop(struct list *tickets)
 {
-    struct admission *a = LIST_ENTRY(task, struct eviction, task)->admission;
-    mutex_lock(&a->lock);
-    LIST_FOR_EACH(it, &a->evicted)
+    LIST_FOR_EACH(it, tickets)
     {
         struct node_conn *conn = LIST_ENTRY(it, struct admission_ticket, link)->conn;
         if (node_loop_is_current(node_conn_loop(conn)))
             node_conn_close(conn, false);
     }
+}
+
+static void close_evicted(struct node_task *task)
+{
+    struct admission *a = LIST_ENTRY(task, struct eviction, task)->admission;
+    mutex_lock(&a->lock);
+    close_on_this_loop(&a->evicted);
     mutex_unlock(&a->lock);
     mem_free(task);
+}
+
+void admission_close_all(struct admission *a)
+{
+    mutex_lock(&a->lock);
+    close_on_this_loop(&a->privileged);
+    close_on_this_loop(&a->evictable);
+    mutex_unlock(&a->lock);
 }
 
 static void evict_least_recently_used(struct admission *a)

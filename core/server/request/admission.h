@@ -21,7 +21,7 @@ struct admission_ticket {
     struct admission_listener *listener; // NULL if the connection was refused
     struct admission_peer *peer;         // its address; NULL once it is no longer counted
     struct node_conn *conn;
-    struct list_node link;     // among the connections that may be evicted, or those that are being evicted
+    struct list_node link;     // among the privileged connections, the evictable ones or those being evicted
     _Atomic mono_us last_used; // when its last request arrived; its owner sets this
     struct node_timer delay;   // closes a refused connection
 };
@@ -47,6 +47,8 @@ uint32_t admission_delay(struct admission_listener *l, unsigned pending);
 void admission_enter(struct admission_listener *l, struct admission_ticket *t, struct node_conn *conn,
                      const char *host);
 void admission_leave(struct admission_ticket *t);
+// Closes the connections of all listeners that live on the calling loop.
+void admission_close_all(struct admission *a);
 // Connections closed by the rate or the count limit of their address. Any thread; accepts NULL.
 int64_t admission_refused(const struct admission *a, bool by_rate);
 

@@ -7,6 +7,7 @@ server_sources += files(
   'api_alter_partition_reassignments.c',
   'api_alter_replica_log_dirs.c',
   'api_assign_replicas_to_dirs.c',
+  'api_await_probe.c',
   'api_broker_heartbeat.c',
   'api_broker_registration.c',
   'api_controller_registration.c',

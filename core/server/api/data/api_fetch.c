@@ -20,6 +20,7 @@
 #include "core/server/partition/replica_retention.h"
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
+#include "core/server/link/failure_detector.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/fan_out.h"
 #include "core/server/api/data/fetch_op.h"
@@ -71,6 +72,9 @@ static void end(struct fetch_op *op)
         dispose(op);
         request_abandon(rq);
         return;
+    }
+    if (op->replica >= 0) {
+        failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
     }
     fetch_reply(op); // does not finish the request: the session is given back before
     int err = op->encode_error;
@@ -333,6 +337,9 @@ static void handle(struct request *rq)
         request_from_peer(rq);
     }
     mono_us now = node_now(rq->loop->loop);
+    if (op->replica >= 0) {
+        failure_detector_fetched(b->detector, op->replica, now);
+    }
     // Randomness is a system call: only a session that is begun needs an id.
     uint64_t random = in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
     int16_t error = fetch_session_begin(b->sessions, in, rq->version, op->replica >= 0, now, random,

@@ -9,3 +9,7 @@ test('replica_follower_purge', executable('test_follower_purge', 'test_follower_
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
 test('replica_retention_clock', executable('test_retention_clock', 'test_retention_clock.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+test('replica_liveness', executable('test_liveness', 'test_liveness.c',
+    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+test('replica_isr_removal', executable('test_isr_removal', 'test_isr_removal.c',
+    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')

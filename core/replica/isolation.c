@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// The phases of an isolated broker.
+#include "core/replica/isolation.h"
+
+#define DOUBT_PERIODS 3     // by then the other nodes have replaced the controller and moved the leaders
+#define TURN_AWAY_PERIODS 8 // by default covers two of librdkafka's Metadata refreshes, one second apart
+#define PAUSE_PERIODS 2     // between two steps
+
+static void enter(struct isolation *i, enum isolation_phase phase, mono_us now)
+{
+    i->phase = phase;
+    i->since = now;
+}
+
+void isolation_step(struct isolation *i, bool replicas_silent, mono_us now)
+{
+    bool paused = now > i->stepped + PAUSE_PERIODS * i->period;
+    i->stepped = now;
+    switch (i->phase) {
+    case ISOLATION_CONNECTED:
+        if (replicas_silent)
+            enter(i, ISOLATION_DOUBTING, now);
+        break;
+    case ISOLATION_DOUBTING:
+        if (!replicas_silent || paused)
+            enter(i, replicas_silent ? ISOLATION_DOUBTING : ISOLATION_CONNECTED, now);
+        else if (now >= i->since + DOUBT_PERIODS * i->period)
+            enter(i, ISOLATION_TURNING_AWAY, now);
+        break;
+    case ISOLATION_TURNING_AWAY:
+        if (now >= i->since + TURN_AWAY_PERIODS * i->period)
+            enter(i, ISOLATION_ALONE, now);
+        break;
+    case ISOLATION_ALONE:
+        break;
+    }
+}
+
+void isolation_heard(struct isolation *i)
+{
+    i->phase = ISOLATION_CONNECTED;
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// A leader's decisions about silent followers.
+#include "core/replica/isr_removal.h"
+
+#include "core/replica/partition_state.h"
+
+#define QUICK_ISR_MIN 2 // a leader that is wrong about its followers must not end up with the only copy
+#define REJOIN_DOUBLINGS_MAX 7 // 32 s by default
+#define FORGIVE_US 30000000    // each such time without a removal halves the next wait
+
+const char *isr_removal_reason_name(enum isr_removal_reason reason)
+{
+    static const char *const names[ISR_REMOVAL_COUNT] = {
+        [ISR_REMOVAL_NONE] = "none", [ISR_REMOVAL_LAG] = "lag", [ISR_REMOVAL_SILENT] = "silent"};
+    return (unsigned)reason < ISR_REMOVAL_COUNT ? names[reason] : "unknown";
+}
+
+bool isr_has_enough_members(const struct partition_state *s)
+{
+    int32_t responsive = s->isr_count;
+    for (int32_t i = 0; i < s->others_count; i++)
+        responsive -= s->others[i].standing.silent && partition_state_in_isr(s, s->others[i].id);
+    return responsive >= QUICK_ISR_MIN && responsive >= partition_state_min_isr(s);
+}
+
+// The offset that the high watermark could reach without the silent followers.
+static log_offset responsive_end(const struct partition_state *s)
+{
+    log_offset end = s->log_end;
+    for (int32_t i = 0; i < s->others_count; i++) {
+        const struct replica_progress *o = &s->others[i];
+        if (!o->standing.silent && o->log_end < end && partition_state_in_isr(s, o->id))
+            end = o->log_end;
+    }
+    return end;
+}
+
+static bool is_silent_below(const struct partition_state *s, broker_id id, log_offset offset)
+{
+    for (int32_t i = 0; i < s->others_count; i++)
+        if (s->others[i].id == id)
+            return s->others[i].standing.silent && s->others[i].log_end < offset;
+    return false;
+}
+
+int32_t isr_without_silent(const struct partition_state *s, broker_id *out)
+{
+    log_offset end = responsive_end(s);
+    bool may_shrink = s->role == REPLICA_LEADER && s->isr_change == ISR_SETTLED && end > s->high_watermark &&
+                      isr_has_enough_members(s);
+    int32_t left = 0;
+    for (int32_t i = 0; i < s->isr_count; i++)
+        if (!may_shrink || !is_silent_below(s, s->isr[i], end))
+            out[left++] = s->isr[i];
+    return left;
+}
+
+bool isr_followers_are_silent(const struct partition_state *s)
+{
+    bool any = false;
+    for (int32_t i = 0; i < s->others_count; i++) {
+        if (s->others[i].eligible && !s->others[i].standing.silent)
+            return false;
+        any |= s->others[i].eligible;
+    }
+    return any;
+}
+
+// A follower that has never fetched in this epoch is no candidate. Otherwise two brokers that cannot reach
+// each other would pass the partition back and forth.
+static bool may_succeed(const struct partition_state *s, const struct replica_progress *o)
+{
+    return o->eligible && o->standing.silent_ms > 0 && o->last_fetch_ms > 0 &&
+           partition_state_in_isr(s, o->id);
+}
+
+broker_id isr_successor(const struct partition_state *s, uint32_t attempt)
+{
+    uint32_t candidates = 0;
+    for (int32_t i = 0; i < s->others_count; i++)
+        candidates += may_succeed(s, &s->others[i]);
+    if (candidates == 0 || !isr_followers_are_silent(s))
+        return -1;
+    uint32_t skip = attempt % candidates;
+    for (int32_t i = 0; i < s->others_count; i++)
+        if (may_succeed(s, &s->others[i]) && skip-- == 0)
+            return s->others[i].id;
+    return -1;
+}
+
+void rejoin_backoff_removed(struct rejoin_backoff *b, mono_us now)
+{
+    if (b->pending)
+        return;
+    uint64_t forgiven = now > b->until ? (uint64_t)(now - b->until) / FORGIVE_US : 0;
+    b->removals = forgiven < b->removals ? b->removals - (uint32_t)forgiven : 0;
+    if (b->removals <= REJOIN_DOUBLINGS_MAX)
+        b->removals++;
+    b->pending = true;
+}
+
+void rejoin_backoff_returned(struct rejoin_backoff *b, uint32_t period_ms, mono_us now)
+{
+    if (!b->pending)
+        return;
+    b->pending = false;
+    b->until = now + ((mono_us)period_ms * 1000 << (b->removals - 1));
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// The failure detector's verdict on one peer.
+#include "core/replica/liveness.h"
+
+#define RECONNECT_PERIODS 3           // for a peer to replace a closed connection and log in
+#define RECONNECT_ROUND_TRIPS 8       // of TCP, TLS, SASL and ApiVersions
+#define ROUND_TRIP_PERIODS_MAX 4      // a peer whose replies take longer is not judged
+#define ROUND_TRIP_WINDOW_US 10000000 // a slow reply is remembered for one to two of these
+#define AWAIT_PERIODS 40              // a follower that fetches no more has probably lost its last partition
+
+void liveness_init(struct liveness *l, uint32_t period_ms)
+{
+    *l = (struct liveness){.period = (int64_t)period_ms * 1000};
+}
+
+void liveness_forget(struct liveness *l)
+{
+    l->state = PEER_UNKNOWN;
+    l->trusted = false;
+}
+
+// The threads that report events read the clock at different moments, so `now` may be slightly behind.
+static int64_t elapsed(mono_us since, mono_us now)
+{
+    return now > since ? (int64_t)(now - since) : 0;
+}
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+// How long a reply may take. The quarter period that is left is for noticing that a probe is due.
+static int64_t patience(const struct liveness *l)
+{
+    int64_t round_trip = l->round_trip[0] > l->round_trip[1] ? l->round_trip[0] : l->round_trip[1];
+    if (!l->connected && !l->refused)
+        return RECONNECT_PERIODS * l->period + RECONNECT_ROUND_TRIPS * round_trip;
+    return l->period * 3 / 4 + 2 * round_trip;
+}
+
+void liveness_heard(struct liveness *l, mono_us now)
+{
+    if (now > l->heard)
+        l->heard = now;
+    l->quiet = 0;
+    // The peer lives and still owes its reply: the fault is in the probe connection.
+    if (peer_is_missed(l->state) || l->overdue)
+        liveness_forget(l);
+    l->refused = false;
+}
+
+void liveness_fetched(struct liveness *l, mono_us now)
+{
+    l->awaited_until = 0;
+    liveness_heard(l, now);
+}
+
+void liveness_await_fetch(struct liveness *l, mono_us now)
+{
+    l->awaited_until = now + (mono_us)(AWAIT_PERIODS * l->period);
+}
+
+static void measure_round_trip(struct liveness *l, mono_us now)
+{
+    if (elapsed(l->window, now) >= ROUND_TRIP_WINDOW_US) {
+        l->round_trip[1] = l->round_trip[0];
+        l->round_trip[0] = 0;
+        l->window = now;
+    }
+    int64_t taken = l->unanswered + least(elapsed(l->listened, now), l->period / 2);
+    if (taken > l->round_trip[0])
+        l->round_trip[0] = taken;
+}
+
+// A reply that ends a silence measures the outage, not the network. The next one, which is asked for at once
+// and cannot be late, shows which of the two it was.
+void liveness_replied(struct liveness *l, mono_us now)
+{
+    bool late = l->overdue || l->unanswered > ROUND_TRIP_PERIODS_MAX * l->period;
+    liveness_heard(l, now);
+    if (l->asked && l->connected && !late) {
+        measure_round_trip(l, now);
+        l->trusted = true;
+        l->state = PEER_ALIVE;
+    }
+    l->connected = true;
+    l->replied = now;
+    l->asked = 0;
+    l->overdue = false;
+}
+
+void liveness_probed(struct liveness *l, mono_us now)
+{
+    l->asked = l->listened = now;
+    l->unanswered = l->quiet = 0;
+}
+
+void liveness_disconnected(struct liveness *l, mono_us now)
+{
+    l->connected = false;
+    if (!l->asked)
+        liveness_probed(l, now);
+}
+
+void liveness_refused(struct liveness *l)
+{
+    l->refused = true;
+}
+
+bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely)
+{
+    if (!l->connected || l->asked)
+        return false;
+    int64_t quiet = elapsed(l->heard, now);
+    return !l->trusted || (now < l->awaited_until && quiet >= l->period / 10) ||
+           (watched_closely && quiet >= l->period) ||
+           elapsed(l->replied, now) >= LIVENESS_KEEPALIVE_MS * 1000LL;
+}
+
+void liveness_listen(struct liveness *l, mono_us now)
+{
+    if (!l->asked)
+        return;
+    int64_t gap = elapsed(l->listened, now);
+    l->listened = now;
+    if (gap > l->period / 2) { // the observer was paused, and listens for a whole period before it judges
+        l->quiet = -l->period / 4;
+        if (peer_is_missed(l->state))
+            l->state = PEER_UNKNOWN;
+        return;
+    }
+    l->unanswered += gap;
+    l->quiet += least(gap, elapsed(l->heard, now));
+    l->overdue |= l->trusted && l->unanswered >= patience(l);
+    if (l->trusted && l->quiet >= patience(l))
+        l->state = l->refused ? PEER_DEAD : PEER_SILENT;
+}

@@ -1,0 +1,503 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of peers, and the timer that has them probed and judged.
+//
+// A timer on the broker loop finds the peers that are due for a probe or owe a reply, and posts a visit to
+// the data loop that holds each one's connection. The visit sends the probe, or counts the time since the
+// last visit against the peer. A stall of either loop shows as a gap between two visits. Changed verdicts go
+// back to the broker loop, which reports them.
+#include "core/server/link/failure_detector.h"
+
+#include "core/base/hmap.h"
+#include "core/base/mem.h"
+#include "core/base/mutex.h"
+#include "core/metadata/release.h"
+#include "core/protocol/gen/await_probe_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/server/link/probe_line.h"
+#include "core/server/request/request.h"
+
+#define TICKS_PER_PERIOD 5
+#define TICK_MS_MAX 1000    // keepalive probes must leave in time however long the period is
+#define CLOSE_OBSERVERS 3   // of each broker
+#define ALERT_PERIODS 8     // after a peer goes silent, all are watched closely: this broker may be cut off
+#define RENEW_PERIODS 4     // of silence, after which the connection to that peer is replaced
+#define HAND_OVER_PERIODS 2 // of silence, before a leader gives up its partitions
+
+struct peer {
+    struct failure_detector *owner; // whose
+    broker_id id;                   // which broker
+    struct list_node link;          // in owner->peers
+    struct node_task visit;         // on `loop`
+
+    // Under the owner's lock.
+    broker_epoch epoch;            // of its registration; -1: gone, and freed once nothing points to it
+    bool unfenced;                 // only then is it judged
+    bool neighbor;                 // always watched closely
+    bool visiting;                 // `visit` is posted
+    struct liveness liveness;      // the verdict
+    struct rejoin_backoff backoff; // after a removal from an ISR
+    struct request *parked;        // its AwaitProbe request; NULL while a probe is unanswered
+    struct node_loop *loop;        // of its last request
+
+    // Of the broker loop.
+    struct probe_line *line;  // over which it probes this broker; NULL while it is fenced
+    enum peer_state reported; // to the owner
+    bool announced;           // the log says that it answers probes
+    bool reported_barred;     // the same
+    mono_us renew_at;         // when `line` is replaced if the silence lasts; 0 never
+};
+
+struct failure_detector {
+    struct failure_detector_opts opts; // as given
+    struct node_timer tick;            // runs while there are peers
+    struct node_task report;           // to the broker loop
+    bool stopped;                      // of the broker loop
+    struct mutex lock;                 // guards the rest; only the broker loop adds and removes peers
+    struct list peers;                 // struct peer
+    struct hmap by_id;                 // the same
+    mono_us alert_until;               // see ALERT_PERIODS
+    bool reporting;                    // `report` is posted
+};
+
+static mono_us periods(const struct failure_detector *d, unsigned count)
+{
+    return (mono_us)d->opts.period_ms * 1000 * count;
+}
+
+static mono_us clock_of(const struct failure_detector *d)
+{
+    return node_clock(node_loop_node(d->opts.loop));
+}
+
+static enum peer_state state_of(const struct peer *p)
+{
+    return p->unfenced ? p->liveness.state : PEER_UNKNOWN;
+}
+
+static bool is_watched_closely(const struct peer *p, mono_us now)
+{
+    return p->unfenced && (p->neighbor || now < p->owner->alert_until);
+}
+
+// Returns the peer with the lock held, or NULL without it.
+static struct peer *lock_peer(struct failure_detector *d, broker_id id)
+{
+    if (!d)
+        return NULL;
+    mutex_lock(&d->lock);
+    struct peer *p = hmap_get_u64(&d->by_id, (uint64_t)id);
+    if (!p)
+        mutex_unlock(&d->lock);
+    return p;
+}
+
+// Releases the lock, and has the broker loop report a verdict that differs from `before`.
+static void unlock_peer(struct peer *p, enum peer_state before)
+{
+    struct failure_detector *d = p->owner;
+    bool post = state_of(p) != before && !d->reporting;
+    d->reporting |= post;
+    mutex_unlock(&d->lock);
+    if (post)
+        node_loop_post(d->opts.loop, &d->report);
+}
+
+// ---- questions and signs of life, on any thread
+
+struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
+{
+    const struct peer *p = lock_peer(d, id);
+    if (!p)
+        return (struct peer_view){.state = PEER_UNKNOWN};
+    struct peer_view view = {.state = state_of(p), .heard = p->liveness.heard};
+    mutex_unlock(&d->lock);
+    return view;
+}
+
+struct follower_standing failure_detector_standing(struct failure_detector *d, broker_id id)
+{
+    struct follower_standing standing = {.silent = false};
+    const struct peer *p = lock_peer(d, id);
+    if (!p)
+        return standing;
+    standing.silent = peer_is_missed(state_of(p));
+    standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, clock_of(d));
+    // Half a period is left out, for what the peer may have sent to others just before it failed.
+    int64_t silent_ms = (p->liveness.quiet - p->liveness.period / 2) / 1000;
+    if (state_of(p) == PEER_SILENT && p->liveness.quiet >= HAND_OVER_PERIODS * p->liveness.period)
+        standing.silent_ms = silent_ms < INT32_MAX ? (int32_t)silent_ms : INT32_MAX;
+    mutex_unlock(&d->lock);
+    return standing;
+}
+
+void failure_detector_fetched(struct failure_detector *d, broker_id id, mono_us now)
+{
+    struct peer *p = lock_peer(d, id);
+    if (!p)
+        return;
+    enum peer_state before = state_of(p);
+    liveness_fetched(&p->liveness, now);
+    unlock_peer(p, before);
+}
+
+void failure_detector_await_fetch(struct failure_detector *d, broker_id id, mono_us now)
+{
+    struct peer *p = lock_peer(d, id);
+    if (!p)
+        return;
+    liveness_await_fetch(&p->liveness, now);
+    mutex_unlock(&d->lock);
+}
+
+void failure_detector_removed(struct failure_detector *d, broker_id id)
+{
+    struct peer *p = lock_peer(d, id);
+    if (!p)
+        return;
+    rejoin_backoff_removed(&p->backoff, clock_of(d));
+    mutex_unlock(&d->lock);
+}
+
+// ---- parked requests, on the data loops
+
+// A parked request points to the detector, not to its peer, which may be freed before a replaced request
+// ends.
+struct parking {
+    struct failure_detector *detector;
+    broker_id id;
+};
+
+static void send_probe(struct request *rq)
+{
+    struct kp_await_probe_response out;
+    kp_await_probe_response_init(&out);
+    REQUEST_REPLY(rq, await_probe_response, &out);
+}
+
+// False: the request was replaced, and request_close is on its way to it.
+static bool unpark(struct request *rq, void (*note)(struct liveness *l, mono_us now))
+{
+    const struct parking *at = rq->state;
+    struct peer *p = lock_peer(at->detector, at->id);
+    if (!p)
+        return false;
+    bool current = p->parked == rq;
+    if (current) {
+        p->parked = NULL;
+        note(&p->liveness, clock_of(at->detector));
+    }
+    mutex_unlock(&at->detector->lock);
+    return current;
+}
+
+static void cancel_cb(struct request *rq)
+{
+    if (unpark(rq, liveness_disconnected))
+        request_abandon(rq);
+}
+
+// Having this callback keeps the connection read, so that its end is seen at once.
+static void interrupt_cb(struct request *rq)
+{
+    if (unpark(rq, liveness_disconnected))
+        send_probe(rq);
+}
+
+// Under the lock.
+static void drop_parked(struct peer *p)
+{
+    if (p->parked)
+        request_post(p->parked, request_close);
+    p->parked = NULL;
+}
+
+int16_t failure_detector_park(struct failure_detector *d, struct request *rq, broker_id id,
+                              broker_epoch epoch)
+{
+    struct peer *p = lock_peer(d, id);
+    if (!p)
+        return d ? KE_BROKER_ID_NOT_REGISTERED : KE_UNSUPPORTED_VERSION;
+    if (epoch < 0 || p->epoch != epoch) {
+        mutex_unlock(&d->lock);
+        return KE_STALE_BROKER_EPOCH;
+    }
+    enum peer_state before = state_of(p);
+    rq->state = arena_dup(&rq->arena, &(struct parking){d, id}, sizeof(struct parking));
+    rq->cancel = cancel_cb;
+    rq->interrupt = interrupt_cb;
+    drop_parked(p);
+    p->parked = rq;
+    p->loop = rq->loop->loop;
+    liveness_replied(&p->liveness, clock_of(d));
+    unlock_peer(p, before);
+    return KE_NONE;
+}
+
+static void visit_cb(struct node_task *t)
+{
+    struct peer *p = LIST_ENTRY(t, struct peer, visit);
+    struct request *probe = NULL;
+    mutex_lock(&p->owner->lock);
+    mono_us now = clock_of(p->owner);
+    enum peer_state before = state_of(p);
+    p->visiting = false;
+    if (node_loop_is_current(p->loop)) { // else it has reconnected, and the next visit goes there
+        liveness_listen(&p->liveness, now);
+        if (p->parked && liveness_probe_is_due(&p->liveness, now, is_watched_closely(p, now))) {
+            probe = p->parked;
+            p->parked = NULL;
+            liveness_probed(&p->liveness, now);
+        }
+    }
+    unlock_peer(p, before);
+    if (probe)
+        send_probe(probe);
+}
+
+// ---- the broker loop
+
+static void log_verdict(struct peer *p, enum peer_state state, mono_us quiet)
+{
+    struct log_sink *log = p->owner->opts.log;
+    if (peer_is_missed(state) && !peer_is_missed(p->reported))
+        log_warn(log, "replica", "a broker shows no sign of life", "broker=%d silent_ms=%llu refused=%s",
+                 p->id, (unsigned long long)(quiet / 1000), state == PEER_DEAD ? "true" : "false");
+    else if (state == PEER_ALIVE && !p->announced)
+        log_info(log, "replica", "a broker answers probes", "broker=%d", p->id);
+    if (state != PEER_UNKNOWN)
+        p->announced = state == PEER_ALIVE;
+}
+
+static void report_peer(struct peer *p)
+{
+    struct failure_detector *d = p->owner;
+    mutex_lock(&d->lock);
+    mono_us now = clock_of(d);
+    mono_us quiet = now > p->liveness.heard ? now - p->liveness.heard : 0;
+    enum peer_state state = state_of(p);
+    if (!peer_is_missed(state) && quiet < periods(d, 1))
+        rejoin_backoff_returned(&p->backoff, d->opts.period_ms, now);
+    bool barred = rejoin_backoff_bars(&p->backoff, now);
+    if (state == PEER_SILENT && p->reported == PEER_ALIVE)
+        d->alert_until = now + periods(d, ALERT_PERIODS);
+    mutex_unlock(&d->lock);
+    bool changed = state != p->reported || (p->reported_barred && !barred);
+    p->reported_barred = barred;
+    if (!changed)
+        return;
+    log_verdict(p, state, quiet);
+    p->reported = state;
+    p->renew_at = state == PEER_SILENT ? now + periods(d, RENEW_PERIODS) : 0;
+    d->opts.changed(d->opts.data, p->id, state);
+}
+
+static void report_all(struct failure_detector *d)
+{
+    LIST_FOR_EACH(n, &d->peers)
+    {
+        report_peer(LIST_ENTRY(n, struct peer, link));
+    }
+}
+
+static void report_cb(struct node_task *t)
+{
+    struct failure_detector *d = LIST_ENTRY(t, struct failure_detector, report);
+    mutex_lock(&d->lock);
+    d->reporting = false;
+    mutex_unlock(&d->lock);
+    if (!d->stopped)
+        report_all(d);
+}
+
+// Under the lock. A peer without a connection comes back through the loop that accepts connections.
+static void post_visit(struct peer *p, mono_us now)
+{
+    const struct liveness *l = &p->liveness;
+    bool owes_reply = l->asked && p->unfenced && (l->trusted || l->connected);
+    if (p->visiting || !(owes_reply || liveness_probe_is_due(l, now, is_watched_closely(p, now))))
+        return;
+    if (!l->connected)
+        p->loop = p->owner->opts.accept_loop;
+    p->visiting = true;
+    node_loop_post(p->loop, &p->visit);
+}
+
+static void start_tick(struct failure_detector *d)
+{
+    uint32_t tick_ms = d->opts.period_ms / TICKS_PER_PERIOD;
+    if (!list_is_empty(&d->peers) && !node_timer_running(&d->tick))
+        node_timer_start(d->opts.loop, &d->tick, tick_ms < TICK_MS_MAX ? tick_ms : TICK_MS_MAX);
+}
+
+static void tick_cb(struct node_timer *t)
+{
+    struct failure_detector *d = LIST_ENTRY(t, struct failure_detector, tick);
+    mono_us now = node_now(d->opts.loop);
+    bool any_barred = false;
+    mutex_lock(&d->lock);
+    LIST_FOR_EACH_SAFE(n, &d->peers)
+    {
+        struct peer *p = LIST_ENTRY(n, struct peer, link);
+        any_barred |= p->reported_barred || p->backoff.pending;
+        if (p->epoch >= 0) {
+            post_visit(p, now);
+        } else if (!p->visiting) {
+            list_remove(&p->link);
+            (void)hmap_remove_u64(&d->by_id, (uint64_t)p->id);
+            mem_free(p);
+        }
+    }
+    mutex_unlock(&d->lock);
+    LIST_FOR_EACH(n, &d->peers)
+    {
+        struct peer *p = LIST_ENTRY(n, struct peer, link);
+        if (p->renew_at && now >= p->renew_at && p->line) {
+            p->renew_at = 0;
+            probe_line_renew(p->line);
+        }
+    }
+    if (any_barred)
+        report_all(d);
+    start_tick(d);
+}
+
+static void line_cb(void *data, enum probe_line_event event)
+{
+    struct peer *p = data;
+    mutex_lock(&p->owner->lock);
+    enum peer_state before = state_of(p);
+    if (event == PROBE_LINE_HEARD)
+        liveness_heard(&p->liveness, clock_of(p->owner));
+    else
+        liveness_refused(&p->liveness);
+    unlock_peer(p, before);
+}
+
+// ---- following the image
+
+static bool takes_part(const struct failure_detector *d, const struct image_broker *b)
+{
+    return b && b->id != d->opts.self && release_broker_can(b, CAPABILITY_REPAIR);
+}
+
+static void add_peer(struct failure_detector *d, broker_id id)
+{
+    struct peer *p = mem_alloc(sizeof *p);
+    *p = (struct peer){.owner = d, .id = id, .visit.run = visit_cb, .epoch = -1, .loop = d->opts.accept_loop};
+    liveness_init(&p->liveness, d->opts.period_ms);
+    mutex_lock(&d->lock);
+    list_add_tail(&d->peers, &p->link);
+    (void)hmap_put_u64(&d->by_id, (uint64_t)id, p);
+    mutex_unlock(&d->lock);
+}
+
+// `b` is NULL if the peer no longer takes part.
+static void update_peer(struct peer *p, const struct image_broker *b, broker_epoch own_epoch)
+{
+    struct failure_detector *d = p->owner;
+    broker_epoch epoch = b ? b->epoch : -1;
+    bool unfenced = b && !b->fenced;
+    mutex_lock(&d->lock);
+    bool replaced = p->epoch != epoch;
+    if (replaced) {
+        drop_parked(p);
+        liveness_init(&p->liveness, d->opts.period_ms);
+        p->backoff = (struct rejoin_backoff){.removals = 0};
+    } else if (unfenced && !p->unfenced) {
+        liveness_forget(&p->liveness);
+    }
+    p->epoch = epoch;
+    p->unfenced = unfenced;
+    mutex_unlock(&d->lock);
+    if (replaced || !unfenced) {
+        probe_line_close(p->line);
+        p->line = NULL;
+    }
+    if (unfenced && !p->line)
+        p->line = probe_line_open(&(struct probe_line_opts){.loop = d->opts.loop,
+                                                            .security = d->opts.security,
+                                                            .cluster_id = d->opts.cluster_id,
+                                                            .self = d->opts.self,
+                                                            .epoch = own_epoch,
+                                                            .event = line_cb,
+                                                            .data = p},
+                                  b);
+}
+
+// The unfenced peers that follow this broker on the ring of ids.
+static void choose_neighbors(struct failure_detector *d)
+{
+    uint32_t reach = 0; // the distance of the last one chosen
+    mutex_lock(&d->lock);
+    for (int chosen = 0; chosen < CLOSE_OBSERVERS; chosen++) {
+        uint32_t next = UINT32_MAX;
+        LIST_FOR_EACH(n, &d->peers)
+        {
+            const struct peer *p = LIST_ENTRY(n, struct peer, link);
+            uint32_t distance = (uint32_t)p->id - (uint32_t)d->opts.self;
+            if (p->unfenced && distance > reach && distance < next)
+                next = distance;
+        }
+        reach = next;
+    }
+    LIST_FOR_EACH(n, &d->peers)
+    {
+        struct peer *p = LIST_ENTRY(n, struct peer, link);
+        p->neighbor = (uint32_t)p->id - (uint32_t)d->opts.self <= reach;
+    }
+    mutex_unlock(&d->lock);
+}
+
+void failure_detector_update(struct failure_detector *d, const struct image *image)
+{
+    const struct image_broker *self = image_broker(image, d->opts.self);
+    if (d->stopped || !self)
+        return;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (takes_part(d, b) && !hmap_get_u64(&d->by_id, (uint64_t)b->id))
+            add_peer(d, b->id);
+    LIST_FOR_EACH(n, &d->peers)
+    {
+        struct peer *p = LIST_ENTRY(n, struct peer, link);
+        const struct image_broker *b = image_broker(image, p->id);
+        update_peer(p, takes_part(d, b) ? b : NULL, self->epoch);
+    }
+    choose_neighbors(d);
+    report_all(d);
+    start_tick(d);
+}
+
+// ---- life
+
+struct failure_detector *failure_detector_start(const struct failure_detector_opts *opts)
+{
+    struct failure_detector *d = mem_alloc(sizeof *d);
+    *d = (struct failure_detector){.opts = *opts, .tick.fire = tick_cb, .report.run = report_cb};
+    mutex_init(&d->lock);
+    list_init(&d->peers);
+    hmap_init(&d->by_id, HMAP_U64);
+    return d;
+}
+
+void failure_detector_stop(struct failure_detector *d)
+{
+    d->stopped = true;
+    node_timer_stop(d->opts.loop, &d->tick);
+    LIST_FOR_EACH(n, &d->peers)
+    {
+        update_peer(LIST_ENTRY(n, struct peer, link), NULL, -1);
+    }
+}
+
+void failure_detector_free(struct failure_detector *d)
+{
+    if (!d)
+        return;
+    LIST_FOR_EACH_SAFE(n, &d->peers)
+    {
+        mem_free(LIST_ENTRY(n, struct peer, link));
+    }
+    hmap_fini(&d->by_id);
+    mutex_fini(&d->lock);
+    mem_free(d);
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// The probed broker's end of a probe connection.
+#include "core/server/link/probe_line.h"
+
+#include "core/base/list.h"
+#include "core/base/mem.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/await_probe_request.h"
+#include "core/protocol/gen/await_probe_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/replica/liveness.h"
+#include "core/server/link/broker_endpoint.h"
+#include "core/server/link/outbound.h"
+
+#define DIAL_TIMEOUT_MS 2000                         // for each step of a dial
+#define PROBE_TIMEOUT_MS (2 * LIVENESS_KEEPALIVE_MS) // without a probe the connection is taken for broken
+#define PAUSE_MS_MIN 20                              // before the second dial
+#define PAUSE_MS_MAX 1000                            // between dials to an observer that was reached before
+#define UNREACHED_PAUSE_MS_MAX 10000                 // and to one that may not take part at all
+#define RESPONSE_BYTES_MAX (1u << 16)                // ApiVersions and SASL are the longest
+
+struct probe_line {
+    struct probe_line_opts opts; // as given
+    struct peer_line line;       // to the observer
+    struct node_timer timer;     // next dial
+    broker_id observer;          // its id
+    char *host;                  // of its inter-broker listener
+    uint16_t port;               // the same
+    uint32_t pause_ms;           // before the next dial
+    bool reached;                // the observer itself has answered at this address
+};
+
+static void dial_cb(struct node_timer *t)
+{
+    struct probe_line *l = LIST_ENTRY(t, struct probe_line, timer);
+    peer_line_dial(&l->line, l->host, l->port);
+}
+
+static void line_lost(struct peer_line *line, int err, bool was_ready)
+{
+    struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
+    if (err == ERR_CANCELED)
+        return;
+    uint32_t pause_ms_max = l->reached ? PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
+    node_timer_start(l->opts.loop, &l->timer, l->pause_ms);
+    l->pause_ms = l->pause_ms == 0 ? PAUSE_MS_MIN : 2 * l->pause_ms;
+    if (l->pause_ms > pause_ms_max)
+        l->pause_ms = pause_ms_max;
+    if (err == ERR_REFUSED && l->reached)
+        l->opts.event(l->opts.data, PROBE_LINE_REFUSED);
+}
+
+static void await_probe(struct probe_line *l)
+{
+    struct kp_await_probe_request request;
+    kp_await_probe_request_init(&request);
+    request.cluster_id = l->opts.cluster_id;
+    request.broker_id = l->opts.self;
+    request.broker_epoch = l->opts.epoch;
+    request.observer_id = l->observer;
+    struct rope body;
+    rope_init(&body);
+    int err = kp_await_probe_request_encode(&request, &body, 0);
+    MUST(err == 0);
+    (void)peer_line_send(&l->line, KP_API_AWAIT_PROBE, 0, &body);
+    peer_line_expect(&l->line, PROBE_TIMEOUT_MS);
+}
+
+static void line_ready(struct peer_line *line)
+{
+    if (peer_line_version(line, KP_API_AWAIT_PROBE, 0, 0) == 0) {
+        await_probe(LIST_ENTRY(line, struct probe_line, line));
+        return;
+    }
+    peer_line_close(line);
+    line_lost(line, ERR_UNSUPPORTED, true);
+}
+
+static bool is_probe(struct slice frame)
+{
+    struct slice body;
+    if (outbound_response_body(frame, KP_API_AWAIT_PROBE, 0, &body) != 0)
+        return false;
+    struct arena arena;
+    struct kp_reader reader;
+    struct kp_await_probe_response response;
+    arena_init(&arena);
+    kp_reader_init(&reader, body, &arena, NULL);
+    kp_await_probe_response_init(&response);
+    bool valid = kp_await_probe_response_decode(&response, &reader, 0) == 0 && response.error_code == KE_NONE;
+    arena_fini(&arena);
+    return valid;
+}
+
+static int line_answer(struct peer_line *line, int32_t correlation, struct slice frame)
+{
+    struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
+    if (correlation != line->correlation || !is_probe(frame))
+        return ERR_STATE;
+    l->reached = true;
+    l->pause_ms = 0;
+    await_probe(l);
+    l->opts.event(l->opts.data, PROBE_LINE_HEARD);
+    return 0;
+}
+
+struct probe_line *probe_line_open(const struct probe_line_opts *opts, const struct image_broker *observer)
+{
+    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    const struct image_endpoint *e = broker_endpoint(observer, opts->security, ENDPOINT_FOR_REQUESTS, NULL);
+    if (!e)
+        return NULL;
+    struct probe_line *l = mem_alloc(sizeof *l);
+    *l = (struct probe_line){.opts = *opts,
+                             .timer.fire = dial_cb,
+                             .observer = observer->id,
+                             .host = slice_dup_str(e->host),
+                             .port = e->port};
+    peer_line_init(&l->line, &(struct peer_line_opts){.loop = opts->loop,
+                                                      .ops = &ops,
+                                                      .client_id = "kraft-probe",
+                                                      .connect_timeout_ms = DIAL_TIMEOUT_MS,
+                                                      .versions_timeout_ms = DIAL_TIMEOUT_MS,
+                                                      .frame_bytes_max = RESPONSE_BYTES_MAX,
+                                                      .security = opts->security});
+    node_timer_start(opts->loop, &l->timer, 0);
+    return l;
+}
+
+void probe_line_renew(struct probe_line *l)
+{
+    if (l->line.state == PEER_LINE_READY)
+        peer_line_dial(&l->line, l->host, l->port);
+}
+
+void probe_line_close(struct probe_line *l)
+{
+    if (!l)
+        return;
+    node_timer_stop(l->opts.loop, &l->timer);
+    peer_line_close(&l->line);
+    mem_free(l->host);
+    mem_free(l);
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// Connects the failure detector to the parts of a broker that act on its verdicts.
+#include "core/server/link/failure_detector.h"
+#include "core/server/server_isolation.h"
+#include "core/server/server_priv.h"
+
+// A silent broker is about to be fenced, so Metadata responses treat it like one whose process has died.
+static void note_suspect(struct server *s, broker_id id, enum peer_state state)
+{
+    if (state != PEER_SILENT && state != PEER_ALIVE)
+        return;
+    struct presence p = {.id = id,
+                         .state = state == PEER_SILENT ? PRESENCE_BROKEN : PRESENCE_REACHED,
+                         .since = node_now(s->broker_loop)};
+    suspects_note(&s->suspects, &p);
+}
+
+static void peers_changed(void *data, broker_id id, enum peer_state state)
+{
+    struct server *s = data;
+    if (s->config->quick_isr_ms > 0)
+        isr_proposals_review(s->proposals);
+    if (s->config->quick_fencing_ms > 0) {
+        note_suspect(s, id, state);
+        server_isolation_note(s->isolation, state);
+    }
+}
+
+void server_failover_start(struct server *s)
+{
+    if (s->config->silence_ms == 0)
+        return;
+    s->isolation = server_isolation_start(s);
+    s->broker.detector =
+        failure_detector_start(&(struct failure_detector_opts){.loop = s->broker_loop,
+                                                               .accept_loop = s->data_loops[0],
+                                                               .log = s->log,
+                                                               .self = s->config->id,
+                                                               .cluster_id = slice_str(s->cluster_id),
+                                                               .period_ms = s->config->silence_ms,
+                                                               .security = &s->to_brokers,
+                                                               .changed = peers_changed,
+                                                               .data = s});
+}
+
+void server_failover_image(struct server *s, const struct image *image)
+{
+    if (s->broker.detector)
+        failure_detector_update(s->broker.detector, image);
+}
+
+struct follower_standing server_failover_standing(struct broker *b, broker_id id)
+{
+    return failure_detector_standing(b->config->quick_isr_ms > 0 ? b->detector : NULL, id);
+}
+
+void server_failover_stop(struct server *s)
+{
+    if (!s->broker.detector)
+        return;
+    failure_detector_stop(s->broker.detector);
+    server_isolation_stop(s->isolation);
+}
+
+void server_failover_free(struct server *s)
+{
+    failure_detector_free(s->broker.detector);
+    server_isolation_free(s->isolation);
+}

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brokers notice a silent peer: it leaves the ISR, a stranded leader hands over, and an isolated one lets its clients go."""
+import contextlib
+import itertools
+import re
+import signal
+import time
+
+import pytest
+
+import kraft
+import replicated
+import trial
+import wire
+
+NO_QUICK_FENCING = {'broker.session.timeout.ms': 600_000}
+REQUEST_TIMED_OUT = 7
+CLOSING, ACCEPTING = 'closing connections so that clients', 'accepting connections again'
+VERDICT_MS = 2500  # by then every quick path would have acted
+
+
+def logged(node, text):
+    return text in node.log_tail(10_000)
+
+
+def wait_probing(nodes):
+    """Until each broker's last word on each of the others is that it answers probes."""
+    def answers(node, peer):
+        return re.findall(rf'(answers probes|no sign of life) broker={peer.id}\b', node.log_tail(10_000))[-1:] == ['answers probes']
+    kraft.wait_for('probes between all brokers', lambda: all(answers(*pair) for pair in itertools.permutations(nodes, 2)), step=0.05)
+
+
+def start(cluster, topics, extra=None):
+    brokers = replicated.start(cluster, extra=extra)
+    for name, (replicas, min_isr) in topics.items():
+        brokers.create_topic(name, [replicas], {'min.insync.replicas': min_isr})
+        brokers.produce(name, wire.batch())
+    wait_probing(brokers.nodes)
+    return brokers
+
+
+@contextlib.contextmanager
+def frozen(*nodes):
+    for node in nodes:
+        node.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for node in nodes:
+            node.signal(signal.SIGCONT)
+
+
+def produce(node, topic, timeout=15_000):
+    with wire.Client(node.port) as client:
+        return client.produce(topic, wire.batch(), timeout=timeout)[0]
+
+
+def isr(node, topic):
+    return replicated.partitions(node, topic)[0].isr
+
+
+def test_a_frozen_follower_leaves_only_the_isrs_that_wait_for_it_and_can_spare_it(cluster):
+    everybody = [11, 12, 13]
+    brokers = start(cluster, {'busy': (everybody, 2), 'idle': (everybody, 2), 'strict': (everybody, 3), 'pair': ([11, 13], 1)}, NO_QUICK_FENCING)
+    leader = brokers[11]
+    with frozen(brokers[13]):
+        assert produce(leader, 'busy') == wire.NONE
+        assert [produce(leader, topic, 300) for topic in ('strict', 'pair')] == [REQUEST_TIMED_OUT] * 2
+        assert [isr(leader, topic) for topic in ('busy', 'idle', 'strict', 'pair')] == [[11, 12], everybody, everybody, [11, 13]]
+        kraft.wait_for('reason in the log', lambda: logged(leader, 'log=busy-0 isr=11,12 removed=13 reason=silent'))
+        assert produce(leader, 'idle') == wire.NONE
+    for topic in ('busy', 'idle'):
+        brokers.wait_isr(topic, everybody)
+        brokers.wait_equal(topic, everybody)
+
+
+def test_an_isolated_leader_closes_its_connections_and_then_serves_again(cluster):
+    brokers = start(cluster, {'shared': ([11, 12, 13], 2), 'own': ([11], 1)})
+    leader = brokers[11]
+    with wire.Client(leader.port) as client, frozen(*brokers.controllers, brokers[12], brokers[13]):
+        with pytest.raises(OSError, match='closed|reset'):
+            client.produce('shared', wire.batch(), timeout=15_000)
+        kraft.wait_for('end of the refusals', lambda: logged(leader, ACCEPTING))
+        assert produce(leader, 'own') == wire.NONE
+        with wire.Client(leader.port) as reader:
+            assert reader.end_offset('shared') == 1
+            assert reader.produce('shared', wire.batch(), timeout=1500)[0] == REQUEST_TIMED_OUT
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('case', ['only the quorum', 'only the followers', 'dead peers', 'no replicated partition', 'turned off'])
+def test_a_leader_that_is_not_isolated_keeps_its_clients_and_its_partition(cluster, case):
+    replicas = [11] if case == 'no replicated partition' else [11, 12, 13]
+    brokers = start(cluster, {'t': (replicas, len(replicas))}, NO_QUICK_FENCING if case == 'turned off' else None)
+    leader, followers = brokers[11], brokers.nodes[1:]
+    silent = {'only the quorum': brokers.controllers, 'dead peers': brokers.controllers, 'only the followers': followers}
+    with wire.Client(leader.port) as client, frozen(*silent.get(case, brokers.controllers + followers)):
+        for node in followers if case == 'dead peers' else []:
+            node.kill()
+        client.fetch('t', 1, max_wait=VERDICT_MS)
+        assert client.end_offset('t') == 1
+        assert not logged(leader, CLOSING) and not logged(leader, 'handed over')
+
+
+@pytest.mark.slow
+def test_a_raised_lag_limit_turns_the_quick_removal_off(cluster):
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'replica.lag.time.max.ms': 60_000})
+    with frozen(brokers[13]):
+        kraft.wait_for('verdict', lambda: logged(brokers[11], 'no sign of life broker=13'))
+        assert produce(brokers[11], 't', 1000) == REQUEST_TIMED_OUT
+
+
+@pytest.mark.slow
+def test_a_paused_leader_accuses_nobody(cluster):
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'kraft.failover.silence.ms': 1000})
+    with wire.Client(brokers[11].port) as client:
+        with frozen(brokers[13]):
+            client.send_produce('t', wire.batch())
+            time.sleep(0.3)  # a probe is on its way
+            with frozen(brokers[11], brokers[12], *brokers.controllers):
+                time.sleep(2)
+        assert client.produced()[0] == wire.NONE
+    assert not logged(brokers[11], 'no sign of life') and not logged(brokers[11], 'shrank the ISR')
+
+
+def test_a_leader_that_is_cut_from_its_live_followers_hands_over():
+    with trial.World(clocks=False, disks=False) as world:
+        if not world.hosts.nft:
+            pytest.skip(world.hosts.how)
+        for server in world.servers:
+            server.extra = server.extra | {'replica.lag.time.max.ms': 30_000}
+            server.write_config()
+        world.start()
+
+        def client(node):
+            return wire.Client(node.port, host=node.host, connect=world.hosts.connect)
+
+        def leader():
+            for node in world.brokers:
+                with client(node) as c:
+                    if c.produce('t', wire.batch(), timeout=1000)[0] == wire.NONE:
+                        return node
+            return None
+
+        with client(world.brokers[0]) as c:
+            c.create_topics(['t'], configs=[('min.insync.replicas', '2')], replicas=3)
+        old = kraft.wait_for('leader', leader)
+        wait_probing(world.brokers)
+        for follower in world.brokers:
+            for source, at in itertools.permutations((old.name, follower.name)) if follower is not old else []:
+                world.hosts.begin('cut', source, at)
+        kraft.wait_for('new leader that commits writes', lambda: leader() not in (None, old))
+        assert logged(old, 'handed over the leadership') and not logged(old, CLOSING)

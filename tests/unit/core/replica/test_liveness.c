@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+// The failure detector's verdicts on a peer, and the phases of an isolated broker.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "core/replica/isolation.h"
+#include "core/replica/liveness.h"
+
+#define PERIOD_MS 250
+#define TICK_MS 50
+#define NEVER 60000
+
+static struct liveness peer;
+static struct isolation isolation;
+static mono_us now;
+
+static void pass(unsigned ms)
+{
+    now += (mono_us)ms * 1000;
+}
+
+static void listen_for(unsigned ms)
+{
+    for (; ms >= TICK_MS; ms -= TICK_MS) {
+        pass(TICK_MS);
+        liveness_listen(&peer, now);
+    }
+    pass(ms);
+}
+
+static void round_trip(unsigned ms)
+{
+    liveness_probed(&peer, now);
+    listen_for(ms);
+    liveness_replied(&peer, now);
+}
+
+static unsigned ms_until_missed(void)
+{
+    unsigned ms = 0;
+    for (; ms < NEVER && !peer_is_missed(peer.state); ms += TICK_MS)
+        listen_for(TICK_MS);
+    return ms;
+}
+
+static unsigned ms_from_probe_to_verdict(void)
+{
+    liveness_probed(&peer, now);
+    return ms_until_missed();
+}
+
+static int connect_peer(void **state)
+{
+    now = 1000000;
+    isolation = (struct isolation){.period = PERIOD_MS * 1000ULL};
+    liveness_init(&peer, PERIOD_MS);
+    liveness_replied(&peer, now);
+    round_trip(1);
+    return peer.state != PEER_ALIVE;
+}
+
+static void an_unanswered_probe_makes_a_peer_silent_within_a_period(void **state)
+{
+    assert_int_equal(ms_from_probe_to_verdict(), 200);
+    assert_int_equal(peer.state, PEER_SILENT);
+    liveness_heard(&peer, now);
+    assert_int_equal(peer.state, PEER_UNKNOWN);
+}
+
+static void a_peer_that_never_replied_is_not_judged(void **state)
+{
+    liveness_init(&peer, PERIOD_MS);
+    assert_false(liveness_probe_is_due(&peer, now, true));
+    liveness_replied(&peer, now);
+    assert_true(liveness_probe_is_due(&peer, now, false));
+    assert_int_equal(ms_from_probe_to_verdict(), NEVER);
+}
+
+static void probes_leave_only_when_a_sign_of_life_is_overdue(void **state)
+{
+    pass(100);
+    assert_false(liveness_probe_is_due(&peer, now, true));
+    liveness_await_fetch(&peer, now);
+    assert_true(liveness_probe_is_due(&peer, now, false));
+    liveness_fetched(&peer, now);
+    pass(PERIOD_MS - 1);
+    assert_false(liveness_probe_is_due(&peer, now, true));
+    pass(1);
+    assert_true(liveness_probe_is_due(&peer, now, true));
+    assert_false(liveness_probe_is_due(&peer, now, false));
+    pass(LIVENESS_KEEPALIVE_MS);
+    liveness_fetched(&peer, now);
+    assert_true(liveness_probe_is_due(&peer, now, false));
+}
+
+static void a_slow_follower_that_replies_is_alive_and_stays_watched(void **state)
+{
+    liveness_await_fetch(&peer, now);
+    for (int i = 0; i < 100; i++) {
+        pass(TICK_MS);
+        assert_true(liveness_probe_is_due(&peer, now, false));
+        round_trip(1);
+        assert_int_equal(peer.state, PEER_ALIVE);
+    }
+}
+
+static void fetches_outweigh_a_broken_probe_connection(void **state)
+{
+    liveness_probed(&peer, now);
+    for (int i = 0; i < 5; i++) {
+        listen_for(150);
+        assert_false(peer_is_missed(peer.state));
+        liveness_fetched(&peer, now);
+    }
+    assert_int_equal(ms_until_missed(), NEVER);
+}
+
+static void a_paused_observer_listens_for_a_whole_period_again(void **state)
+{
+    liveness_probed(&peer, now);
+    listen_for(150);
+    pass(5000);
+    liveness_listen(&peer, now);
+    assert_int_equal(peer.state, PEER_ALIVE);
+    assert_true(ms_until_missed() >= PERIOD_MS);
+    pass(5000);
+    liveness_listen(&peer, now);
+    assert_int_equal(peer.state, PEER_UNKNOWN);
+    assert_in_range(ms_until_missed(), PERIOD_MS, PERIOD_MS + TICK_MS);
+}
+
+static void patience_follows_the_recent_round_trips(void **state)
+{
+    round_trip(100);
+    round_trip(1);
+    struct liveness slow = peer;
+    assert_int_equal(ms_from_probe_to_verdict(), 400);
+    peer = slow;
+    for (int i = 0; i < 2; i++) {
+        pass(10000);
+        round_trip(1);
+    }
+    assert_int_equal(ms_from_probe_to_verdict(), 200);
+}
+
+static void an_outage_does_not_raise_the_patience(void **state)
+{
+    assert_int_equal(ms_from_probe_to_verdict(), 200);
+    listen_for(400);
+    liveness_fetched(&peer, now);
+    liveness_replied(&peer, now);
+    round_trip(1);
+    assert_int_equal(ms_from_probe_to_verdict(), 200);
+}
+
+static void a_network_that_turns_slow_causes_one_alarm_only(void **state)
+{
+    round_trip(400);
+    assert_int_equal(peer.state, PEER_UNKNOWN);
+    for (int i = 0; i < 100; i++) {
+        round_trip(400);
+        assert_int_equal(peer.state, PEER_ALIVE);
+    }
+}
+
+static void a_peer_gets_time_to_replace_a_closed_connection(void **state)
+{
+    liveness_disconnected(&peer, now);
+    listen_for(700);
+    liveness_replied(&peer, now);
+    assert_int_equal(peer.state, PEER_ALIVE);
+    liveness_disconnected(&peer, now);
+    liveness_fetched(&peer, now); // the last one of a dying process
+    assert_int_equal(ms_until_missed(), 800);
+    assert_int_equal(peer.state, PEER_SILENT);
+}
+
+static void a_refusal_means_death_only_together_with_silence(void **state)
+{
+    liveness_refused(&peer);
+    round_trip(1);
+    assert_int_equal(peer.state, PEER_ALIVE);
+    liveness_disconnected(&peer, now);
+    liveness_refused(&peer);
+    assert_int_equal(ms_until_missed(), 200);
+    assert_int_equal(peer.state, PEER_DEAD);
+}
+
+// ---- isolation
+
+static enum isolation_phase after_periods(unsigned count, bool replicas_silent)
+{
+    for (unsigned i = 0; i < count; i++) {
+        pass(PERIOD_MS);
+        isolation_step(&isolation, replicas_silent, now);
+    }
+    return isolation.phase;
+}
+
+static void an_isolated_broker_turns_clients_away_once(void **state)
+{
+    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
+    assert_int_equal(after_periods(7, true), ISOLATION_TURNING_AWAY);
+    assert_int_equal(after_periods(1, true), ISOLATION_ALONE);
+    assert_int_equal(after_periods(1, false), ISOLATION_ALONE); // its own pause withdraws the verdicts
+    assert_int_equal(after_periods(100, true), ISOLATION_ALONE);
+    isolation_heard(&isolation);
+    assert_int_equal(after_periods(4, true), ISOLATION_TURNING_AWAY);
+}
+
+static void a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients(void **state)
+{
+    assert_int_equal(after_periods(100, false), ISOLATION_CONNECTED);
+    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    isolation_heard(&isolation);
+    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(1, false), ISOLATION_CONNECTED);
+}
+
+static void a_paused_broker_begins_to_doubt_anew(void **state)
+{
+    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    pass(5000);
+    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(an_unanswered_probe_makes_a_peer_silent_within_a_period, connect_peer),
+        cmocka_unit_test_setup(a_peer_that_never_replied_is_not_judged, connect_peer),
+        cmocka_unit_test_setup(probes_leave_only_when_a_sign_of_life_is_overdue, connect_peer),
+        cmocka_unit_test_setup(a_slow_follower_that_replies_is_alive_and_stays_watched, connect_peer),
+        cmocka_unit_test_setup(fetches_outweigh_a_broken_probe_connection, connect_peer),
+        cmocka_unit_test_setup(a_paused_observer_listens_for_a_whole_period_again, connect_peer),
+        cmocka_unit_test_setup(patience_follows_the_recent_round_trips, connect_peer),
+        cmocka_unit_test_setup(an_outage_does_not_raise_the_patience, connect_peer),
+        cmocka_unit_test_setup(a_network_that_turns_slow_causes_one_alarm_only, connect_peer),
+        cmocka_unit_test_setup(a_peer_gets_time_to_replace_a_closed_connection, connect_peer),
+        cmocka_unit_test_setup(a_refusal_means_death_only_together_with_silence, connect_peer),
+        cmocka_unit_test_setup(an_isolated_broker_turns_clients_away_once, connect_peer),
+        cmocka_unit_test_setup(a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients,
+                               connect_peer),
+        cmocka_unit_test_setup(a_paused_broker_begins_to_doubt_anew, connect_peer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
