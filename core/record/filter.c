@@ -2,6 +2,7 @@
 // Streams the chosen records of a batch into a new one.
 #include "core/record/filter.h"
 
+#include "core/record/record_parse.h"
 #include "core/record/source.h"
 
 struct filtering {

@@ -2,6 +2,7 @@
 // Iterates the records of a batch, in place or through a window that grows to the largest record.
 #include "core/record/batch.h"
 
+#include "core/record/record_parse.h"
 #include "core/record/source.h"
 
 void record_iter_init(struct record_iter *it, const uint8_t *batch, struct codec_cache *cache,

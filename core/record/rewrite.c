@@ -4,6 +4,7 @@
 #include "core/record/walk.h"
 
 #include "core/base/bytes.h"
+#include "core/record/record_parse.h"
 #include "core/record/source.h"
 
 // Collects the new batch in a chunk that doubles up to the limit.

@@ -34,23 +34,4 @@ int source_copy(struct source *s, uint64_t len, struct codec_writer *w);
 // 0 when nothing is left, ERR_CORRUPT when there is.
 int source_expect_end(struct source *s);
 
-// What stands in front of a record's key.
-struct record_head {
-    int32_t body;            // bytes after the length field
-    int64_t timestamp_delta; // from the base timestamp
-    int32_t offset_delta;    // from the base offset
-    int32_t key_bytes;       // -1 null
-    uint8_t length_bytes;    // of the length field
-    uint8_t attributes_at;   // where the attributes stand, from the record's first byte
-    uint8_t offset_at;       // where the offset delta starts
-    uint8_t offset_end;      // and ends
-    uint8_t bytes;           // all of these, up to the key
-};
-// Reads the head of the record at [p, end). ERR_CORRUPT where it is cut off or cannot be.
-int record_head_parse(const uint8_t *p, const uint8_t *end, struct record_head *out);
-// Checks what follows the head of a record whose body ends exactly at `end`; `key` is its first byte after
-// the head. Answers the parts by *value, *headers (their bytes) and *headers_count; each may be NULL.
-int record_tail_check(const uint8_t *key, const uint8_t *end, int32_t key_bytes, struct slice *value,
-                      struct slice *headers, int32_t *headers_count);
-
 #endif

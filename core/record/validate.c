@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/bytes.h"
+#include "core/record/record_parse.h"
 #include "core/record/source.h"
 #include "core/record/walk.h"
 
