@@ -25,9 +25,11 @@ struct write_behind {
     atomic_uint listed;       // partitions
     struct node_pool *pool;   // one thread
     struct node_job job;      // one step; posts itself again
-    struct mutex lock;        // guards the next three; taken after a partition's
+    struct mutex lock;        // guards the next five; taken after a partition's
     struct list waiting;      // oldest first
     struct list due;          // in turn
+    mono_us rests_from; // the job counts as long idle from then on
+    mono_us burst_ends; // while a burst is let through; else 0
     atomic_bool running;      // the job is posted; may be read without the lock
 
     struct piece pieces[IN_FLIGHT_PIECES_MAX]; // the job's own from here on: a ring, oldest first
@@ -82,9 +84,21 @@ static bool review_waiting(struct write_behind *w)
     return !list_is_empty(&w->due);
 }
 
+// Under the queue's lock, when a partition is due and the job does not run. Writing takes processor time from the
+// data loops, so the first appends after a rest go to memory alone.
+static bool lets_burst_through(struct write_behind *w)
+{
+    mono_us now = node_clock(w->node);
+    if (w->burst_ends == 0 && now >= w->rests_from)
+        w->burst_ends = now + WRITE_BEHIND_BURST_US;
+    if (now >= w->burst_ends || is_pressed(w))
+        w->burst_ends = 0;
+    return w->burst_ends != 0;
+}
+
 static void unlock_and_start(struct write_behind *w)
 {
-    bool start = !atomic_load(&w->running) && review_waiting(w);
+    bool start = !atomic_load(&w->running) && review_waiting(w) && !lets_burst_through(w);
     if (start)
         atomic_store(&w->running, true);
     mutex_unlock(&w->lock);
@@ -128,7 +142,7 @@ void write_behind_count_locked(struct partition *p)
         w = replica_dir_of(p->manager, plog_dir(p->log))->write_behind;
     set_counted(w, p, s->unwritten);
     bool eager = s->unwritten >= WRITE_BEHIND_EAGER_BYTES;
-    if (listed && (atomic_load(&s->due) || (!eager && (!is_pressed(w) || atomic_load(&w->running)))))
+    if (listed && (atomic_load(&s->due) || !eager) && (!is_pressed(w) || atomic_load(&w->running)))
         return;
     mutex_lock(&w->lock);
     if (!listed) {
@@ -213,6 +227,7 @@ static void step(struct node_job *j)
         return;
     }
     mutex_lock(&w->lock);
+    w->rests_from = node_clock(w->node) + WRITE_BEHIND_BURST_US;
     atomic_store(&w->running, false);
     unlock_and_start(w);
 }

@@ -20,6 +20,7 @@
 #define WRITE_BEHIND_EAGER_BYTES (256U << 10) // written at once
 #define WRITE_BEHIND_PIECE_BYTES (2U << 20)   // of one partition in its turn
 #define WRITE_BEHIND_WAIT_US 10000000         // for more bytes; the kernel steps in after 30 s
+#define WRITE_BEHIND_BURST_US 1000000 // after a rest of this length, writing starts this much later
 #define WRITE_BEHIND_RETRY_MS 10              // between two looks at a congested partition
 
 struct broker;

@@ -17,6 +17,7 @@
 #define LIMIT_BYTES (16 * KIB * KIB) // of each directory in the fixture
 #define FLOOD_REQUESTS 60            // of LARGE_BYTES: well above the limit
 #define WIDE_PARTITIONS 12
+#define BURST_MS (WRITE_BEHIND_BURST_US / 1000 + 1100) // until the tick after its end
 
 static struct fixture f;
 static struct client *client;
@@ -91,14 +92,41 @@ static void flood(int16_t acks)
     }
 }
 
-static void a_large_append_is_written_at_once_but_for_its_last_page(void **state)
+static void a_large_append_is_written_but_for_its_last_page(void **state)
 {
     produce("t", 0, LARGE_BYTES);
-    world_run(f.world, 100);
+    world_run(f.world, BURST_MS);
     assert_int_equal(calls(VFS_CALL_WRITE_BACK), 2); // start and wait
     assert_in_range(partition("t", 0)->behind.unwritten, 1, 4 * KIB - 1);
     assert_int_equal(backlog(partition("t", 0)), 0);
     assert_int_equal(plog_recovery_point(partition("t", 0)->log), 0);
+}
+
+static uint64_t backlog_after_append(void)
+{
+    produce("t", 0, LARGE_BYTES);
+    world_run(f.world, 100);
+    return backlog(partition("t", 0));
+}
+
+static void a_burst_stays_in_memory_and_a_steady_load_is_written_at_once(void **state)
+{
+    for (int round = 0; round < 2; round++) {
+        assert_true(backlog_after_append() >= LARGE_BYTES);
+        for (int ms = 0; ms < BURST_MS; ms += 100)
+            (void)backlog_after_append();
+        for (int ms = 0; ms < 2 * BURST_MS; ms += 100)
+            assert_int_equal(backlog_after_append(), 0);
+        world_run(f.world, BURST_MS);
+    }
+}
+
+static void a_large_burst_is_written_at_once(void **state)
+{
+    for (size_t sent = 0; sent <= LIMIT_BYTES / 4; sent += LARGE_BYTES)
+        produce("t", 0, LARGE_BYTES);
+    world_run(f.world, 100);
+    assert_int_equal(backlog(partition("t", 0)), 0);
 }
 
 static void slow_writers_are_written_after_a_wait(void **state)
@@ -119,7 +147,7 @@ static void expect_offline_when_call_fails(uint64_t nth, int err)
 {
     vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_WRITE_BACK, nth, err, false, false);
     produce("t", 0, LARGE_BYTES);
-    world_run(f.world, 100);
+    world_run(f.world, BURST_MS);
     assert_false(replica_manager_dir_is_online(f.broker.replicas, 0));
     assert_int_equal(client_produce(client, "flushed", 0, 1, batch_of(10), NULL), KE_KAFKA_STORAGE_ERROR);
     f.disk_failed = true;
@@ -191,7 +219,9 @@ static void a_group_commit_syncs_only_the_logs_that_wait(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_large_append_is_written_at_once_but_for_its_last_page),
+        TEST(a_large_append_is_written_but_for_its_last_page),
+        TEST(a_burst_stays_in_memory_and_a_steady_load_is_written_at_once),
+        TEST(a_large_burst_is_written_at_once),
         TEST(slow_writers_are_written_after_a_wait),
         TEST(a_failed_wait_takes_the_directory_offline),
         TEST(a_write_that_finds_the_disk_full_takes_the_directory_offline),
