@@ -183,7 +183,8 @@ static int posix_pwritev(struct vfs_file *f, const struct iovec *iov, int count,
             want += iov[i].iov_len;
         ssize_t n;
         do
-            n = batch == 1 ? pwrite(f->rope.fd, iov->iov_base, want, (off_t)pos) : pwritev(f->rope.fd, iov, batch, (off_t)pos);
+            n = batch == 1 ? pwrite(f->rope.fd, iov->iov_base, want, (off_t)pos)
+                           : pwritev(f->rope.fd, iov, batch, (off_t)pos);
         while (n < 0 && errno == EINTR);
         if (n < 0)
             return err_from_errno(errno);

@@ -20,7 +20,8 @@ struct record_head {
 };
 
 // A zigzag number of 32 bits; most take one or two bytes.
-static inline __attribute__((always_inline)) bool record__take_varint(const uint8_t **p, const uint8_t *end, int32_t *out)
+static inline __attribute__((always_inline)) bool record__take_varint(const uint8_t **p, const uint8_t *end,
+                                                                      int32_t *out)
 {
     if (*p < end && **p < 0x80) {
         *out = zigzag_decode32(*(*p)++);
@@ -37,7 +38,8 @@ static inline __attribute__((always_inline)) bool record__take_varint(const uint
 }
 
 // Reads the head of the record at [p, end). ERR_CORRUPT where it is cut off or cannot be.
-static inline __attribute__((always_inline)) int record_head_parse(const uint8_t *p, const uint8_t *end, struct record_head *out)
+static inline __attribute__((always_inline)) int record_head_parse(const uint8_t *p, const uint8_t *end,
+                                                                   struct record_head *out)
 {
     const uint8_t *q = p;
     if (!record__take_varint(&q, end, &out->body) || out->body < RECORD_BODY_BYTES_MIN) {
@@ -74,7 +76,8 @@ static inline __attribute__((always_inline)) int record_head_parse(const uint8_t
 }
 
 // Steps over a length field and as many bytes; -1 steps over nothing and is allowed only with `nullable`.
-static inline __attribute__((always_inline)) bool record__take_bytes(const uint8_t **p, const uint8_t *end, bool nullable, struct slice *out)
+static inline __attribute__((always_inline)) bool record__take_bytes(const uint8_t **p, const uint8_t *end,
+                                                                     bool nullable, struct slice *out)
 {
     int32_t len;
     if (!record__take_varint(p, end, &len) || len < (nullable ? -1 : 0) || len > end - *p) {
@@ -87,8 +90,10 @@ static inline __attribute__((always_inline)) bool record__take_bytes(const uint8
 
 // Checks what follows the head of a record whose body ends exactly at `end`; `key` is its first byte after
 // the head. Answers the parts by *value, *headers (their bytes) and *headers_count; each may be NULL.
-static inline __attribute__((always_inline)) int record_tail_check(const uint8_t *key, const uint8_t *end, int32_t key_bytes, struct slice *value,
-                      struct slice *headers, int32_t *headers_count)
+static inline __attribute__((always_inline)) int record_tail_check(const uint8_t *key, const uint8_t *end,
+                                                                   int32_t key_bytes, struct slice *value,
+                                                                   struct slice *headers,
+                                                                   int32_t *headers_count)
 {
     const uint8_t *p = key;
     struct slice part;

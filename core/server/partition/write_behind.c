@@ -28,8 +28,8 @@ struct write_behind {
     struct mutex lock;        // guards the next five; taken after a partition's
     struct list waiting;      // oldest first
     struct list due;          // in turn
-    mono_us rests_from; // the job counts as long idle from then on
-    mono_us burst_ends; // while a burst is let through; else 0
+    mono_us rests_from;       // the job counts as long idle from then on
+    mono_us burst_ends;       // while a burst is let through; else 0
     atomic_bool running;      // the job is posted; may be read without the lock
 
     struct piece pieces[IN_FLIGHT_PIECES_MAX]; // the job's own from here on: a ring, oldest first
@@ -84,8 +84,8 @@ static bool review_waiting(struct write_behind *w)
     return !list_is_empty(&w->due);
 }
 
-// Under the queue's lock, when a partition is due and the job does not run. Writing takes processor time from the
-// data loops, so the first appends after a rest go to memory alone.
+// Under the queue's lock, when a partition is due and the job does not run. Writing takes processor time from
+// the data loops, so the first appends after a rest go to memory alone.
 static bool lets_burst_through(struct write_behind *w)
 {
     mono_us now = node_clock(w->node);

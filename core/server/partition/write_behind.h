@@ -6,6 +6,9 @@
 //
 //   not listed --STEP bytes--> waiting --EAGER bytes, old, or a large backlog--> due --written--> not listed
 //
+// After a rest the thread starts a second or two late, unless the backlog grows large, so that a short burst
+// runs at the speed of memory.
+//
 // The backlog is what the listed partitions have not handed to the disk. Above the directory's limit, the
 // partitions that hold more than their share of it are congested: their producers and fetchers pause.
 // A failed write takes the directory offline. Any thread.
@@ -20,7 +23,7 @@
 #define WRITE_BEHIND_EAGER_BYTES (256U << 10) // written at once
 #define WRITE_BEHIND_PIECE_BYTES (2U << 20)   // of one partition in its turn
 #define WRITE_BEHIND_WAIT_US 10000000         // for more bytes; the kernel steps in after 30 s
-#define WRITE_BEHIND_BURST_US 1000000 // after a rest of this length, writing starts this much later
+#define WRITE_BEHIND_BURST_US 1000000         // after a rest of this length, writing starts this much later
 #define WRITE_BEHIND_RETRY_MS 10              // between two looks at a congested partition
 
 struct broker;
