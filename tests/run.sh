@@ -71,11 +71,11 @@ build_programs() { configure build && ninja -C build tools/kraft-{server,format,
 build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan; }
 build_fuzzers() { CC=clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers "$sim"; }
 
-build_tsan() { # only the programs of the suite "threads"
+build_tsan() { # only the server and the programs of the suite "threads"
     configure_sanitized build-tsan -Db_sanitize=thread || return
     meson introspect build-tsan --tests | "$python" -c 'import json, os, sys
 for t in json.load(sys.stdin):
-    if "kraft:threads" in t["suite"]: print(os.path.relpath(t["cmd"][0], "build-tsan"))' | xargs ninja -C build-tsan
+    if "kraft:threads" in t["suite"]: print(os.path.relpath(t["cmd"][0], "build-tsan"))' | xargs ninja -C build-tsan tools/kraft-server
 }
 
 python_packages() {
@@ -146,6 +146,7 @@ case $mode in
 default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not slow and not extended' ;;
 --all)
     side_by_side tests/cluster tests/clients -n 2 --dist loadfile -m 'not extended'
+    KRAFT_TSAN_SERVER=$PWD/build-tsan/tools/kraft-server stage tsan-cluster pytest tests/cluster/test_races.py
     stage request-cost "$python" tests/bench/guard.py
     ;;
 --extended)

@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/server/coordinator/host.h"
+#include "core/server/coordinator/shared_deltas.h"
 #include "core/server/partition/replica_manager.h"
 
 static void resign_lost(struct coordinator_loop *l)
@@ -42,21 +43,19 @@ static void elect_won(struct coordinator_loop *l)
 
 static void announce(struct coordinator_loop *l, const struct image *before)
 {
-    struct arena arena;
-    arena_init(&arena);
-    struct image_delta delta = {0};
+    const struct image_delta *delta = NULL;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&l->hosts, &at));) {
         struct host *h = slot->value;
         if (!h->shard)
             continue;
-        if (!delta.to)
-            image_diff(before, l->image, &arena, &delta);
+        if (!delta)
+            delta = shared_deltas_get(l->coordinator->deltas, l->data->index, before, l->image);
         host_begin_step(h);
-        l->coordinator->type->image_changed(h->shard, &delta);
+        l->coordinator->type->image_changed(h->shard, delta);
         host_end_step(h);
     }
-    arena_fini(&arena);
+    shared_deltas_advance(l->coordinator->deltas, l->data->index, l->image);
 }
 
 static bool is_behind(const struct coordinator_loop *l)
@@ -126,6 +125,7 @@ struct coordinator *coordinator_create(struct broker *b, const struct shard_type
     c->broker = b;
     c->type = type;
     c->perform = perform;
+    c->deltas = shared_deltas_create(b->loops_count);
     c->pool = node_pool_create(b->node, type->name, 1);
     c->commit_timeout_ms = config_resolve_long(&(struct config_chain){.file = b->settings.config},
                                                CONFIG_KIND_BROKER, commit_timeout_key);
@@ -172,5 +172,7 @@ void coordinator_free(struct coordinator *c)
         hmap_fini(&c->loops[i].hosts);
         image_unref(c->loops[i].image);
     }
+    if (c)
+        shared_deltas_free(c->deltas);
     mem_free(c);
 }

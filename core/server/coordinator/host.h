@@ -30,6 +30,7 @@ struct coordinator {
     struct node_pool *pool; // for the shards' jobs
     coordinator_perform *perform;
     int64_t commit_timeout_ms;
+    struct shared_deltas *deltas;    // between the images of its loops
     struct coordinator_loop loops[]; // partition P lives on loop P modulo their number
 };
 

@@ -5,6 +5,7 @@ server_sources += files(
   'host.c',
   'host_load.c',
   'host_write.c',
+  'shared_deltas.c',
   'txn_markers.c',
   'txn_service.c',
   'txn_verify.c',

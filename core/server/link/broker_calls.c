@@ -11,7 +11,8 @@
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
-#define LANES 3
+#define LANES 3       // connections of one loop to a broker, at most
+#define NODE_LANES 12 // that the loops share; each may have one in any case
 #define CALLS_PER_REQUEST 256
 #define CONNECT_TIMEOUT_MS 5000
 #define RESPONSE_TIMEOUT_MS 30000
@@ -120,6 +121,12 @@ static const struct image_broker *locate(struct peer *p)
     return broker;
 }
 
+static unsigned usable_lanes(const struct broker_calls *c)
+{
+    unsigned share = NODE_LANES / c->home->broker->loops_count;
+    return share < 1 ? 1 : share < LANES ? share : LANES;
+}
+
 // Returns whether calls are still under way.
 static bool advance(struct peer *p)
 {
@@ -130,7 +137,7 @@ static bool advance(struct peer *p)
     }
     struct lane *next = NULL; // the first one without a usable connection
     bool busy = false;
-    for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++) {
+    for (struct lane *lane = p->lanes; lane < p->lanes + usable_lanes(p->owner); lane++) {
         if (lane->line.state != PEER_LINE_READY)
             next = next ? next : lane;
         else if (hmap_count(&lane->sent) == 0 && !list_is_empty(&p->queued))

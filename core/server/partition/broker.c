@@ -15,6 +15,9 @@ static void take_image(struct node_task *t)
         (struct broker_loop *)(void *)((char *)t - offsetof(struct broker_loop, image_task));
     atomic_store(&l->image_task_posted, false);
     const struct image *newest = broker_image(l->broker);
+    if (newest != l->image) {
+        request_loop_retire_image(&l->requests);
+    }
     image_unref(l->image);
     l->image = newest;
     partition_cache_refresh(&l->partitions, l->broker->replicas);

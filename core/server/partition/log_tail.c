@@ -4,28 +4,36 @@
 
 #include "core/record/batch.h"
 
-void log_tail_drop(struct log_tail *t, atomic_int *tails)
+void log_tail_counts_init(struct log_tail_counts *counts, unsigned loops)
+{
+    counts->loop_max = LOG_TAILS_MAX / (loops < THREAD_SLOTS ? loops : THREAD_SLOTS);
+}
+
+void log_tail_drop(struct log_tail *t)
 {
     if (t->chunk != NULL) {
         chunk_unref(t->chunk);
+        (void)atomic_fetch_sub_explicit(t->counted, 1, memory_order_relaxed);
         *t = (struct log_tail){0};
-        (void)atomic_fetch_sub_explicit(tails, 1, memory_order_relaxed);
     }
 }
 
-void log_tail_append(struct log_tail *t, atomic_int *tails, const struct slice *batches, unsigned count)
+void log_tail_append(struct log_tail *t, struct log_tail_counts *counts, const struct slice *batches,
+                     unsigned count)
 {
     size_t bytes = 0;
     for (unsigned i = 0; i < count; i++) {
         bytes += batches[i].len;
     }
     if (t->chunk == NULL || bytes > t->chunk->cap - t->len) {
-        log_tail_drop(t, tails);
+        log_tail_drop(t);
+        _Atomic int64_t *tails = &counts->of[thread_slot()].value;
         if (bytes > LOG_TAIL_BYTES_MAX ||
-            atomic_load_explicit(tails, memory_order_relaxed) >= LOG_TAILS_MAX) {
+            atomic_load_explicit(tails, memory_order_relaxed) >= counts->loop_max) {
             return;
         }
         (void)atomic_fetch_add_explicit(tails, 1, memory_order_relaxed);
+        t->counted = tails;
         t->chunk = chunk_alloc(2 * bytes < LOG_TAIL_BYTES_MAX ? 2 * bytes : LOG_TAIL_BYTES_MAX);
     }
     for (unsigned i = 0; i < count; i++) {

@@ -115,7 +115,7 @@ void partition_wake_acks_locked(struct partition *p, struct wake_list *wl)
 static void drop_tail(struct partition *p)
 {
     if (p->tail.len > 0) {
-        log_tail_drop(&p->tail, &p->manager->tails);
+        log_tail_drop(&p->tail);
     }
 }
 

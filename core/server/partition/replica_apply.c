@@ -356,7 +356,7 @@ static void remove_from_table(struct replica_manager *m, struct partition *p)
         mem_free(t);
     }
     mutex_unlock(&m->lock);
-    (void)atomic_fetch_add(&m->removals, 1);
+    partition_cache_note_removal(m, p);
     partition_unref(p);
 }
 

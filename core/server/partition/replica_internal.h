@@ -85,8 +85,9 @@ struct replica_manager {
     struct hmap topics;                     // topic id -> topic_replicas
     struct hmap stored;                     // name -> stored_log; used by the applying thread only
     struct replica_observer *observers;     // constant from the first image on
-    atomic_int tails;                       // partitions whose log_tail holds memory
-    atomic_uint removals;                   // partitions that left `topics` so far
+    struct log_tail_counts tails;           // partitions whose log_tail holds memory
+    atomic_uint removals;                   // partitions that left `topics` so far; written under `lock`
+    struct removed_replica *removed;        // the latest of them, for the loops' caches; under `lock`
     struct stranded *stranded;              // closed with the manager
     bool seen_image;                        // the first image was applied
     struct doomed *doomed;                  // to be removed later

@@ -28,7 +28,8 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
     m->broker = b;
-    m->traffic = traffic_create();
+    m->traffic = traffic_create(b->loops_count);
+    log_tail_counts_init(&m->tails, b->loops_count);
     m->aside = replica_aside_create(b->settings.log_dirs_count);
     m->retention = replica_retention_create(m);
     m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
@@ -232,6 +233,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     replica_retention_destroy(m->retention);
     replica_aside_destroy(m->aside);
     traffic_free(m->traffic);
+    mem_free(m->removed);
     file_cache_free(m->files);
     mem_free(m);
     return first_error;

@@ -31,7 +31,7 @@ static void replace(void *data, struct partition *p)
     *old = (struct stranded){.next = m->stranded, .partition = replica_table_put(&m->topics, offline)};
     m->stranded = old;
     mutex_unlock(&m->lock);
-    (void)atomic_fetch_add(&m->removals, 1);
+    partition_cache_note_removal(m, p);
     replica_notify(m, &(struct role_change){.partition = p,
                                             .topic = topic_name(topic),
                                             .role = REPLICA_NONE,

@@ -9,15 +9,19 @@
 #include "core/server/request/request_stats.h"
 
 struct traffic {
+    unsigned parts;                // of each topic; constant
     struct mutex lock;             // guards the rest; taken last
     struct hmap topics;            // topic id -> struct topic_traffic
     size_t prune_at;               // number of entries at which unused ones are removed
     struct traffic_counts retired; // the sum of removed entries
 };
 
-struct traffic *traffic_create(void)
+struct traffic *traffic_create(unsigned loops)
 {
     struct traffic *t = mem_zalloc(sizeof *t);
+    t->parts = 1;
+    while (t->parts < loops && t->parts < THREAD_SLOTS)
+        t->parts *= 2;
     mutex_init(&t->lock);
     hmap_init(&t->topics, HMAP_UUID);
     return t;
@@ -33,10 +37,23 @@ void traffic_free(struct traffic *t)
     mem_free(t);
 }
 
+struct traffic_part *traffic__add_part(struct traffic_part *_Atomic *place)
+{
+    struct traffic_part *fresh = memset(mem_aligned(CACHE_LINE_BYTES, sizeof *fresh), 0, sizeof *fresh);
+    struct traffic_part *found = NULL;
+    if (atomic_compare_exchange_strong(place, &found, fresh))
+        return fresh;
+    mem_free(fresh);
+    return found;
+}
+
 static void add_to(struct traffic_counts *sum, const struct topic_traffic *topic)
 {
-    for (int i = 0; i < TRAFFIC_COUNTERS; i++)
-        sum->of[i] += atomic_load_explicit(&topic->counters[i], memory_order_relaxed);
+    for (unsigned k = 0; k <= topic->mask; k++) {
+        const struct traffic_part *part = atomic_load(&topic->parts[k]);
+        for (int i = 0; part && i < TRAFFIC_COUNTERS; i++)
+            sum->of[i] += atomic_load_explicit(&part->counters[i], memory_order_relaxed);
+    }
 }
 
 static void prune(struct traffic *t)
@@ -59,7 +76,8 @@ struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic)
     if (!found) {
         if (hmap_count(&t->topics) >= t->prune_at)
             prune(t);
-        found = mem_zalloc(sizeof *found);
+        found = mem_zalloc(sizeof *found + t->parts * sizeof *found->parts);
+        found->mask = t->parts - 1;
         found->refs = 1;
         (void)hmap_put_uuid(&t->topics, topic, found);
     }
@@ -70,8 +88,11 @@ struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic)
 
 void traffic_release(struct topic_traffic *topic)
 {
-    if (topic && atomic_fetch_sub(&topic->refs, 1) == 1)
-        mem_free(topic);
+    if (!topic || atomic_fetch_sub(&topic->refs, 1) != 1)
+        return;
+    for (unsigned k = 0; k <= topic->mask; k++)
+        mem_free(atomic_load(&topic->parts[k]));
+    mem_free(topic);
 }
 
 struct traffic_counts traffic_of_topic(const struct topic_traffic *topic)

@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_TRAFFIC_H
 
 #include "core/base/hmap.h"
+#include "core/base/thread_slot.h"
 #include "core/server/partition/partition.h"
 
 enum traffic_counter {
@@ -23,9 +24,15 @@ enum traffic_counter {
     TRAFFIC_COUNTERS
 };
 
+struct traffic_part {
+    _Alignas(CACHE_LINE_BYTES) _Atomic int64_t counters[TRAFFIC_COUNTERS];
+};
+
+// Each data loop counts in a part of its own, which it allocates on first use.
 struct topic_traffic {
     atomic_uint refs; // the table and the topic's replicas
-    _Atomic int64_t counters[TRAFFIC_COUNTERS];
+    unsigned mask;    // the number of parts, a power of two, less one
+    struct traffic_part *_Atomic parts[];
 };
 
 struct traffic_counts {
@@ -33,18 +40,25 @@ struct traffic_counts {
 };
 
 // Any thread.
-struct traffic *traffic_create(void);
+struct traffic *traffic_create(unsigned loops);
 void traffic_free(struct traffic *t);
 struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic);
 void traffic_release(struct topic_traffic *topic); // NULL is allowed
 struct traffic_counts traffic_of_topic(const struct topic_traffic *topic);
 struct traffic_counts traffic_total(struct traffic *t); // includes topics that are gone
 
+struct traffic_part *traffic__add_part(struct traffic_part *_Atomic *place);
+
 // `p` may be NULL.
 static inline void traffic_add(const struct partition *p, enum traffic_counter counter, int64_t n)
 {
-    if (p && p->traffic && n > 0)
-        atomic_fetch_add_explicit(&p->traffic->counters[counter], n, memory_order_relaxed);
+    if (!p || !p->traffic || n <= 0)
+        return;
+    struct traffic_part *_Atomic *place = &p->traffic->parts[thread_slot() & p->traffic->mask];
+    struct traffic_part *part = atomic_load_explicit(place, memory_order_acquire);
+    if (!part)
+        part = traffic__add_part(place);
+    atomic_fetch_add_explicit(&part->counters[counter], n, memory_order_relaxed);
 }
 
 struct kp_produce_response;

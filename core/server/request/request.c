@@ -39,6 +39,34 @@ static inline __attribute__((always_inline)) struct request *take(struct request
     return rq;
 }
 
+static bool is_loop_image(const struct request_loop *l, const struct image *image)
+{
+    return image != NULL && l->image != NULL && image == *l->image;
+}
+
+void request_hold_acls(struct request *rq, const struct image *acls)
+{
+    struct request_loop *l = rq->loop;
+    if (is_loop_image(l, acls)) {
+        l->image_borrowers++;
+    } else if (acls != NULL) {
+        (void)image_ref(acls);
+    }
+    if (is_loop_image(l, rq->acls)) {
+        l->image_borrowers--;
+    } else {
+        image_unref(rq->acls);
+    }
+    rq->acls = acls;
+}
+
+void request_loop_retire_image(struct request_loop *l)
+{
+    for (; l->image_borrowers > 0; l->image_borrowers--) {
+        (void)image_ref(*l->image);
+    }
+}
+
 static void release(struct request *rq)
 {
     MUST(rq->magic == REQUEST_MAGIC);
@@ -48,8 +76,7 @@ static void release(struct request *rq)
     }
     rq->magic = 0;
     if (rq->acls != NULL) {
-        image_unref(rq->acls);
-        rq->acls = NULL;
+        request_hold_acls(rq, NULL);
     }
     if (rq->charged != 0) {
         request_memory_charge(rq, 0);

@@ -126,6 +126,8 @@ struct request_loop {
 
     struct request_stats *stats; // set by the monitor; NULL: nothing is counted
 
+    unsigned image_borrowers; // requests whose `acls` is `*image`; they get references when that is replaced
+
     // Set by the broker on its data loops; NULL on the controller's loop.
     const struct image *const *image;                // the image of this turn
     void (*flush_appends)(struct broker_loop *data); // writes the appends collected in this turn
@@ -163,7 +165,7 @@ struct request {
     const struct request_listener
         *listener; // listener of the connection (of the outer one for an embedded request)
     const struct request_context *ctx; // who asks
-    const struct image *acls;          // the request's reference to ctx->acls
+    const struct image *acls;          // keeps ctx->acls alive; see request_hold_acls
     struct request_loop *loop;         // where it lives: handler, reply and cancel run there
     struct slice frame;                // header and body as received; valid as long as the decoded slices are
     struct kp_reader reader;           // at the body until it is decoded
@@ -255,6 +257,11 @@ struct request_context *request_keep_context(struct request *rq);
 
 // Image to answer from in this turn, on either listener; NULL while there is none.
 const struct image *request_image(const struct request *rq);
+// Keeps `acls` (may be NULL) alive in rq->acls instead of what was there. The loop's own image is borrowed,
+// because all loops share its reference count.
+void request_hold_acls(struct request *rq, const struct image *acls);
+// Before the loop's image is replaced by another: the requests that borrow it get references.
+void request_loop_retire_image(struct request_loop *l);
 
 // Answers with bytes made elsewhere (a forwarded answer): response header and body, without the length.
 void request_reply_raw(struct request *rq, struct slice header_and_body);

@@ -46,8 +46,7 @@ static void attach_acls(struct request *rq)
 {
     const struct request_listener *l = rq->listener;
     const struct image *acls = l->controller ? controller_node_acls(l->controller_node) : request_image(rq);
-    image_unref(rq->acls); // of a request that is restarted
-    rq->acls = acls ? image_ref(acls) : NULL;
+    request_hold_acls(rq, acls);
     struct request_context *ctx = request_keep_context(rq);
     ctx->api_name = kp_apis[KP_API_SLOT(rq->api_key)].name;
     authorizer_attach(l->authorizer, acls, ctx);

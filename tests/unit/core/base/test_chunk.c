@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 
 #include "core/base/chunk.h"
+#include "core/base/thread_slot.h"
 
 static void a_chunk_has_at_least_the_room_asked_for_and_is_aligned(void **state)
 {
@@ -121,6 +122,7 @@ static void idle_memory_is_given_back(void **state)
 static void *worker(void *arg)
 {
     unsigned seed = (unsigned)(uintptr_t)arg;
+    thread_slot_set(seed % 3); // two threads share a heap
     struct chunk *ring[32] = {0};
     for (int i = 0; i < 20000; i++) {
         int at = rand_r(&seed) % 32;
@@ -166,6 +168,27 @@ static void an_excess_of_unused_memory_is_given_back_at_once(void **state)
     assert_true(after.held_bytes + (48 << 20) <= kept || kept == 0); // sanitizer builds keep no pool
 }
 
+static void a_burst_that_moves_between_loops_reuses_its_memory(void **state)
+{
+    enum { LOOPS = 4, COUNT = 256 };
+    struct chunk *chunks[COUNT];
+    struct chunk_stats before, after;
+    chunk_release_all();
+    chunk_stats(&before);
+    for (unsigned loop = 1; loop <= LOOPS; loop++) {
+        thread_slot_set(loop);
+        for (int i = 0; i < COUNT; i++)
+            chunks[i] = chunk_alloc(1000000);
+        thread_slot_set(0); // any thread may free them
+        for (int i = 0; i < COUNT; i++)
+            chunk_unref(chunks[i]);
+    }
+    chunk_stats(&after);
+    assert_int_equal(after.used_bytes, before.used_bytes);
+    assert_true(after.held_bytes - before.held_bytes < (size_t)2 * COUNT << 20);
+    chunk_release_all();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +198,7 @@ int main(void)
         cmocka_unit_test(unref_of_null_is_nothing),
         cmocka_unit_test(a_steady_load_takes_no_memory_and_no_faults),
         cmocka_unit_test(idle_memory_is_given_back),
+        cmocka_unit_test(a_burst_that_moves_between_loops_reuses_its_memory),
         cmocka_unit_test(four_threads_share_the_pool),
         cmocka_unit_test(an_excess_of_unused_memory_is_given_back_at_once),
     };

@@ -5,6 +5,8 @@ foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports',
   test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'broker_fixture.c',
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
+test('server_broker_loops', executable('test_server_broker_loops', 'test_broker_loops.c', 'broker_fixture.c',
+    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_scrubber', executable('test_server_scrubber', 'test_scrubber.c', 'broker_fixture.c',
     dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',

@@ -190,6 +190,19 @@ static void a_smaller_session_gives_way_to_a_larger_one(void **unused)
     fetch_sessions_destroy(c);
 }
 
+static void a_refusal_holds_back_no_larger_session_and_ends_with_a_free_slot(void **unused)
+{
+    struct fetch_sessions *c = fetch_sessions_create(1);
+    (void)new_session(c, 2, 0);
+    assert_int_equal(new_session(c, 1, 0), 0);
+    int32_t larger = new_session(c, 3, 0);
+    assert_int_not_equal(larger, 0);
+    assert_int_equal(new_session(c, 1, 0), 0);
+    fetch_session_close(c, larger);
+    assert_int_not_equal(new_session(c, 1, 0), 0);
+    fetch_sessions_destroy(c);
+}
+
 static void a_followers_session_takes_the_place_of_a_consumers(void **unused)
 {
     (void)unused;
@@ -311,6 +324,7 @@ int main(void)
         cmocka_unit_test(incremental_fetches_update_add_and_forget),
         cmocka_unit_test(an_idle_session_gives_way),
         cmocka_unit_test(a_smaller_session_gives_way_to_a_larger_one),
+        cmocka_unit_test(a_refusal_holds_back_no_larger_session_and_ends_with_a_free_slot),
         cmocka_unit_test(a_followers_session_takes_the_place_of_a_consumers),
         cmocka_unit_test(a_session_in_use_is_not_shared_and_survives_its_eviction),
         cmocka_unit_test(at_the_memory_limit_the_larger_session_gives_way),
