@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Appending whole batches: one write for a run, then the state that follows from it; and rolling to a new
-// segment.
+// Appending whole batches: one write for a run, then the state that follows from it; and deciding when
+// to roll to a new segment.
 //
 // Happy path: check the batches' headers, roll if due, one pwritev, note indexes, epochs, producers, log end.
 // Failures: a roll that finds no space leaves the old segment active; a write that fails or is short is cut
@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_prepare.h"
 
 // ---- roll -------------------------------------------------------------------------------------------------
 // Each
@@ -37,107 +38,92 @@ static bool is_old(const struct partition_log *log, const struct segment *s, tim
     return age > log->config->segment_ms - jitter_of(log, s);
 }
 
+// `ahead`: bytes that go into the segment before this batch.
 static bool must_roll(const struct partition_log *log, const struct segment *s, const uint8_t *batch,
-                      size_t size, time_ms now)
+                      uint64_t ahead, time_ms now)
 {
-    return (s->size > 0 && s->size + size > (uint64_t)log->config->segment_bytes) ||
+    uint64_t before = s->size + ahead, after = before + batch_size(batch);
+    return (before > 0 && after > (uint64_t)log->config->segment_bytes) ||
            is_old(log, s, batch_max_timestamp(batch), now) ||
-           sparse_index_full(s->index, log->config->index_bytes_max) || s->size + size > INT32_MAX ||
+           (s->size > 0 && sparse_index_full(s->index, log->config->index_bytes_max)) || after > INT32_MAX ||
            batch_last_offset(batch) - s->base > INT32_MAX;
 }
 
-// What was cut off must not come back in front of the next segment. Only this file is synced: it happens
-// where the data loop waits, and what else is not on the disk yet can wait for the next flush.
-static int sync_cut(struct segment *s, const struct segment_place *at, struct errmsg *msg)
+// Segments follow each other without a gap, so that recovery can tell when the end of one was lost.
+static log_offset next_base(const struct partition_log *log, const uint8_t *batch)
 {
-    struct vfs_file *file;
-    int rc = segment_open(s, at, 0, &file, msg);
-    if (rc)
-        return rc;
-    rc = plog__sync(file);
-    vfs_file_unref(file);
-    if (rc)
-        return err_set(msg, rc, "cannot sync %s/%020lld.log: %s", at->dir, (long long)s->base, err_text(rc));
-    s->cut_unsynced = false;
-    return 0;
+    log_offset end = plog__load(&log->end);
+    return batch_last_offset(batch) - end > INT32_MAX ? batch_base_offset(batch) : end;
 }
 
-// What `preallocate` has reserved behind the last batch: a cut to the size that the file has frees it.
-static void give_reserved_back(struct segment *s, const struct segment_place *at)
-{
-    struct vfs_file *file;
-    if (segment_open(s, at, 0, &file, NULL))
-        return;
-    (void)at->fs->ops->truncate(file, s->size);
-    vfs_file_unref(file);
-}
-
-// Closes the active segment and begins one at `base`. On an error the old one stays active and nothing has
-// changed.
-static int roll_at(struct partition_log *log, log_offset base, time_ms now, struct errmsg *msg)
-{
-    struct log_loaded *l = log->loaded;
-    struct segment *old = plog__active(log), *fresh;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    if (base == old->base) // nothing in it: it is what a new one would be
-        return 0;
-    int rc = 0;
-    // Recovery could not tell a lost end from the gap in front of a segment that starts further on.
-    if (old->cut_unsynced || base > plog__load(&log->end))
-        rc = sync_cut(old, &at, msg);
-    // After a truncation the checkpoint may say that all of the old segment is on disk: recovery would not
-    // look at it.
-    log_offset on_disk = plog__load(&log->recovery_on_disk);
-    if (rc == 0 && on_disk >= base && on_disk > plog__load(&log->recovery))
-        rc = log_dir_checkpoint(log->dir, msg);
-    if (rc)
-        return rc;
-    rc = plog__new_segment(log, base, now, &fresh, msg);
-    if (rc)
-        return rc;
-    log->changed = true; // even where it fails: a clean stop must write the indexes whole then
-    sparse_index_close(old->index, old->base);
-    rc = segment_write_indexes(old, &at, msg);
-    if (rc == 0)
-        rc = plog__write_aborted(log, msg);
-    if (rc == 0)
-        rc = plog__snapshot_take(log, base, msg);
-    if (rc) {
-        segment_free(fresh, at.files);
-        // Left behind, it would be the first segment once those before it are gone.
-        if (segment_remove_files(base, &at, LAYOUT_PLAIN, false) != 0)
-            rc = err_set(msg, ERR_IO, "cannot take back %s/%020lld.log", dir, (long long)base);
-        return rc;
-    }
-    if (log->config->preallocate)
-        give_reserved_back(old, &at);
-    old->max_timestamp = old->index->max_timestamp;
-    segment_index_drop(old);
-    txn_index_fini(&l->aborted);
-    plog__segment_add(log, fresh);
-    plog__store(&log->end, base);
-    return 0;
-}
-
-int plog_roll(struct partition_log *log, time_ms now, struct errmsg *msg)
+static int roll_at_end(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     struct segment *s = rc ? NULL : plog__active(log);
     if (!s || s->size == 0)
         return rc;
-    rc = roll_at(log, plog__load(&log->end), now, msg);
-    if (rc)
-        return plog__failed(log, rc, msg, "cannot roll to a new segment");
-    log->changed = true;
-    return 0;
+    rc = plog__roll(log, plog__load(&log->end), now, lock, msg);
+    return rc ? plog__failed(log, rc, msg, "cannot roll to a new segment") : 0;
+}
+
+int plog_roll(struct partition_log *log, time_ms now, struct errmsg *msg)
+{
+    return roll_at_end(log, now, NULL, msg);
+}
+
+int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
+{
+    const struct segment *s = plog__active(log);
+    return s && is_old(log, s, now, now) ? roll_at_end(log, now, lock, msg) : 0;
 }
 
 int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)
 {
+    return plog_roll_if_old_unlocking(log, now, NULL, msg);
+}
+
+// ---- file work ahead of the append ------------------------------------------------------------------------
+bool plog_append_is_ready(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)
+{
     const struct segment *s = plog__active(log);
-    return s && is_old(log, s, now, now) ? plog_roll(log, now, msg) : 0;
+    return s && !log->appends_held && !plog__names_are_unproven(log->loaded) &&
+           !plog__checkpoint_is_ahead(log) && !must_roll(log, s, batch, ahead, now);
+}
+
+size_t plog_ready_bytes(const struct partition_log *log, struct slice batches, time_ms now)
+{
+    log_offset next = plog__load(&log->end);
+    size_t pos = 0;
+    while (pos < batches.len) {
+        const uint8_t *b = batches.data + pos;
+        if (!plog_append_is_ready(log, b, pos, now) || plog__needs_gap_limit(log, next, b))
+            break;
+        next = batch_next_offset(b);
+        pos += batch_size(b);
+    }
+    return pos;
+}
+
+int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms now, struct mutex *lock,
+                        struct errmsg *msg)
+{
+    int rc = plog__need(log, msg);
+    if (rc)
+        return rc;
+    if (!log_dir__has_room(log->dir, batch_size(batch)))
+        return plog__failed(log, ERR_NOSPACE, NULL, "append refused");
+    rc = log->loaded->count ? 0 : plog__create_files(log, now, lock, msg);
+    if (rc)
+        return plog__failed(log, rc, msg, "cannot begin the log");
+    struct slice header = slice_of(batch, BATCH_HEADER_BYTES);
+    rc = plog__gaps_before_append(log, &header, 1, lock, msg);
+    if (rc == 0)
+        rc = plog__sync_before_append(log, lock, msg);
+    // A roll beyond the log end moves the end, so it is left to the append itself.
+    log_offset end = plog__load(&log->end);
+    if (rc == 0 && must_roll(log, plog__active(log), batch, 0, now) && next_base(log, batch) == end)
+        rc = plog__roll(log, end, now, lock, msg);
+    return rc ? plog__failed(log, rc, msg, "append failed") : 0;
 }
 
 // ---- one write --------------------------------------------------------------------------------------------
@@ -252,12 +238,8 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
     for (unsigned at = 0; at < count;) {
         struct segment *s = plog__active(log);
         const uint8_t *first = batches[at].data;
-        if (must_roll(log, s, first, batches[at].len, now)) {
-            // Segments follow each other without a gap, so that recovery can tell when the end of one was
-            // lost.
-            log_offset end = plog__load(&log->end);
-            int rc = roll_at(log, batch_last_offset(first) - end > INT32_MAX ? batch_base_offset(first) : end,
-                             now, msg);
+        if (must_roll(log, s, first, 0, now)) {
+            int rc = plog__roll(log, next_base(log, first), now, NULL, msg);
             if (rc)
                 return rc;
             out->rolled = s != plog__active(log);
@@ -273,16 +255,6 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
     return 0;
 }
 
-// After a truncation the checkpoint may still say that the offsets about to be written are on disk. Recovery
-// would then take an unfinished write for damage.
-static int lower_saved_recovery_point(struct partition_log *log, struct errmsg *msg)
-{
-    if (plog__load(&log->recovery_on_disk) <= plog__load(&log->end) || log->no_producers)
-        return 0;
-    log_dir__touch(log->dir, false);
-    return log_dir_checkpoint_now(log->dir, msg);
-}
-
 bool plog_flush_due(const struct partition_log *log)
 {
     return plog__load(&log->end) - plog__load(&log->recovery) >= log->config->flush_messages;
@@ -293,6 +265,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
 {
     *out = (struct plog_append_result){-1, -1, false, false};
     MUST(count > 0);
+    MUST(!log->appends_held);
     int rc = plog__need(log, msg);
     if (rc == 0)
         rc = check_run(log, batches, count, msg);
@@ -307,24 +280,16 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     struct log_loaded *l = log->loaded;
     if (flags & PLOG_NO_PRODUCERS)
         log->no_producers = true;
-    if (l->count == 0) {
-        // The first segment is named by the first offset, which may be above the end (a follower of a trimmed
-        // log).
-        rc = plog__create_dir(log, msg);
-        struct segment *s;
-        if (rc == 0)
-            rc = plog__new_segment(log, plog__load(&log->end), now, &s, msg);
-        if (rc)
-            return plog__failed(log, rc, msg, "cannot begin the log");
-        plog__segment_add(log, s);
-    }
+    rc = l->count ? 0 : plog__create_files(log, now, NULL, msg);
+    if (rc)
+        return plog__failed(log, rc, msg, "cannot begin the log");
     log->changed = true; // even where it fails: a clean stop must sync what is cut off again
     if (flags & PLOG_AS_FOLLOWER)
-        rc = plog__gaps_before_append(log, batches, count, msg);
+        rc = plog__gaps_before_append(log, batches, count, NULL, msg);
     else // an incomplete copy has become the leader
         l->purge = plog_purge_state(log);
     if (rc == 0)
-        rc = lower_saved_recovery_point(log, msg);
+        rc = plog__sync_before_append(log, NULL, msg);
     if (rc == 0)
         rc = append_runs(log, batches, count, now, out, msg);
     if (rc) {

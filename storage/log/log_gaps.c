@@ -55,25 +55,26 @@ bool plog__may_be_compacted(const struct partition_log *log)
     return log->loaded->gap_limit >= 0 || plog__load(&log->clean_offset) > 0 || log->config->cleanup_compact;
 }
 
-static bool has_gaps(log_offset next, const struct slice *batches, unsigned count)
+bool plog__needs_gap_limit(const struct partition_log *log, log_offset next, const uint8_t *batch)
 {
-    for (unsigned i = 0; i < count; i++) {
-        const uint8_t *b = batches[i].data;
-        if (batch_base_offset(b) > next || batch_count(b) <= batch_last_offset_delta(b))
-            return true;
-        next = batch_next_offset(b);
-    }
-    return false;
+    return log->loaded->gap_limit < 0 &&
+           (batch_base_offset(batch) > next || batch_count(batch) <= batch_last_offset_delta(batch));
 }
 
 int plog__gaps_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
-                             struct errmsg *msg)
+                             struct mutex *lock, struct errmsg *msg)
 {
-    if (log->loaded->gap_limit >= 0 || !has_gaps(plog_end_offset(log), batches, count))
+    log_offset next = plog_end_offset(log), limit = plog_recovery_point(log);
+    unsigned i = 0;
+    for (; i < count && !plog__needs_gap_limit(log, next, batches[i].data); i++)
+        next = batch_next_offset(batches[i].data);
+    if (i == count)
         return 0;
-    int rc = plog__gap_limit_write(log, plog_recovery_point(log), false, msg);
+    plog__release(log, lock);
+    int rc = plog__gap_limit_write(log, limit, false, msg);
+    plog__reacquire(log, lock);
     if (rc == 0)
-        log->loaded->gap_limit = plog_recovery_point(log);
+        log->loaded->gap_limit = limit;
     log->loaded->names_changed++;
     return rc;
 }

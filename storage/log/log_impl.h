@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 #include "core/base/list.h"
+#include "core/base/mutex.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/log/log.h"
 #include "storage/log/log_checksums.h"
@@ -49,6 +50,7 @@ struct log_loaded {
     uint32_t names_changed; // files made, renamed or removed; it only rises, as an append while a flush
                             // runs may flush itself
     uint32_t names_synced;  // what that was at the last directory sync
+    bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     struct log_checksums checksums;                // of the side files
@@ -82,6 +84,7 @@ struct partition_log {
     leader_epoch epoch_due;           // begun at the end while the log was not loaded; -1 none
     _Atomic bool on_disk;             // the partition's directory exists
     _Atomic bool damaged;             // some segment has a hole above the log start (log_holes.h)
+    bool appends_held;                // see plog_hold_appends
     bool future;                      // a copy that is not complete yet (log_future.h)
     bool no_producers;                // metadata log: no producer ids
     bool changed;                     // differs from what the manifest or the last close said
@@ -150,9 +153,6 @@ void plog__hint(struct partition_log *log, log_offset offset, log_offset base, u
 bool plog__hint_find(const struct partition_log *log, log_offset offset, log_offset base, uint64_t *pos);
 void plog__hints_clear(struct partition_log *log);
 
-int plog__create_dir(struct partition_log *log, struct errmsg *msg);
-int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
-                      struct errmsg *msg);
 // State that follows from a batch, for append (`whole`), replay and recovery.
 void plog__note_epoch(struct partition_log *log, const uint8_t *batch);
 void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t size,
@@ -161,11 +161,37 @@ void plog__feed_producers(struct partition_log *log, struct producer_states *p, 
                           size_t size, struct txn_index *aborted);
 bool plog__marker(const uint8_t *batch, size_t size, bool *commit, int32_t *coordinator_epoch);
 
+// ---- file work of appends (log_prepare.c) -----------------------------------------------------------------
+// `lock` is as in log_prepare.h, or NULL to keep it held.
+void plog__release(struct partition_log *log, struct mutex *lock); // holds appends until plog__reacquire
+void plog__reacquire(struct partition_log *log, struct mutex *lock);
+// Creates the directory with partition.metadata, and the first segment at the log end.
+int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock,
+                       struct errmsg *msg);
+int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
+                      struct errmsg *msg);
+// Closes the active segment and begins one at `base`. After an error the old one is still active.
+int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct mutex *lock,
+               struct errmsg *msg);
+static inline bool plog__names_are_unproven(const struct log_loaded *l)
+{
+    return l->recovered_unsynced && l->names_synced == 0;
+}
+// After a truncation the checkpoint may still say that the offsets about to be written are on disk.
+static inline bool plog__checkpoint_is_ahead(const struct partition_log *log)
+{
+    return plog__load(&log->recovery_on_disk) > plog__load(&log->end) && !log->no_producers;
+}
+// Ends those two states.
+int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+
 // ---- producer snapshots (log_producers.c) -----------------------------------------------------------------
 // Of the state as it is, which is that of all batches below `end`, if there is none yet.
 int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg);
 int plog__snapshot_write(struct partition_log *log, const struct producer_states *states, log_offset end,
                          struct errmsg *msg);
+// Records an attempt to write the snapshot file of this offset.
+void plog__snapshot_tried(struct partition_log *log, log_offset end, bool written);
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
                                struct errmsg *msg);
 bool plog__has_snapshot(const struct partition_log *log, log_offset offset);
@@ -225,9 +251,11 @@ bool plog__may_be_compacted(const struct partition_log *log);
 // Writes the file only. No lock.
 int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable,
                           struct errmsg *msg);
-// Gives the log a gap limit when a follower receives its first compacted batch.
+// Whether this is the first compacted batch that a follower receives. `next`: the log end in front of it.
+bool plog__needs_gap_limit(const struct partition_log *log, log_offset next, const uint8_t *batch);
+// Gives the log a gap limit if one of the batches needs it.
 int plog__gaps_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
-                             struct errmsg *msg);
+                             struct mutex *lock, struct errmsg *msg);
 // After a load or truncation: lowers the gap limit and the clean offset to `end`.
 int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *msg);
 // May the offsets [from, to) be missing between two segments? `sparse`: there are gaps inside a segment too.

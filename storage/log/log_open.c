@@ -288,58 +288,6 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
 }
 
 // ---- making it real ---------------------------------------------------------------------------------------
-int plog__create_dir(struct partition_log *log, struct errmsg *msg)
-{
-    struct vfs *fs = log_dir_fs(log->dir);
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    int rc = log->on_disk ? 0 : log_dir__forget_gone(log->dir, log->topic, log->partition, msg);
-    if (rc)
-        return rc;
-    rc = log->on_disk ? 0 : fs->ops->mkdir(fs, dir);
-    if (rc && rc != ERR_EXISTS)
-        return err_set(msg, rc, "cannot make the directory %s: %s", dir, err_text(rc));
-    if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords
-        vfs_make_private(fs, dir);
-    if (!log->metadata_written && !uuid_is_zero(log->topic_id)) {
-        rc = partition_metadata_write(fs, dir, log->topic_id, false, msg);
-        if (rc) {
-            if (!log->on_disk)
-                (void)fs->ops->rmdir(fs, dir);
-            return rc;
-        }
-        log->metadata_written = log->metadata_unsynced = true;
-    }
-    log->on_disk = true;
-    log->changed = true;
-    log->loaded->names_changed++;
-    return 0;
-}
-
-int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
-                      struct errmsg *msg)
-{
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    struct segment *s = segment_new(base);
-    struct vfs_file *f;
-    int rc = segment_open(s, &at, VFS_CREATE | VFS_TRUNCATE, &f, msg);
-    if (rc == 0) {
-        if (log->config->preallocate) // only a reservation: a file system that has none goes without
-            (void)at.fs->ops->allocate(f, 0, (uint64_t)log->config->segment_bytes);
-        vfs_file_unref(f);
-    } else {
-        segment_free(s, at.files);
-        return rc;
-    }
-    s->created = now;
-    segment_index_make(s);
-    log->loaded->names_changed++;
-    *out = s;
-    return 0;
-}
-
 int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
@@ -347,14 +295,8 @@ int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg)
         return rc;
     if (log->loaded->count)
         return 0;
-    rc = plog__create_dir(log, msg);
-    struct segment *s;
-    if (rc == 0)
-        rc = plog__new_segment(log, plog__load(&log->end), now, &s, msg);
-    if (rc)
-        return plog__failed(log, rc, msg, "cannot begin the log");
-    plog__segment_add(log, s);
-    return 0;
+    rc = plog__create_files(log, now, NULL, msg);
+    return rc ? plog__failed(log, rc, msg, "cannot begin the log") : 0;
 }
 
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg)

@@ -162,10 +162,22 @@ static void add_stale(struct log_loaded *l, const log_offset *offsets, unsigned 
     l->stale_count += count;
 }
 
+void plog__snapshot_tried(struct partition_log *log, log_offset end, bool written)
+{
+    struct log_loaded *l = log->loaded;
+    forget_stale(l, end);
+    if (written) {
+        plog__snapshots_note(log, end);
+        l->names_changed++;
+    } else {
+        plog__snapshot_forget(log, end);
+        add_stale(l, &end, 1); // a part of it may be there
+    }
+}
+
 int plog__snapshot_write(struct partition_log *log, const struct producer_states *states, log_offset end,
                          struct errmsg *msg)
 {
-    struct log_loaded *l = log->loaded;
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     plog__dir(log, dir);
     if (!layout_path(path, dir, end, LAYOUT_SNAPSHOT, LAYOUT_PLAIN))
@@ -177,15 +189,8 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
     int rc = small_file_write(log_dir_fs(log->dir), path, slice_of(bytes, len),
                               msg); // its checksum tells a torn one
     mem_free(bytes);
-    forget_stale(l, end);
-    if (rc) {
-        plog__snapshot_forget(log, end);
-        add_stale(l, &end, 1); // a part of it may be there
-        return rc;
-    }
-    plog__snapshots_note(log, end);
-    l->names_changed++;
-    return 0;
+    plog__snapshot_tried(log, end, rc == 0);
+    return rc;
 }
 
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,

@@ -23,6 +23,7 @@ storage_sources += files(
   'log_load.c',
   'log_open.c',
   'log_patch.c',
+  'log_prepare.c',
   'log_producers.c',
   'log_purge.c',
   'log_read.c',

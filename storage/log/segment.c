@@ -126,22 +126,28 @@ int segment_load_times(struct segment *s, const struct segment_place *at, struct
     return rc;
 }
 
-static int write_file(const struct segment_place *at, struct segment *s, enum layout_kind kind,
-                      const uint8_t *data, size_t len, struct errmsg *msg)
+int segment_write_file(const struct segment_place *at, log_offset base, enum layout_kind kind,
+                       struct slice bytes, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
-    if (!layout_path(path, at->dir, s->base, kind, LAYOUT_PLAIN))
+    if (!layout_path(path, at->dir, base, kind, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
-    segment_set_checksum(s, kind, crc32c(data, len));
     struct vfs_file *f;
     int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f, msg);
     if (rc)
         return rc;
-    struct iovec iov = {(void *)(uintptr_t)data, len};
-    if (len)
+    struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};
+    if (bytes.len)
         rc = at->fs->ops->pwritev(f, &iov, 1, 0);
     vfs_file_unref(f);
     return rc ? err_set(msg, rc, "cannot write %s: %s", path, err_text(rc)) : 0;
+}
+
+static int write_file(const struct segment_place *at, struct segment *s, enum layout_kind kind,
+                      const uint8_t *data, size_t len, struct errmsg *msg)
+{
+    segment_set_checksum(s, kind, crc32c(data, len));
+    return segment_write_file(at, s->base, kind, slice_of(data, len), msg);
 }
 
 int segment_write_indexes(struct segment *s, const struct segment_place *at, struct errmsg *msg)

@@ -80,6 +80,9 @@ void segment_scan_init(struct batch_scan *scan, const struct segment *s, struct 
 // Reads index files of a closed segment. ERR_NOTFOUND, ERR_CORRUPT: must be rebuilt.
 int segment_load_offsets(struct segment *s, const struct segment_place *at, struct errmsg *msg);
 int segment_load_times(struct segment *s, const struct segment_place *at, struct errmsg *msg);
+// Overwrites one index file (not synced). No lock.
+int segment_write_file(const struct segment_place *at, log_offset base, enum layout_kind kind,
+                       struct slice bytes, struct errmsg *msg);
 // Writes both index files from memory (not synced).
 int segment_write_indexes(struct segment *s, const struct segment_place *at, struct errmsg *msg);
 // Reads the batches of the file and makes the index anew (not written). `interval`: index.interval.bytes. On

@@ -154,6 +154,10 @@ void host_accept(struct host *h, struct visit *v)
 {
     if (v->op->admit && h->shard && !h->stalled && !journal_is_empty(&h->shard->journal))
         host_flush(h);
+    if (v->op->admit && h->shard && !h->stalled && h->files.partition) {
+        list_add_tail(&h->files.visits, &v->call.link);
+        return;
+    }
     if (!h->shard) {
         wait_for(h, v, LOAD_WAIT_MS);
         host_arm_timer(h);
@@ -269,6 +273,7 @@ void host_unload(struct host *h, int16_t error)
 {
     h->term++;
     host_cancel_wait(h);
+    list_splice_tail(&h->waiting, &h->files.visits);
     if (h->shard) {
         charge(h, 0);
         list_splice_tail(&h->waiting, &h->shard->held);

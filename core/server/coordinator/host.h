@@ -10,6 +10,7 @@
 #define KRAFT_SERVER_HOST_H
 
 #include "core/base/hmap.h"
+#include "core/record/batch.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/commit_wait.h"
 #include "core/server/partition/partition.h"
@@ -76,6 +77,13 @@ struct host {
     struct waiter waiter;    // woken by `wait`
     struct node_task flush;  // appends the journal once per turn
     bool flush_posted;
+    struct {
+        struct node_job job;                // runs while `partition` is set
+        struct partition *partition;        // one reference
+        uint8_t header[BATCH_HEADER_BYTES]; // of the batch that waits
+        int err;                            // the job's result
+        struct list visits;                 // that must see the journal in the log before they are admitted
+    } files;                                // creates the files that the journal's next batch needs
     struct log_limit failures; // of log lines about failed loads
 };
 

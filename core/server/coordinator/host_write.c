@@ -6,6 +6,7 @@
 #include "core/server/coordinator/host.h"
 
 #include "core/server/partition/data_plane.h"
+#include "core/server/request/error_map.h"
 
 #define RETRY_MS 100
 
@@ -106,6 +107,38 @@ void host_cancel_wait(struct host *h)
 
 // ---- appending
 
+static void files_work(struct node_job *j)
+{
+    struct host *h = LIST_ENTRY(j, struct host, files.job);
+    time_ms now = node_wall(h->loop->coordinator->broker->node);
+    h->files.err = partition_prepare_append(h->files.partition, h->files.header, now);
+}
+
+static void files_done(struct node_job *j)
+{
+    struct host *h = LIST_ENTRY(j, struct host, files.job);
+    struct list visits;
+    list_init(&visits);
+    list_splice_tail(&visits, &h->files.visits);
+    partition_unref(h->files.partition);
+    h->files.partition = NULL;
+    if (h->shard && h->files.err)
+        stall(h, (int16_t)error_map(h->files.err));
+    else if (h->shard)
+        host_flush(h);
+    for (struct list_node *n; (n = list_pop(&visits));)
+        host_accept(h, LIST_ENTRY(n, struct visit, call.link));
+}
+
+static void start_files_job(struct host *h, const uint8_t *batch)
+{
+    memcpy(h->files.header, batch, sizeof h->files.header);
+    h->files.partition = partition_ref(h->partition);
+    h->files.job = (struct node_job){.work = files_work, .done = files_done, .loop = host_loop(h)};
+    node_pool_run(partition_files_pool(h->partition), &h->files.job);
+}
+
+// Batches that wait for the files job stay in the journal.
 static int16_t append_journal(struct host *h)
 {
     struct journal *journal = &h->shard->journal;
@@ -113,14 +146,19 @@ static int16_t append_journal(struct host *h)
     struct wake_list wakes = {.count = 0};
     int16_t error = journal->failed ? KE_RECORD_LIST_TOO_LARGE : KE_NONE;
     size_t appended = 0;
-    while (error == KE_NONE && batch_iter_next(&it)) {
+    while (error == KE_NONE && !h->files.partition && batch_iter_next(&it)) {
         struct append_entry e = {.batch = (uint8_t *)it.batch,
                                  .size = it.size,
                                  .admitted = true,
                                  .acks = -1,
                                  .only_in_epoch = true,
                                  .epoch = h->epoch};
-        partition_append(h->partition, &e, data_plane_wall(h->loop->data->data), &wakes);
+        struct append_entry *rest = &e;
+        partition_try_append(h->partition, &rest, data_plane_wall(h->loop->data->data), &wakes);
+        if (rest) {
+            start_files_job(h, it.batch);
+            break;
+        }
         error = e.error;
         if (error != KE_NONE)
             break;
@@ -154,7 +192,7 @@ void host_flush(struct host *h)
         error = KE_NOT_ENOUGH_REPLICAS;
     if (error != KE_NONE) {
         stall(h, error);
-    } else if (h->stalled) {
+    } else if (h->stalled && !h->files.partition) {
         host_begin_step(h);
         h->stalled = KE_NONE;
         host_arm_timer(h);
@@ -179,6 +217,7 @@ void host_flush_soon(struct host *h)
 void host_init_writer(struct host *h)
 {
     h->flush.run = flush_cb;
+    list_init(&h->files.visits);
     h->waiter.home = h->loop->data->data;
     h->waiter.wake = wake_cb;
 }

@@ -15,6 +15,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/compaction/compaction.h"
+#include "storage/log/log_prepare.h"
 
 #define WORKERS_MAX 16            // upper bound of log.cleaner.threads
 #define STEP_BYTES_MAX (16 << 20) // I/O of one step: what a shutdown waits for
@@ -251,7 +252,7 @@ static bool rate_candidate(struct candidate *candidate, time_ms now)
     // max.compaction.lag.ms holds for idle logs too. The segment itself must be that old: records with old
     // timestamps would otherwise cause a roll and a pass for every append.
     if (p->log != NULL && !p->deleted && now - plog_active_created(p->log) > p->rules->log->segment_ms) {
-        (void)plog_roll_if_old(p->log, now, NULL);
+        (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
     }
     bool due = is_due_locked(p, now, &plan);
     mutex_unlock(&p->lock);

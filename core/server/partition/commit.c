@@ -113,11 +113,19 @@ static void written_cb(struct append_op *op)
     }
 }
 
+static void deferred_cb(struct append_op *op)
+{
+    struct commit *c = LIST_ENTRY(op, struct commit, op);
+    if (c->deferred != NULL) {
+        c->deferred(c);
+    }
+}
+
 void commit_init(struct commit *c, struct data_plane *plane, int16_t acks, int32_t timeout_ms,
                  commit_cb *done)
 {
     *c = (struct commit){.done = done,
-                         .op.appended = written_cb,
+                         .op = {.appended = written_cb, .deferred = deferred_cb},
                          .waiter = {.home = plane, .wake = wake_cb},
                          .timer.fire = timeout_cb,
                          .timeout_ms = timeout_ms,
@@ -127,6 +135,8 @@ void commit_init(struct commit *c, struct data_plane *plane, int16_t acks, int32
 void commit_add(struct commit *c, struct commit_part *part, struct partition *p)
 {
     part->entry.acks = c->acks;
+    part->entry.op = &c->op;
+    part->entry.deferred = false;
     part->partition = partition_ref(p);
     part->wait.active = false;
     part->next = NULL;

@@ -31,6 +31,7 @@ typedef void commit_cb(struct commit *c);
 
 struct commit {
     commit_cb *appended;              // optional: the write was tried and every `entry` has its result
+    commit_cb *deferred;              // optional: see append_op; `appended` comes in a later turn
     commit_cb *done;                  // called exactly once, last; may free the commit and its parts
     struct append_op op;              // private from here on: the place in the data plane's turn
     struct waiter waiter;             // woken when a part stops waiting

@@ -6,6 +6,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/deferred_append.h"
 #include "storage/log/log_dir.h"
 
 struct append_run {
@@ -119,7 +120,7 @@ void data_plane_add_op(struct data_plane *d, struct append_op *op)
 #define FULL_PERIOD_US (10ull * 1000000) // one line in this time tells of a full disk
 
 // Every refused write would say the same.
-static void tell_full(struct data_plane *d, struct partition *p)
+void data_plane_tell_full(struct data_plane *d, struct partition *p)
 {
     struct broker *b = d->loop->broker;
     if (!log_limit_allow(&d->full_limit, node_clock(b->node), FULL_PERIOD_US, 1, NULL)) {
@@ -139,12 +140,11 @@ void data_plane_flush(struct data_plane *d)
         return;
     }
     struct wake_list wl = {.count = 0};
-    time_ms now = data_plane_wall(d);
     for (unsigned i = 0; i < d->runs_count; i++) {
         struct append_run *r = &d->runs[i];
-        int err = partition_append(r->partition, r->first, now, &wl);
+        int err = deferred_appends_try(d, r->partition, r->first, &wl);
         if (err == ERR_NOSPACE) {
-            tell_full(d, r->partition);
+            data_plane_tell_full(d, r->partition);
         }
         d->buckets[hash_u64((uint64_t)(uintptr_t)r->partition) & (RUN_BUCKETS - 1)] = 0;
         partition_unref(r->partition);
@@ -155,9 +155,10 @@ void data_plane_flush(struct data_plane *d)
     d->ops_first = d->ops_last = NULL;
     while (op != NULL) {
         struct append_op *next = op->next;
-        op->appended(op);
+        (op->deferred_count > 0 ? op->deferred : op->appended)(op);
         op = next;
     }
+    deferred_appends_start(d);
 }
 
 static void turn_end(struct node_hook *h)
@@ -189,6 +190,8 @@ struct data_plane *data_plane_create(struct broker_loop *loop)
     d->turn_end.run = turn_end;
     d->woken_task.run = woken_task;
     d->codecs = codec_cache_create();
+    hmap_init(&d->deferred, HMAP_U64);
+    list_init(&d->unstarted);
     atomic_init(&d->woken, NULL);
     node_loop_add_turn_end(loop->requests.loop, &d->turn_end);
     return d;
@@ -199,6 +202,7 @@ void data_plane_destroy(struct data_plane *d)
     if (d != NULL) {
         MUST(d->ops_first == NULL);
         codec_cache_destroy(d->codecs);
+        hmap_fini(&d->deferred);
         mem_free(d->runs);
         mem_free(d);
     }

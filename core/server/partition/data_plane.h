@@ -6,10 +6,12 @@
 // when a request of the same connection must see them) each partition's run becomes one partition_append;
 // then the produce operations continue in order of arrival, then those that were woken (parked fetches,
 // waiting acks) run. Replies that come of it leave in the same turn. What wakes another loop is pushed to its
-// list and that loop is told once.
+// list and that loop is told once. An operation with a batch that needs new files continues in a later
+// turn (deferred_append.h).
 #ifndef KRAFT_SERVER_DATA_PLANE_H
 #define KRAFT_SERVER_DATA_PLANE_H
 
+#include "core/base/hmap.h"
 #include "core/base/logline.h"
 #include "core/base/node.h"
 #include "core/record/validate.h"
@@ -24,6 +26,10 @@ struct append_op {
     struct append_op *next; // in order of arrival
     void (*appended)(
         struct append_op *op); // on the loop, at the end of the turn; the entries have their outcome
+    // Instead, if `appended` comes in a later turn. It must make the bytes of the entries that are marked
+    // `deferred` last until then, and may change their `batch` for that.
+    void (*deferred)(struct append_op *op);
+    unsigned deferred_count; // such entries without an outcome
 };
 
 #define RUN_BUCKETS 256 // power of two; runs of a turn are found by partition
@@ -36,6 +42,8 @@ struct data_plane {
     unsigned runs_count, runs_cap;          // used, room
     uint32_t buckets[RUN_BUCKETS];          // first run + 1 of each bucket; 0 none
     struct append_op *ops_first, *ops_last; // operations of this turn
+    struct hmap deferred;                   // partition's address -> struct deferred_appends
+    struct list unstarted;                  // those of them that this turn has begun
     struct waiter *_Atomic woken;           // stack of woken waiters, pushed by any thread
     struct node_task woken_task;            // tells this loop
     atomic_bool woken_posted;               // it is under way
@@ -56,6 +64,7 @@ void data_plane_append(struct data_plane *d, struct partition *p, struct append_
 void data_plane_add_op(struct data_plane *d, struct append_op *op);
 // Writes all runs now. On the loop.
 void data_plane_flush(struct data_plane *d);
+void data_plane_tell_full(struct data_plane *d, struct partition *p); // logs a refused write, rate-limited
 time_ms data_plane_wall(struct data_plane *d); // wall clock of this turn
 
 #endif

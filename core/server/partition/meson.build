@@ -5,6 +5,7 @@ server_sources += files(
   'commit.c',
   'commit_wait.c',
   'data_plane.c',
+  'deferred_append.c',
   'disk_stats.c',
   'fan_out.c',
   'fetch_session.c',

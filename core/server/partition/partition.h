@@ -22,6 +22,8 @@
 #include "core/server/partition/write_behind.h"
 #include "storage/log/log_purge.h"
 
+struct append_op;
+struct node_pool;
 struct replica_manager;
 
 // Committed records that a replica has lost (partition_loss.h).
@@ -78,6 +80,8 @@ void partition_unref(struct partition *p); // NULL allowed
 // One validated batch on its way into the log, and what became of it.
 struct append_entry {
     struct append_entry *next;       // next of the same partition, in order of arrival
+    struct append_op *op;            // in a data plane: whose it is
+    bool deferred;                   // in a data plane: it waits for a pool (deferred_append.h)
     uint8_t *batch;                  // bytes: stamped in place
     size_t size;                     // of the batch
     struct chunk *rewritten;         // owner of `batch` where it was recompressed; or NULL
@@ -99,8 +103,15 @@ struct append_entry {
 };
 // Appends a run of batches with one write. All fields `out` are set. Wakes what waits for the partition by
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
-// refused.
+// refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl);
+// The same for a data loop. It stops at the first batch that would block and leaves that one in *first, which
+// is NULL if every batch has its outcome.
+int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl);
+// Does the blocking part for the header of a batch that partition_try_append has left. Returns an ERR_ code.
+int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms now);
+// The threads that create files in the partition's log directory.
+struct node_pool *partition_files_pool(const struct partition *p);
 
 // The producers of a partition that this broker leads, or NULL with an enum kafka_error in *error.
 struct producer_states *partition_producers_locked(struct partition *p, int16_t *error);

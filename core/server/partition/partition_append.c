@@ -5,12 +5,16 @@
 // stamp offset and epoch, go on; at the end one plog_append. A batch of a producer that has another batch in
 // the stretch is checked against that one; where it does not follow it, the stretch is written first. A
 // failed write fails the batches of its stretch and all after it: no offset was given out.
+//
+// A batch for which the log needs file work ends the run. partition_append does that work without the lock and
+// goes on; the batch is then checked again, because the partition may have changed.
 #include "core/server/partition/data_plane.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
+#include "storage/log/log_prepare.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
 
@@ -19,6 +23,7 @@ struct stretch {
     struct append_entry *entries[STRETCH_MAX]; // batches to write
     struct slice bytes[STRETCH_MAX];           // their bytes
     unsigned count;                            // number of them
+    size_t pending;                            // their size
     log_offset next;                           // offset of the next batch
     time_ms now;                               // wall clock
     size_t written;                            // bytes written by all stretches
@@ -62,6 +67,7 @@ static void write_out(struct stretch *s)
         }
     }
     s->count = 0;
+    s->pending = 0;
 }
 
 static struct producer_batch producer_of(const uint8_t *batch)
@@ -141,9 +147,14 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     return false;
 }
 
-static void add(struct stretch *s, struct append_entry *e)
+static bool is_ready(const struct stretch *s, struct append_entry *e)
 {
     batch_set_base_offset(e->batch, s->next);
+    return plog_append_is_ready(s->p->log, e->batch, s->pending, s->now);
+}
+
+static void add(struct stretch *s, struct append_entry *e)
+{
     batch_set_leader_epoch(e->batch, s->p->state.epoch);
     e->error = KE_NONE;
     e->base_offset = s->next;
@@ -155,6 +166,7 @@ static void add(struct stretch *s, struct append_entry *e)
     s->entries[s->count] = e;
     s->bytes[s->count] = slice_of(e->batch, e->size);
     s->has_marker |= e->marker != NULL;
+    s->pending += e->size;
     s->count++;
 }
 
@@ -171,8 +183,11 @@ struct producer_states *partition_producers_locked(struct partition *p, int16_t 
     return states;
 }
 
-int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
+// Moves *rest to the first batch that is not ready. `prepared`: the first one is written in any case.
+static int append_locked(struct partition *p, struct append_entry **rest, bool prepared, time_ms now,
+                         struct wake_list *wl)
 {
+    struct append_entry *first = *rest;
     struct stretch s;
     s.p = p;
     s.count = 0;
@@ -181,7 +196,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
     s.has_marker = false;
     s.failed = KE_NONE;
     s.err = 0;
-    mutex_lock(&p->lock);
+    s.pending = 0;
     int16_t refused = partition_check_locked(p, -1, true);
     if (refused == KE_NONE) {
         s.next = p->state.log_end;
@@ -189,7 +204,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
             s.failed = partition_load_locked(p); // sequences of producers are on disk
         }
     }
-    for (struct append_entry *e = first; e != NULL; e = e->next) {
+    for (struct append_entry *e; (e = *rest) != NULL; *rest = e->next) {
         e->duplicate = e->flush_due = e->acked = false;
         if (refused != KE_NONE) {
             fail(p, e, refused);
@@ -200,6 +215,9 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
         } else if (s.failed != KE_NONE) {
             fail(p, e, s.failed);
         } else if (check_producer(&s, e)) {
+            if (!is_ready(&s, e) && !(prepared && e == first)) {
+                break;
+            }
             add(&s, e);
             if (s.count == STRETCH_MAX) {
                 write_out(&s);
@@ -219,10 +237,77 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
             partition_wake_watches_locked(p, s.written, false, wl);
         }
         bool enough = !partition_state_under_min_isr(&p->state);
-        for (struct append_entry *e = first; e != NULL && enough; e = e->next) {
+        for (struct append_entry *e = first; e != *rest && enough; e = e->next) {
             e->acked = e->error == KE_NONE && e->last_offset < p->state.high_watermark;
         }
     }
-    mutex_unlock(&p->lock);
+    // A later batch of a producer must not be written after an earlier one has failed.
+    for (; s.failed != KE_NONE && *rest != NULL; *rest = (*rest)->next) {
+        fail(p, *rest, s.failed);
+    }
     return s.err;
+}
+
+int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    int err = append_locked(p, first, false, now, wl);
+    mutex_unlock(&p->lock);
+    return err;
+}
+
+static int prepare_locked(struct partition *p, const uint8_t *header, time_ms now)
+{
+    if (partition_check_locked(p, -1, true) != KE_NONE || !plog_is_loaded(p->log)) {
+        return 0; // the append reports it
+    }
+    uint8_t stamped[BATCH_HEADER_BYTES];
+    struct errmsg why = {""};
+    memcpy(stamped, header, sizeof stamped);
+    batch_set_base_offset(stamped, p->state.log_end); // other loops may have appended since
+    return plog_prepare_append(p->log, stamped, now, &p->lock, &why);
+}
+
+int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms now)
+{
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    int err = prepare_locked(p, header, now);
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return err;
+}
+
+int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
+{
+    int err = partition_try_append(p, &first, now, wl);
+    if (first == NULL) {
+        return err;
+    }
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    while (first != NULL) {
+        err = prepare_locked(p, first->batch, now);
+        for (; err != 0 && first != NULL; first = first->next) {
+            first->duplicate = first->flush_due = first->acked = false;
+            fail(p, first, (int16_t)error_map(err));
+        }
+        if (err == 0) {
+            err = append_locked(p, &first, true, now, wl);
+        }
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return err;
+}
+
+struct node_pool *partition_files_pool(const struct partition *p)
+{
+    const struct replica_manager *m = p->manager;
+    const struct log_dir *dir = atomic_load(&p->dir);
+    unsigned i = 0;
+    while (i + 1 < m->dirs_count && m->dirs[i].dir != dir) {
+        i++;
+    }
+    return m->dirs[i].files_pool;
 }

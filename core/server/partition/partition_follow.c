@@ -10,6 +10,7 @@
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_keep.h"
+#include "storage/log/log_prepare.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)
@@ -217,10 +218,11 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
 }
 
 // An idle follower leaves its log unloaded.
-static bool would_block(struct partition *p, const struct follower_action *a)
+static bool would_block(struct partition *p, const struct follower_action *a, time_ms now)
 {
     bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;
-    return a->step != FOLLOWER_APPEND || (uses_log && partition_needs_load(p));
+    return a->step != FOLLOWER_APPEND || (uses_log && partition_needs_load(p)) ||
+           plog_ready_bytes(p->log, a->records, now) < a->records.len;
 }
 
 static enum follow_result carry_out(struct partition *p, struct follower_position *at,
@@ -244,9 +246,35 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
     mutex_lock(&p->lock);
     enum follow_result result = check(p, at, why);
     if (result == FOLLOW_READY)
-        result = would_block(p, a) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
+        result = would_block(p, a, now) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
     mutex_unlock(&p->lock);
     return result;
+}
+
+// Appends as much as the active segment takes at a time, and releases the lock for the file work in between.
+static enum follow_result append_in_steps(struct partition *p, struct follower_position *at,
+                                          const struct follower_action *a, time_ms now, struct wake_list *wl,
+                                          struct errmsg *why)
+{
+    struct follower_action step = *a;
+    struct slice rest = a->records;
+    do {
+        int err = rest.len > 0 && p->state.log_end == at->log_end
+                      ? plog_prepare_append(p->log, rest.data, now, &p->lock, why)
+                      : 0;
+        enum follow_result result = err == 0 || err == ERR_NOSPACE ? check(p, at, why) : FOLLOW_FAILED;
+        if (result != FOLLOW_READY || p->state.log_end != at->log_end)
+            return result == FOLLOW_READY ? read_position(p, at) : result;
+        size_t len = plog_ready_bytes(p->log, rest, now);
+        if (len == 0 && rest.len > 0) // the append does the file work itself, or reports the full disk
+            len = batch_size(rest.data);
+        step.records = slice_of(rest.data, len);
+        rest = slice_of(rest.data + len, rest.len - len);
+        if (append(p, &step, now, wl, why) != 0)
+            return FOLLOW_FAILED;
+        at->log_end = p->state.log_end;
+    } while (rest.len > 0);
+    return read_position(p, at);
 }
 
 enum follow_result partition_follow_blocking(struct partition *p, struct follower_position *at,
@@ -262,7 +290,7 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
         result = FOLLOW_FAILED;
     }
     if (result == FOLLOW_READY)
-        result = carry_out(p, at, a, now, wl, why);
+        result = (a->step == FOLLOWER_APPEND ? append_in_steps : carry_out)(p, at, a, now, wl, why);
     bool emptied = result == FOLLOW_READY && a->step == FOLLOWER_TRUNCATE && p->state.log_end == 0;
     struct log_dir *dir = emptied ? plog_dir(p->log) : NULL;
     mutex_unlock(&p->lock);

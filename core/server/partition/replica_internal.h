@@ -35,6 +35,7 @@ struct replica_dir {
     atomic_bool cordoned;              // listed in cordoned.log.dirs
     struct flusher *flusher;           // NULL without `dir`
     struct write_behind *write_behind; // the same
+    struct node_pool *files_pool;      // creates the files that appends wait for
 };
 
 struct upkeep_job {

@@ -12,6 +12,7 @@
 #include "core/server/partition/disk_stats.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum, not to us
+#define FILES_THREADS 2 // of a directory: a roll may have to wait for a sync of its partition
 
 static void report_offline(struct broker *b, struct log_dir *dir)
 {
@@ -177,6 +178,7 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     m->dirs_count = s->log_dirs_count;
     m->dirs = mem_calloc(m->dirs_count, sizeof *m->dirs);
     for (unsigned i = 0; i < m->dirs_count; i++) {
+        m->dirs[i].files_pool = node_pool_create(m->broker->node, "files", FILES_THREADS);
         disk_stats_plan_recovery(m->broker, i);
     }
     unsigned online = 0;

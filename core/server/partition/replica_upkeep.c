@@ -14,6 +14,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
 #include "core/server/partition/scrubber.h"
+#include "storage/log/log_prepare.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000  // how precisely file.delete.delay.ms is kept
@@ -103,7 +104,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
-        (void)plog_roll_if_old(p->log, now, NULL);
+        (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
         partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete && replica_retention_step_locked(m, p, &files) == 0 &&
             files.count > 0) {

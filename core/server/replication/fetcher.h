@@ -6,7 +6,7 @@
 // buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
 //
 //   FETCHING --error, full or congested disk--> DELAYED --timer--> FETCHING
-//   FETCHING --load, truncate, flush, save the log start--> ON_DISK --done--> FETCHING
+//   FETCHING --load, create files, truncate, flush--> ON_DISK --done--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
@@ -44,8 +44,9 @@ struct followed {
     struct list_node change_link;   // in `changed`; the response in flight is then out of date for it
     struct node_timer timer;        // ends DELAYED
     struct disk_task *task;         // while ON_DISK
+    struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
     struct list_node throttle_link; // in `catching_up`
-    log_offset saved_start;         // the log start that a crash would keep
+    log_offset saved_start;         // the log start that a crash would keep, which fetches report
     bool behind;                    // of the leader's high watermark, or not known
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
@@ -74,6 +75,7 @@ struct fetcher {
     struct list catching_up;               // the FETCHING partitions that the throttle applies to
     struct node_timer throttle_timer;      // ends THROTTLED
     int32_t throttled_bytes_max;           // for each of them in the next fetch
+    size_t copied_bytes;                   // of records that disk tasks hold
     int32_t session_id;                    // 0 none
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
     struct {
@@ -109,11 +111,14 @@ void followed__retry(struct followed *e, const char *reason);
 void fetcher__apply_throttle(struct fetcher *f); // before each fetch
 void followed__free(struct followed *e);
 
-// fetcher_disk.c: work that waits for the disk. All tasks end with followed__resume or followed__retry.
+// fetcher_disk.c: work that waits for the disk. These tasks end with followed__resume or followed__retry.
+bool followed__can_copy(const struct followed *e, const struct follower_action *a); // for start_blocking
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
 void followed__start_flush(struct followed *e);
-void followed__start_checkpoint(struct followed *e);
 void followed__abandon_task(struct followed *e);
+// Saves the log start in the background, unless that is under way, and then has it reported.
+void followed__save_start(struct followed *e);
+void followed__abandon_saving(struct followed *e);
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
 void fetcher__send_fetch(struct fetcher *f);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// A fetcher's work that waits for the disk: loading, truncating and checkpoints on the pool, and flushing.
+// A fetcher's work that waits for the disk: loading, new files, truncation, checkpoints and flushes.
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
+
+#define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
 struct disk_task {
@@ -20,10 +22,16 @@ struct disk_task {
 
 static struct disk_task *task_new(struct followed *e, size_t records_bytes)
 {
-    e->task = mem_zalloc(sizeof *e->task + records_bytes);
-    e->task->owner = e;
-    e->task->partition = partition_ref(e->partition);
-    return e->task;
+    struct disk_task *t = mem_alloc(sizeof *t + records_bytes);
+    *t = (struct disk_task){.owner = e, .partition = partition_ref(e->partition)};
+    return t;
+}
+
+static void disown(struct disk_task *t)
+{
+    t->owner->fetcher->copied_bytes -= t->action.records.len;
+    t->owner->task = NULL;
+    t->owner = NULL;
 }
 
 static void task_free(struct disk_task *t)
@@ -36,7 +44,7 @@ static void task_finish(struct disk_task *t)
 {
     struct followed *e = t->owner;
     if (e) {
-        e->task = NULL;
+        disown(t);
         if (t->failure.text[0])
             followed__retry(e, t->failure.text);
         else
@@ -61,22 +69,39 @@ static void blocking_done(struct node_job *j)
     task_finish(LIST_ENTRY(j, struct disk_task, job));
 }
 
+// Thousands of logs may wait to be loaded, so their records are fetched again instead. Of a restarted log, only
+// the first batch cannot be asked for afterwards.
+static size_t bytes_to_copy(const struct followed *e, const struct follower_action *a)
+{
+    if (a->step == FOLLOWER_APPEND)
+        return partition_needs_load(e->partition) ? 0 : a->records.len;
+    return a->step == FOLLOWER_RESTART && a->records.len > 0 ? batch_size(a->records.data) : 0;
+}
+
+bool followed__can_copy(const struct followed *e, const struct follower_action *a)
+{
+    return a->step != FOLLOWER_APPEND || e->fetcher->copied_bytes < COPIED_BYTES_MAX;
+}
+
 void followed__start_blocking(struct followed *e, const struct follower_action *a)
 {
-    // Records are fetched again instead of being copied, so that thousands of logs that wait to be loaded
-    // hold no memory. Only the batch that a restarted log begins with cannot be asked for afterwards.
-    size_t kept = a->step == FOLLOWER_RESTART && a->records.len > 0 ? batch_size(a->records.data) : 0;
-    struct disk_task *t = task_new(e, kept);
+    size_t kept = bytes_to_copy(e, a);
+    struct disk_task *t = e->task = task_new(e, kept);
+    e->fetcher->copied_bytes += kept;
     if (kept > 0)
         memcpy(t->records, a->records.data, kept);
     t->node = e->fetcher->broker->node;
     t->at = e->at;
+    if (a->step != FOLLOWER_APPEND) // it may lower the log start
+        followed__abandon_saving(e);
     if (a->step == FOLLOWER_RESTART && a->offset < e->saved_start)
         e->saved_start = a->offset; // the restart lowers the checkpoint to the base of the first batch
     t->action = *a;
     t->action.records = slice_of(t->records, kept);
     t->job = (struct node_job){.work = blocking_work, .done = blocking_done, .loop = e->fetcher->loop};
-    node_pool_run(e->fetcher->broker->pool_failover, &t->job);
+    bool needs_files = a->step == FOLLOWER_APPEND && kept > 0;
+    node_pool_run(needs_files ? partition_files_pool(t->partition) : e->fetcher->broker->pool_failover,
+                  &t->job);
 }
 
 static void checkpoint_work(struct node_job *j)
@@ -89,14 +114,35 @@ static void checkpoint_work(struct node_job *j)
 static void checkpoint_done(struct node_job *j)
 {
     struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
-    if (t->owner && !t->failure.text[0])
-        t->owner->saved_start = t->owner->at.log_start;
-    task_finish(t);
+    struct followed *e = t->owner;
+    if (e) {
+        followed__abandon_saving(e);
+        if (!t->failure.text[0])
+            e->saved_start = t->at.log_start;
+    }
+    if (e && e->state == FOLLOWED_FETCHING) { // from any other state it resumes later
+        if (t->failure.text[0])
+            followed__retry(e, t->failure.text);
+        else
+            followed__resume(e);
+        fetcher_advance(e->fetcher);
+    }
+    task_free(t);
 }
 
-void followed__start_checkpoint(struct followed *e)
+void followed__abandon_saving(struct followed *e)
 {
-    struct disk_task *t = task_new(e, 0);
+    if (e->saving)
+        e->saving->owner = NULL;
+    e->saving = NULL;
+}
+
+void followed__save_start(struct followed *e)
+{
+    if (e->saving)
+        return;
+    struct disk_task *t = e->saving = task_new(e, 0);
+    t->at = e->at;
     t->job = (struct node_job){.work = checkpoint_work, .done = checkpoint_done, .loop = e->fetcher->loop};
     node_pool_run(e->fetcher->broker->pool_short, &t->job);
 }
@@ -111,7 +157,7 @@ static void flush_done(struct waiter *w)
 
 void followed__start_flush(struct followed *e)
 {
-    struct disk_task *t = task_new(e, 0);
+    struct disk_task *t = e->task = task_new(e, 0);
     t->waiter = (struct waiter){.home = e->fetcher->home->data, .wake = flush_done};
     t->flush = (struct partition_ack){.waiter = &t->waiter,
                                       .partition = t->partition,
@@ -127,8 +173,7 @@ void followed__start_flush(struct followed *e)
 void followed__abandon_task(struct followed *e)
 {
     struct disk_task *t = e->task;
-    e->task = NULL;
-    t->owner = NULL;
+    disown(t);
     if (!t->flush.waiter)
         return;
     partition_forget_ack(t->partition, &t->flush);

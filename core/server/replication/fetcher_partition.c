@@ -9,6 +9,7 @@
 #include "core/server/partition/replica_manager.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
+#define COPY_PAUSE_MS 10 // until the disk tasks have written some of their records
 #define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
 
 static void end_waits(struct followed *e)
@@ -79,13 +80,13 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
 {
     if (result == FOLLOW_READY && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
-    } else if (result == FOLLOW_READY && e->at.log_start > e->saved_start) {
-        enter(e, FOLLOWED_ON_DISK); // the fetch that reports a new log start acknowledges DeleteRecords
-        followed__start_checkpoint(e);
     } else if (result == FOLLOW_READY && write_behind_congestion(e->partition) > 0) {
         delay(e, WRITE_BEHIND_RETRY_MS);
     } else if (result == FOLLOW_READY) {
-        e->saved_start = e->at.log_start;
+        if (e->at.log_start > e->saved_start) // the fetch that reports it acknowledges DeleteRecords
+            followed__save_start(e);
+        else
+            e->saved_start = e->at.log_start;
         enter(e, FOLLOWED_FETCHING);
     } else if (result == FOLLOW_UNFLUSHED) {
         enter(e, FOLLOWED_ON_DISK);
@@ -150,7 +151,9 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
         e->failures = 0;
-    if (result == FOLLOW_WOULD_BLOCK) {
+    if (result == FOLLOW_WOULD_BLOCK && !followed__can_copy(e, a)) {
+        delay(e, COPY_PAUSE_MS);
+    } else if (result == FOLLOW_WOULD_BLOCK) {
         enter(e, FOLLOWED_ON_DISK);
         followed__start_blocking(e, a);
     } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
@@ -228,6 +231,8 @@ void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
         return;
     }
     f->count += e->partition == NULL;
+    if (e->partition != p)
+        followed__abandon_saving(e);
     partition_unref(e->partition);
     e->partition = partition_ref(p);
     e->at.epoch = epoch;
@@ -255,6 +260,7 @@ void fetcher_unfollow(struct fetcher *f, const struct partition_key *key)
 void followed__free(struct followed *e)
 {
     end_waits(e);
+    followed__abandon_saving(e);
     list_remove(&e->link);
     list_remove(&e->change_link);
     list_remove(&e->throttle_link);

@@ -39,7 +39,7 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     p->current_leader_epoch = e->at.epoch;
     p->fetch_offset = e->at.log_end;
     p->last_fetched_epoch = e->at.last_epoch;
-    p->log_start_offset = e->at.log_start;
+    p->log_start_offset = e->saved_start;
     p->partition_max_bytes = e->fetcher->broker->config->replica_fetch_max_bytes;
     if (list_is_linked(&e->throttle_link) && e->fetcher->throttled_bytes_max < p->partition_max_bytes)
         p->partition_max_bytes = e->fetcher->throttled_bytes_max;

@@ -606,6 +606,31 @@ void request_run(struct request *rq)
     }
 }
 
+void request_end_deferred_append(struct request_conn *c)
+{
+    node_conn_resume(c->conn);
+    struct request *rq = c->appends == 0 ? c->after_appends : NULL;
+    if (rq == NULL) {
+        return;
+    }
+    c->after_appends = NULL;
+    rq->cancel = NULL;
+    if (!c->loop->memory.pressed || !request_memory_defer(rq)) {
+        request_run(rq);
+    }
+}
+
+// A request must see the records that its connection sent before it.
+static bool defer_after_appends(struct request *rq)
+{
+    if (rq->conn->appends == 0) {
+        return false;
+    }
+    rq->conn->after_appends = rq;
+    rq->cancel = request_abandon;
+    return true;
+}
+
 // What is decoded may have to outlive the turn, so all requests but Produce get a copy of their frame.
 static bool copy_frame(struct request *rq)
 {
@@ -673,7 +698,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     c->last = rq;
     c->unanswered++;
     atomic_store_explicit(&c->ticket.last_used, node_now(c->loop->loop), memory_order_relaxed);
-    if (!produce && c->loop->memory.pressed && request_memory_defer(rq)) {
+    if (!produce && (defer_after_appends(rq) || (c->loop->memory.pressed && request_memory_defer(rq)))) {
         rq->paused = true;
         node_conn_pause(conn);
         request_update_charge(rq);

@@ -44,6 +44,7 @@ struct request_conn {
     struct client_software *software;        // where it is counted; may be NULL
     uint64_t audited_group;                  // the era of its last audited offset reset
     uint32_t appends;                        // produce requests of this turn that are not flushed yet
+    struct request *after_appends;           // runs when those that were deferred are written; or NULL
     struct conn_memory memory;               // its part of the budget
     struct produce_window window;            // its unanswered acks=all requests
     struct produce_hold *hold;               // while it is paused for a congested disk
@@ -58,5 +59,8 @@ struct request_conn {
 };
 #define REQUEST_CONN_MAGIC 0x52434f4eu
 #define REQUEST_MAGIC 0x52455155u
+
+// Resumes a connection that a deferred append has paused, and runs the request that waited for the last one.
+void request_end_deferred_append(struct request_conn *c);
 
 #endif

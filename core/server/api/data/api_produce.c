@@ -53,6 +53,7 @@ struct produce_op {
     struct preload preload;                // logs to load first
     struct txn_verification *verification; // NULL without transactional batches
     struct produce_window_entry window;    // with acks=all
+    bool deferred;                         // a batch waits for new files, and the connection with it
     int16_t acks;                          // as asked
     struct kp_produce_response out;        // the answer; zeros are its defaults
     struct leader_hints hints;             // leaders to name in it
@@ -185,16 +186,39 @@ static void keep_names(struct produce_op *op)
     }
 }
 
+static void deferred(struct commit *c)
+{
+    struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
+    struct request *rq = op->rq;
+    rq->arena.limit += rq->frame.len; // it has been accepted already
+    keep_names(op);
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        struct append_entry *e = &op->parts[i].commit.entry;
+        if (e->deferred && e->rewritten == NULL) {
+            e->batch = (uint8_t *)(uintptr_t)arena_dup_slice(&rq->arena, slice_of(e->batch, e->size)).data;
+        }
+    }
+    op->deferred = true;
+    if (rq->conn != NULL) {
+        node_conn_pause(rq->conn->conn);
+    }
+    request_update_charge(rq);
+}
+
 static void appended(struct commit *c)
 {
     struct produce_op *op = LIST_ENTRY(c, struct produce_op, commit);
-    if (op->rq->conn != NULL) {
-        op->rq->conn->appends--;
+    struct request_conn *conn = op->rq->conn;
+    if (conn != NULL) {
+        conn->appends--;
         for (const struct commit_part *part = c->first; part != NULL; part = part->next) {
             produce_hold_if_congested(op->rq, part->partition);
         }
     }
-    if (commit_will_wait(c)) {
+    if (conn != NULL && op->deferred) {
+        request_end_deferred_append(conn);
+    }
+    if (commit_will_wait(c) && !op->deferred) {
         keep_names(op);
     }
 }
@@ -488,6 +512,7 @@ static void handle(struct request *rq)
     }
     commit_init(&op->commit, rq->loop->data->data, in->acks, in->timeout_ms, committed);
     op->commit.appended = appended;
+    op->commit.deferred = deferred;
     op->parts = arena_zalloc(&rq->arena, (size_t)parts * sizeof *op->parts);
     op->out.responses_count = in->topic_data_count;
     op->out.responses = arena_alloc(&rq->arena, (size_t)in->topic_data_count * sizeof *op->out.responses);

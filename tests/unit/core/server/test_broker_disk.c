@@ -137,6 +137,7 @@ static void an_answer_that_does_not_come_to_the_disk_in_time_is_an_error(void **
 {
     (void)unused;
     struct client *c = fixture_connect(&f, 0);
+    assert_int_equal(client_produce(c, "flushed", 0, 1, fixture_batch(&f, 2, -1, -1), NULL), KE_NONE);
     world_disk_stick(f.host, true);
     assert_int_equal(client_produce(c, "flushed", 0, -1, fixture_batch(&f, 2, -1, -1), NULL),
                      KE_REQUEST_TIMED_OUT);

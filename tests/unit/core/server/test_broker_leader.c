@@ -476,6 +476,7 @@ static void requests_stay_in_order_while_their_log_is_loaded_on_the_pool(void **
     produce(0, 1);
     fixture_restart(&f, true);
     client = fixture_connect(&f, 0);
+    assert_int_equal(client_produce(client, "t", 0, 1, fixture_batch(&f, 1, -1, -1), NULL), KE_NONE);
     world_host_set_job_us(f.host, 500000, 500000);
     client_send_produce(client, TOPIC, 0, 1, fixture_batch(&f, 2, -1, -1));
     client_send_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1));

@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+// Creates a log's directory and segments, and syncs what must be durable before an append.
+//
+// Each step copies what it needs under the owner's lock, uses the disk without it, and then records the result.
+// With a NULL lock the caller's stays held throughout.
+#include "storage/log/log_prepare.h"
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "core/record/crc32c.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/log/log_impl.h"
+#include "storage/small_file.h"
+
+void plog_hold_appends(struct partition_log *log, bool held)
+{
+    MUST(log->appends_held != held);
+    log->appends_held = held;
+}
+
+void plog__release(struct partition_log *log, struct mutex *lock)
+{
+    if (!lock)
+        return;
+    plog_hold_appends(log, true);
+    mutex_unlock(lock);
+}
+
+void plog__reacquire(struct partition_log *log, struct mutex *lock)
+{
+    if (!lock)
+        return;
+    mutex_lock(lock);
+    plog_hold_appends(log, false);
+}
+
+// ---- the first segment ------------------------------------------------------------------------------------
+static int64_t bytes_to_reserve(const struct partition_log *log)
+{
+    return log->config->preallocate ? log->config->segment_bytes : 0;
+}
+
+// No lock.
+static int create_segment(const struct segment_place *at, log_offset base, int64_t reserve, time_ms now,
+                          struct segment **out, struct errmsg *msg)
+{
+    struct segment *s = segment_new(base);
+    struct vfs_file *f;
+    int rc = segment_open(s, at, VFS_CREATE | VFS_TRUNCATE, &f, msg);
+    if (rc) {
+        segment_free(s, at->files);
+        return rc;
+    }
+    if (reserve) // a file system that cannot reserve space goes without
+        (void)at->fs->ops->allocate(f, 0, (uint64_t)reserve);
+    vfs_file_unref(f);
+    s->created = now;
+    segment_index_make(s);
+    *out = s;
+    return 0;
+}
+
+int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
+                      struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    int rc = create_segment(&at, base, bytes_to_reserve(log), now, out, msg);
+    log->loaded->names_changed += rc == 0;
+    return rc;
+}
+
+// No lock.
+static int create_dir(const struct partition_log *log, const struct segment_place *at, bool with_id,
+                      struct errmsg *msg)
+{
+    int rc = log->on_disk ? 0 : log_dir__forget_gone(log->dir, log->topic, log->partition, msg);
+    if (rc)
+        return rc;
+    rc = log->on_disk ? 0 : at->fs->ops->mkdir(at->fs, at->dir);
+    if (rc && rc != ERR_EXISTS)
+        return err_set(msg, rc, "cannot make the directory %s: %s", at->dir, err_text(rc));
+    if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords
+        vfs_make_private(at->fs, at->dir);
+    rc = with_id ? partition_metadata_write(at->fs, at->dir, log->topic_id, false, msg) : 0;
+    if (rc && !log->on_disk)
+        (void)at->fs->ops->rmdir(at->fs, at->dir);
+    return rc;
+}
+
+int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock,
+                       struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    bool with_id = !log->metadata_written && !uuid_is_zero(log->topic_id);
+    int64_t reserve = bytes_to_reserve(log);
+    struct segment *first = NULL;
+
+    plog__release(log, lock);
+    int rc = create_dir(log, &at, with_id, msg);
+    bool has_dir = rc == 0;
+    if (has_dir)
+        rc = create_segment(&at, plog__load(&log->end), reserve, now, &first, msg);
+    plog__reacquire(log, lock);
+
+    if (has_dir) {
+        log->on_disk = true;
+        log->changed = true;
+        log->metadata_written |= with_id;
+        log->metadata_unsynced |= with_id;
+        log->loaded->names_changed++;
+    }
+    if (first)
+        plog__segment_add(log, first);
+    return rc;
+}
+
+// ---- before the first append after a recovery or truncation -----------------------------------------------
+// Segments that an interrupted truncation had removed must not reappear among new ones after a power failure.
+static int sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    if (!plog__names_are_unproven(log->loaded))
+        return 0;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    plog__release(log, lock);
+    int rc = segment_sync_names(&at, msg);
+    plog__reacquire(log, lock);
+    log->loaded->recovered_unsynced = rc != 0;
+    return rc;
+}
+
+// Recovery would take an unfinished write below the checkpointed recovery point for damage.
+static int lower_saved_recovery_point(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    if (!plog__checkpoint_is_ahead(log))
+        return 0;
+    log_dir__touch(log->dir, false);
+    plog__release(log, lock);
+    int rc = log_dir_checkpoint_now(log->dir, msg);
+    plog__reacquire(log, lock);
+    return rc;
+}
+
+int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    int rc = sync_recovered_names(log, lock, msg);
+    return rc ? rc : lower_saved_recovery_point(log, lock, msg);
+}
+
+// ---- roll -------------------------------------------------------------------------------------------------
+enum roll_file { ROLL_INDEX, ROLL_TIMEINDEX, ROLL_TXNINDEX, ROLL_BATCHES, ROLL_SNAPSHOT, ROLL_FILES };
+
+struct roll {
+    struct partition_log *log;
+    struct segment_place at;
+    log_offset old_base, base; // of the segment that is closed, and of the new one
+    uint64_t old_size;
+    struct vfs_file *old_file; // counted; NULL unless it is synced or gives reserved space back
+    bool sync_old;             // its end must be durable before the new segment exists
+    bool checkpoint;           // so must the recovery point
+    int64_t reserve;           // for the new segment
+    struct {
+        uint8_t *data; // mem_alloc
+        size_t len;
+        bool wanted, tried, written;
+    } files[ROLL_FILES];
+    bool synced_old;       // out
+    struct segment *fresh; // out
+};
+
+static void encode_side_files(struct roll *r, struct segment *old)
+{
+    struct log_loaded *l = r->log->loaded;
+    sparse_index_close(old->index, old->base);
+    sparse_index_encode_offsets(old->index, &r->files[ROLL_INDEX].data, &r->files[ROLL_INDEX].len);
+    sparse_index_encode_times(old->index, &r->files[ROLL_TIMEINDEX].data, &r->files[ROLL_TIMEINDEX].len);
+    r->files[ROLL_INDEX].wanted = r->files[ROLL_TIMEINDEX].wanted = true;
+    r->files[ROLL_TXNINDEX].wanted = l->aborted.dirty;
+    if (l->aborted.dirty)
+        txn_index_encode(&l->aborted, &r->files[ROLL_TXNINDEX].data, &r->files[ROLL_TXNINDEX].len);
+    if (r->log->no_producers)
+        return;
+    const struct producer_states *producers = plog__producers(r->log);
+    r->files[ROLL_BATCHES].wanted = producer_states_count(producers) > 0;
+    if (r->files[ROLL_BATCHES].wanted)
+        producer_batches_encode(producers, &r->files[ROLL_BATCHES].data, &r->files[ROLL_BATCHES].len);
+    r->files[ROLL_SNAPSHOT].wanted = l->producers_saved != r->base;
+    if (r->files[ROLL_SNAPSHOT].wanted) {
+        producer_states_encode(producers, &r->files[ROLL_SNAPSHOT].data, &r->files[ROLL_SNAPSHOT].len);
+        plog__snapshots_drop_stale(r->log);
+    }
+}
+
+static int begin_roll(struct roll *r, struct segment *old, struct errmsg *msg)
+{
+    struct partition_log *log = r->log;
+    r->old_base = old->base;
+    r->old_size = old->size;
+    r->reserve = bytes_to_reserve(log);
+    // Truncated batches must not reappear in front of the new segment, and recovery could not tell a lost end
+    // from the gap in front of a segment that starts further on.
+    r->sync_old = old->cut_unsynced || r->base > plog__load(&log->end);
+    // After a truncation the checkpoint may say that all of the old segment is on disk.
+    log_offset on_disk = plog__load(&log->recovery_on_disk);
+    r->checkpoint = on_disk >= r->base && on_disk > plog__load(&log->recovery);
+    int rc = r->sync_old || r->reserve ? segment_open(old, &r->at, 0, &r->old_file, msg) : 0;
+    if (rc == 0)
+        encode_side_files(r, old);
+    return rc;
+}
+
+// No lock.
+static int write_side_file(const struct roll *r, enum roll_file which, struct errmsg *msg)
+{
+    static const enum layout_kind kinds[ROLL_FILES] = {[ROLL_INDEX] = LAYOUT_INDEX,
+                                                       [ROLL_TIMEINDEX] = LAYOUT_TIMEINDEX,
+                                                       [ROLL_TXNINDEX] = LAYOUT_TXNINDEX,
+                                                       [ROLL_SNAPSHOT] = LAYOUT_SNAPSHOT};
+    struct slice bytes = slice_of(r->files[which].data, r->files[which].len);
+    if (which == ROLL_BATCHES)
+        return plog__replace_file(r->log, PRODUCER_BATCHES_NAME, bytes, false, msg);
+    if (which == ROLL_INDEX || which == ROLL_TIMEINDEX)
+        return segment_write_file(&r->at, r->old_base, kinds[which], bytes, msg);
+    char path[LAYOUT_PATH_BYTES];
+    if (!layout_path(path, r->at.dir, which == ROLL_SNAPSHOT ? r->base : r->old_base, kinds[which],
+                     LAYOUT_PLAIN))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", r->at.dir);
+    if (which == ROLL_SNAPSHOT) // its checksum reveals a torn one
+        return small_file_write(r->at.fs, path, bytes, msg);
+    return bytes.len ? file_cache_replace_small(r->at.files, r->at.fs, path, bytes, false, msg)
+                     : small_file_remove(r->at.fs, path, msg);
+}
+
+// No lock.
+static int write_side_files(struct roll *r, struct errmsg *msg)
+{
+    for (enum roll_file which = 0; which < ROLL_FILES; which++) {
+        if (!r->files[which].wanted)
+            continue;
+        int rc = write_side_file(r, which, msg);
+        r->files[which].tried = true;
+        r->files[which].written = rc == 0;
+        if (rc && !(rc == ERR_NOSPACE && which == ROLL_BATCHES)) // a load can do without that one
+            return rc;
+    }
+    return 0;
+}
+
+// No lock.
+static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
+{
+    int rc = r->sync_old ? plog__sync(r->old_file) : 0;
+    if (rc)
+        return err_set(msg, rc, "cannot sync %s/%020lld.log: %s", r->at.dir, (long long)r->old_base,
+                       err_text(rc));
+    r->synced_old = r->sync_old;
+    if (r->checkpoint)
+        rc = log_dir_checkpoint(r->log->dir, msg);
+    if (rc == 0)
+        rc = create_segment(&r->at, r->base, r->reserve, now, &r->fresh, msg);
+    if (rc)
+        return rc;
+    rc = write_side_files(r, msg);
+    if (rc == 0 && r->reserve) // a cut to the file's own size frees the space reserved behind it
+        (void)r->at.fs->ops->truncate(r->old_file, r->old_size);
+    if (rc == 0)
+        return 0;
+    segment_free(r->fresh, r->at.files);
+    r->fresh = NULL;
+    // Left behind, it would be the first segment once those before it are gone.
+    if (segment_remove_files(r->base, &r->at, LAYOUT_PLAIN, false) != 0)
+        rc = err_set(msg, ERR_IO, "cannot take back %s/%020lld.log", r->at.dir, (long long)r->base);
+    return rc;
+}
+
+static void note_checksum(const struct roll *r, struct segment *old, enum roll_file which,
+                          enum layout_kind kind)
+{
+    segment_set_checksum(old, kind, crc32c(r->files[which].data, r->files[which].len));
+}
+
+// Also after a failure, which may have left some of the files.
+static void note_side_files(const struct roll *r, struct segment *old)
+{
+    struct log_loaded *l = r->log->loaded;
+    if (!r->files[ROLL_INDEX].tried)
+        return;
+    r->log->changed = true;
+    l->names_changed++;
+    old->index_unsynced = true;
+    note_checksum(r, old, ROLL_INDEX, LAYOUT_INDEX);
+    if (r->files[ROLL_TIMEINDEX].tried)
+        note_checksum(r, old, ROLL_TIMEINDEX, LAYOUT_TIMEINDEX);
+    if (r->files[ROLL_TXNINDEX].written) {
+        note_checksum(r, old, ROLL_TXNINDEX, LAYOUT_TXNINDEX);
+        old->has_aborted = r->files[ROLL_TXNINDEX].len > 0;
+        l->aborted.dirty = false;
+    }
+    l->epochs_written += r->files[ROLL_BATCHES].written;
+    if (r->files[ROLL_SNAPSHOT].tried)
+        plog__snapshot_tried(r->log, r->base, r->files[ROLL_SNAPSHOT].written);
+}
+
+static void end_roll(struct roll *r, struct segment *old)
+{
+    if (r->synced_old)
+        old->cut_unsynced = false;
+    note_side_files(r, old);
+    for (enum roll_file which = 0; which < ROLL_FILES; which++)
+        mem_free(r->files[which].data);
+    if (r->old_file)
+        vfs_file_unref(r->old_file);
+    if (!r->fresh)
+        return;
+    old->max_timestamp = old->index->max_timestamp;
+    segment_index_drop(old);
+    txn_index_fini(&r->log->loaded->aborted);
+    plog__segment_add(r->log, r->fresh);
+    plog__store(&r->log->end, r->base);
+}
+
+int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct mutex *lock,
+               struct errmsg *msg)
+{
+    struct segment *old = plog__active(log);
+    if (base == old->base) // it is empty, like a new one
+        return 0;
+    char dir[LAYOUT_PATH_BYTES];
+    struct roll r = {.log = log, .base = base};
+    plog__place(log, dir, &r.at);
+    int rc = sync_recovered_names(log, lock, msg);
+    if (rc == 0)
+        rc = begin_roll(&r, old, msg);
+    if (rc)
+        return rc;
+    plog__release(log, lock);
+    rc = run_roll(&r, now, msg);
+    plog__reacquire(log, lock);
+    end_roll(&r, old);
+    return rc;
+}
