@@ -91,6 +91,40 @@ void node_pool_run(struct node_pool *p, struct node_job *j)
         node_stop(p->node, "cannot start a thread: %s", strerror(err));
 }
 
+struct parallel_call {
+    const char *name;
+    void (*work)(void *data, unsigned index);
+    void *data;
+    unsigned index;
+    pthread_t thread;
+    bool started;
+};
+
+static void *parallel_main(void *arg)
+{
+    const struct parallel_call *c = arg;
+    (void)pthread_setname_np(pthread_self(), c->name);
+    c->work(c->data, c->index);
+    return NULL;
+}
+
+void node_run_parallel(struct node *n, const char *name, unsigned count,
+                       void (*work)(void *data, unsigned index), void *data)
+{
+    struct parallel_call *calls = mem_calloc(count + 1, sizeof *calls);
+    for (unsigned i = 1; i < count; i++) {
+        calls[i] = (struct parallel_call){.name = name, .work = work, .data = data, .index = i};
+        calls[i].started = pthread_create(&calls[i].thread, NULL, parallel_main, &calls[i]) == 0;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (calls[i].started)
+            pthread_join(calls[i].thread, NULL);
+        else
+            work(data, i);
+    }
+    mem_free(calls);
+}
+
 void pool_stop_join(struct node_pool *p)
 {
     pthread_mutex_lock(&p->mutex);

@@ -438,6 +438,10 @@ static const struct config_key keys[] = {
      .valid = "[1,...]",
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_INT,
-     .dynamic = CONFIG_CLUSTER_WIDE},
+     .dynamic = CONFIG_CLUSTER_WIDE,
+     .flags = CONFIG_OBEYED | CONFIG_FILE_WINS,
+     .doc = "Threads that recover the logs of one directory after an unclean shutdown, at most 256. If it is "
+            "not set, the cores are divided among the directories, with 2 to 16 threads for each. Read from "
+            "the file at startup."},
 };
 const struct config_table config__broker_log = CONFIG_TABLE(keys);

@@ -426,7 +426,6 @@ static void make_rest(struct server_config *c)
     c->log_start_checkpoint_ms = config__long(c, "log.flush.start.offset.checkpoint.interval.ms");
     c->flush_scheduler_ms = config__long(c, "log.flush.scheduler.interval.ms");
     c->file_delete_delay_ms = config__long(c, "log.segment.delete.delay.ms");
-    c->recovery_threads = (uint32_t)config__long(c, "num.recovery.threads.per.data.dir");
 
     c->replica_lag_time_ms_max = (int32_t)config__long(c, "replica.lag.time.max.ms");
     c->replica_fetch_max_bytes = (int32_t)config__long(c, "replica.fetch.max.bytes");

@@ -103,7 +103,6 @@ struct server_config {
     int64_t log_start_checkpoint_ms;      // log.flush.start.offset.checkpoint.interval.ms
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms
     int64_t file_delete_delay_ms;         // log.segment.delete.delay.ms
-    uint32_t recovery_threads;            // num.recovery.threads.per.data.dir
 
     struct http_config http; // the HTTP listener
 

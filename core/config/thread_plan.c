@@ -12,7 +12,7 @@
     (32u << 20)                 // of the machine for each loop, which has a stack and buffers of its own
 #define FETCHERS_MAX 8          // each takes one of the leader's fetch session slots
 #define READ_THREADS_MAX 256    // far more than disks serve at once
-#define RECOVERY_THREADS_MAX 16 // of the failover and load pools, which should leave cores to the loops
+#define RECOVERY_THREADS_MAX 16 // of a directory's recovery, and of the failover and load pools
 #define THREADS_PER_DIR 4       // jobs that are stuck on one directory must leave threads for the others
 
 static unsigned larger(unsigned a, unsigned b)
@@ -76,5 +76,10 @@ struct thread_plan thread_plan_make(const struct server_config *c, unsigned core
     p.short_threads = larger(by_dirs, clamp(p.cores / 2, 2, STOCK_IO_THREADS));
     p.failover_threads = larger(by_dirs, clamp(p.cores, 2, RECOVERY_THREADS_MAX));
     p.load_threads = clamp(p.cores / 2, 2, RECOVERY_THREADS_MAX);
+
+    unsigned recovery = given(c, "num.recovery.threads.per.data.dir");
+    unsigned dirs = larger(c->log_dirs_count, 1);
+    p.recovery_threads = recovery > 0 ? clamp(recovery, 1, READ_THREADS_MAX)
+                                      : clamp((p.cores + dirs - 1) / dirs, 2, RECOVERY_THREADS_MAX);
     return p;
 }

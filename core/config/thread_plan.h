@@ -17,6 +17,7 @@ struct thread_plan {
     unsigned read_threads;     // cold reads and searches by time
     unsigned failover_threads; // log loads, truncation and the ISR review
     unsigned load_threads;     // coordinator loads
+    unsigned recovery_threads; // for each log directory, at the start
 };
 
 // `cores` 0 counts as 1, and `memory_bytes` 0 as plenty.

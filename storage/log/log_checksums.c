@@ -90,11 +90,31 @@ static int reindex_replaced(struct partition_log *log, struct errmsg *msg)
     return 0;
 }
 
-int plog__checksums_settle(struct partition_log *log, struct errmsg *msg)
+// Whether the file is only behind the appends to the active segment, as it is between any two flushes.
+static bool has_only_grown(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    const struct checksums *recorded = &l->checksums.recorded;
+    if (!l->checksums.found)
+        return l->checksums.written == CHECKSUM_UNKNOWN && l->count == 1;
+    if (recorded->count != l->count || recorded->epochs != l->checksums.epochs ||
+        recorded->purged_below != l->purge.below)
+        return false;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct checksums_segment *line = &recorded->segments[i];
+        const struct segment *s = l->segments[i];
+        if (line->base != s->base || (i + 1 < l->count ? line->size != s->size : line->size > s->size))
+            return false;
+    }
+    return true;
+}
+
+int plog__checksums_settle(struct partition_log *log, bool untouched, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     if (log->no_producers)
         return 0;
+    uint32_t names = l->names_changed;
     int rc = plog__purge_load(log, &l->checksums.recorded, msg);
     if (rc == 0)
         rc = reindex_replaced(log, msg);
@@ -110,9 +130,10 @@ int plog__checksums_settle(struct partition_log *log, struct errmsg *msg)
     // Once this file exists, a load replays the active segment if that of the recent batches is missing.
     if (rc == 0 && !l->checksums.found && l->producers && l->producers_saved == plog_end_offset(log))
         rc = plog__write_recent_batches(log, l->producers, msg);
+    bool can_wait = untouched && names == l->names_changed && has_only_grown(log);
     mem_free(l->checksums.recorded.segments);
     l->checksums.recorded = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
-    return rc ? rc : plog__checksums_write(log, msg);
+    return rc || can_wait ? rc : plog__checksums_write(log, msg);
 }
 
 static void format(const struct partition_log *log, struct strbuf *text)

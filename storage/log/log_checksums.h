@@ -25,7 +25,8 @@ struct log_checksums {
 int plog__checksums_load(struct partition_log *log, const struct log_files *files, bool clean,
                          struct errmsg *msg);
 // Last step of a load: verifies and rebuilds the transaction indexes, and brings the file up to date.
-int plog__checksums_settle(struct partition_log *log, struct errmsg *msg);
+// `untouched`: a recovery has changed no file, so the next flush may be left to write this one.
+int plog__checksums_settle(struct partition_log *log, bool untouched, struct errmsg *msg);
 // Writes the file if it is out of date. The next flush syncs it; a full disk is no error.
 int plog__checksums_write(struct partition_log *log, struct errmsg *msg);
 // Syncs the file and its name now. No lock; slow.

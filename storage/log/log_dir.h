@@ -75,6 +75,9 @@ struct log_dir_entry {
 // returned. Slow.
 int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
                  struct errmsg *msg);
+// The same without reading any partition.metadata: `topic_id` is zero unless the manifest has it.
+int log_dir_list_names(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
+                       struct errmsg *msg);
 // "TOPIC-N" with N a number without sign or leading zeros; the last dash counts. False: no such name.
 bool log_dir_parse_name(const char *name, char topic[250], partition_id *partition, enum log_dir_kind *kind);
 

@@ -57,6 +57,7 @@ struct listing {
     int (*each)(void *data, const struct log_dir_entry *e);
     void *data;
     struct errmsg *msg;
+    bool with_ids; // reads partition.metadata
 };
 
 static int list_one(void *data, const char *name, bool is_dir)
@@ -75,7 +76,7 @@ static int list_one(void *data, const char *name, bool is_dir)
         char path[LAYOUT_PATH_BYTES];
         struct errmsg why;
         log_dir__path(d, name, path);
-        int rc = partition_metadata_read(d->fs, path, &e.topic_id, &why);
+        int rc = l->with_ids ? partition_metadata_read(d->fs, path, &e.topic_id, &why) : 0;
         if (rc && rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
             return err_set(l->msg, rc, "%s", why.text);
         e.metadata_missing = rc != 0;
@@ -106,16 +107,27 @@ static int list_known(void *data, const char *name, bool is_dir)
     return l->each(l->data, &e);
 }
 
+static int list(struct listing *l)
+{
+    struct log_dir *d = l->d;
+    if (l->msg)
+        l->msg->text[0] = 0;
+    int rc = d->fs->ops->list(d->fs, d->path, d->has_manifest ? list_known : list_one, l);
+    if (rc && l->msg && !l->msg->text[0])
+        (void)err_set(l->msg, rc, "cannot list %s: %s", d->path, err_text(rc));
+    return rc;
+}
+
 int log_dir_list(struct log_dir *d, int (*each)(void *, const struct log_dir_entry *), void *data,
                  struct errmsg *msg)
 {
-    struct listing l = {d, each, data, msg};
-    if (msg)
-        msg->text[0] = 0;
-    int rc = d->fs->ops->list(d->fs, d->path, d->has_manifest ? list_known : list_one, &l);
-    if (rc && msg && !msg->text[0])
-        (void)err_set(msg, rc, "cannot list %s: %s", d->path, err_text(rc));
-    return rc;
+    return list(&(struct listing){d, each, data, msg, true});
+}
+
+int log_dir_list_names(struct log_dir *d, int (*each)(void *, const struct log_dir_entry *), void *data,
+                       struct errmsg *msg)
+{
+    return list(&(struct listing){d, each, data, msg, false});
 }
 
 // ---- retiring ---------------------------------------------------------------------------------------------

@@ -100,6 +100,23 @@ static void drop_stray_snapshots(struct partition_log *log)
     }
 }
 
+// Whether recovery has left the directory as it found it. `names`: names_changed before it began.
+static bool is_untouched(const struct partition_log *log, uint32_t names)
+{
+    return !log->no_producers && !log->dir->in_doubt && log->loaded->names_changed == names;
+}
+
+// What an unfinished truncation removed must not come back between this log's end and what is appended to it.
+// Unless recovery has changed the directory itself, the sync can wait for that append.
+static int sync_or_postpone(struct partition_log *log, const char *dir, bool untouched, struct errmsg *msg)
+{
+    log->loaded->recovered_unsynced = untouched;
+    if (untouched)
+        plog__store(&log->first_base, -1);
+    int rc = untouched ? 0 : log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
+    return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc)) : 0;
+}
+
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
                      struct plog_recovery *report, struct errmsg *msg)
 {
@@ -112,6 +129,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     log->loaded->epochs_written += !clean;
     log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
+    uint32_t names = log->loaded->names_changed;
+    bool plain = !clean && !files.changed && !files.has_damage && files.retired < 0;
     rc = add_segments(log, &files, clean, report, msg);
     if (rc == 0)
         rc = plog__checksums_load(log, &files, clean, msg);
@@ -143,13 +162,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     } else {
         rc = plog__recover(log, intact_below, report, msg);
     }
-    // What an unfinished truncation removed must not come back between this log's end and what is appended to
-    // it.
-    if (rc == 0 && !clean) {
-        rc = log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
-        if (rc)
-            rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
-    }
+    if (rc == 0 && !clean)
+        rc = sync_or_postpone(log, dir, plain && is_untouched(log, names), msg);
     if (rc)
         return rc;
     log->size = 0;
@@ -189,7 +203,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         log->changed = true;
     if (plog__load(&log->recovery) < end)
         l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
-    rc = plog__checksums_settle(log, msg);
+    rc = plog__checksums_settle(log, plain && is_untouched(log, names) && !plog_is_damaged(log), msg);
     if (rc == 0 && unsettled)
         (void)plog__remove_file(log, LOG_UNSETTLED_NAME, NULL);
     return rc;

@@ -136,7 +136,7 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
     }
     log->topic_id = found;
     log->metadata_written = true;
-    if (!clean)
+    if (!clean && (log->dir->in_doubt || log->no_producers))
         write_id_again(log_dir_fs(log->dir), dir);
     return 0;
 }

@@ -32,38 +32,18 @@ static int add_segment(void *data, const char *name, bool is_dir)
     return 0;
 }
 
-static int add_log(void *data, const char *name, bool is_dir)
+struct log_extent disk_stats_plan_recovery(struct broker *b, unsigned dir, const char *log_name)
 {
-    const struct folder *dir = data;
-    struct log_dir_entry e;
-    if (!is_dir || !log_dir_parse_name(name, e.topic, &e.partition, &e.kind) || e.kind != LOG_DIR_PARTITION ||
-        strcmp(e.topic, "__cluster_metadata") == 0)
-        return 0;
-    char *path = path_join(dir->path, name);
-    dir->sum->logs++;
-    (void)dir->fs->ops->list(dir->fs, path, add_segment, &(struct folder){dir->fs, path, dir->sum});
+    struct log_extent sum = {0};
+    if (!b->disk_stats)
+        return sum;
+    char *path = path_join(b->settings.log_dirs[dir], log_name);
+    sum.logs = 1;
+    (void)b->vfs->ops->list(b->vfs, path, add_segment, &(struct folder){b->vfs, path, &sum});
     mem_free(path);
-    return 0;
-}
-
-void disk_stats_plan_recovery(struct broker *b, unsigned dir)
-{
-    struct log_extent sum = {0};
-    struct folder f = {b->vfs, b->settings.log_dirs[dir], &sum};
-    struct vfs_stat mark;
-    if (!b->disk_stats || stat_in(&f, ".kafka_cleanshutdown", &mark) == 0)
-        return;
-    (void)f.fs->ops->list(f.fs, f.path, add_log, &f);
-    b->disk_stats[dir].logs_left = sum.logs;
-    b->disk_stats[dir].segments_left = sum.segments;
-    b->disk_stats[dir].bytes_left = sum.bytes;
-}
-
-struct log_extent disk_stats_extent(struct broker *b, unsigned dir, const char *log_name)
-{
-    struct log_extent sum = {0};
-    if (b->disk_stats && b->disk_stats[dir].logs_left > 0)
-        (void)add_log(&(struct folder){b->vfs, b->settings.log_dirs[dir], &sum}, log_name, true);
+    b->disk_stats[dir].logs_left += sum.logs;
+    b->disk_stats[dir].segments_left += sum.segments;
+    b->disk_stats[dir].bytes_left += sum.bytes;
     return sum;
 }
 

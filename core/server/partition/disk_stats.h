@@ -19,9 +19,8 @@ struct log_extent {
     int64_t logs, segments, bytes;
 };
 
-// These two read the disk. The extent of a log is zero if its directory needs no recovery.
-void disk_stats_plan_recovery(struct broker *b, unsigned dir);
-struct log_extent disk_stats_extent(struct broker *b, unsigned dir, const char *log_name);
+// Measures a log on disk and counts it as not recovered yet. Any thread.
+struct log_extent disk_stats_plan_recovery(struct broker *b, unsigned dir, const char *log_name);
 void disk_stats_recovered(struct broker *b, unsigned dir, struct log_extent log);
 
 mono_us disk_stats_sync_begin(struct broker *b);

@@ -31,6 +31,7 @@ server_sources += files(
   'replica_flush.c',
   'replica_manager.c',
   'replica_open.c',
+  'replica_recovery.c',
   'replica_retention.c',
   'replica_sample.c',
   'replica_settings.c',

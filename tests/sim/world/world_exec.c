@@ -153,6 +153,13 @@ struct node_pool *node_pool_create(struct node *n, const char *name, unsigned th
     return p;
 }
 
+void node_run_parallel(struct node *n, const char *name, unsigned count,
+                       void (*work)(void *data, unsigned index), void *data)
+{
+    for (unsigned i = 0; i < count; i++)
+        work(data, i);
+}
+
 static void run_work(void *data)
 {
     struct node_job *j = data;
