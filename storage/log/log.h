@@ -28,6 +28,7 @@
 
 struct log_dir;
 struct partition_log;
+struct plog_lack;
 
 // ---- configuration ----------------------------------------------------------------------------------------
 // An immutable,
@@ -190,6 +191,7 @@ struct plog_read_args {
     size_t max_bytes;  // most bytes
     bool min_one;      // a first batch larger than max_bytes is given whole
     bool nowait;       // never wait for the disk: ERR_AGAIN instead
+    struct plog_lack *lack; // set: never read an index (log_indexes.h)
 };
 struct plog_range {
     struct vfs_file *file;  // counted: give back with plog_range_release; NULL where there is nothing to read

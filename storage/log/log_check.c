@@ -224,6 +224,7 @@ int plog_check(const struct plog_owner *owner, const struct plog_check_args *arg
 {
     *out = (struct plog_check_result){.next = args->from};
     struct check c = {.args = args, .out = out, .from = args->from, .hole.to = -1};
+    plog_preload_index(owner, args->from);
     mutex_lock(owner->io_lock); // a missing file must not be one that is just being renamed
     mutex_lock(owner->lock);
     int rc = begin(&c, *owner->log, msg);

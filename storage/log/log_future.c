@@ -89,8 +89,7 @@ int plog_future_extend(struct partition_log *future, const struct plog_range *ra
     return rc;
 }
 
-// What batches do not tell: epochs without records, the high watermark and the settings.
-static void copy_state(struct partition_log *future, const struct partition_log *source)
+void plog_future_copy_state(struct partition_log *future, const struct partition_log *source)
 {
     const struct epoch_cache *epochs = &source->loaded->epochs;
     epoch_cache_clear(&future->loaded->epochs);
@@ -120,11 +119,8 @@ static int rename_into_place(struct partition_log *future, struct errmsg *msg)
     return plog__failed(future, ERR_IO, msg, "cannot complete the move");
 }
 
-int plog_future_promote(struct partition_log *future, const struct partition_log *source, struct errmsg *msg)
+int plog_future_promote(struct partition_log *future, struct errmsg *msg)
 {
-    if (plog_end_offset(future) != plog_end_offset(source))
-        return ERR_AGAIN;
-    copy_state(future, source);
     int rc = plog_flush_all(future, msg);
     if (rc == 0 && plog_start_offset(future) > future->loaded->segments[0]->base)
         rc = log_dir_checkpoint_now(future->dir, msg);

@@ -15,9 +15,11 @@ int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *
 // Verifies and appends a range of the source (may be empty), and takes over the source's log start.
 int plog_future_extend(struct partition_log *future, const struct plog_range *range, log_offset log_start,
                        time_ms now, struct errmsg *msg);
-// Makes it durable and renames it to TOPIC-N: it is an ordinary log from then on. With the source's lock.
-// ERR_AGAIN: it does not end where the source ends.
-int plog_future_promote(struct partition_log *future, const struct partition_log *source, struct errmsg *msg);
+// Takes over what batches do not tell: epochs without records, the high watermark and the settings. With the
+// source's lock; does not block.
+void plog_future_copy_state(struct partition_log *future, const struct partition_log *source);
+// Makes it durable and renames it to TOPIC-N: it is an ordinary log from then on.
+int plog_future_promote(struct partition_log *future, struct errmsg *msg);
 void plog_future_discard(struct partition_log *future); // frees it and removes its files
 void plog_future_release(struct partition_log *future); // frees it and leaves its files
 

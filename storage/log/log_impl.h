@@ -10,13 +10,13 @@
 #include "storage/log/log.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_indexes.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
 
 #define PARTITION_LOG_MAGIC 0x9a7101f6u
 #define LOG_HINTS 8           // remembered batch starts: the tail's writers and a few sequential readers
-#define LOG_CLOSED_INDEXES 4u // indexes of closed segments kept in memory per log
 #define LOG_IOV_STACK 64      // pieces of one write without memory of its own
 
 // A batch starts at `pos` of the segment `base`, and it is the first one that holds or follows `offset`.
@@ -50,6 +50,8 @@ struct log_loaded {
     uint32_t names_changed; // files made, renamed or removed; it only rises, as an append while a flush
                             // runs may flush itself
     uint32_t names_synced;  // what that was at the last directory sync
+    uint64_t index_clock;   // rises with each load of an index
+    uint64_t index_swept;   // its value at the last plog_drop_idle_indexes
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
@@ -147,6 +149,13 @@ struct producer_states *plog__producers(struct partition_log *log); // makes the
 // Offset index (and with `times` the time index) of a segment in memory; rebuilt where the files are missing
 // or wrong.
 int plog__index(struct partition_log *log, unsigned i, bool times, struct errmsg *msg);
+// The same with a `lock` as in log_prepare.h.
+int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
+                          struct errmsg *msg);
+// Rebuilds an index that was read and leads to no batch, once. If the batches are at fault, the old one stays.
+int plog__renew_index(struct partition_log *log, unsigned i, struct mutex *lock, struct errmsg *msg);
+// Returns ERR_AGAIN with *lack filled in, or the error of the last attempt to load it.
+int plog__lack(struct segment *s, enum plog_lack_kind kind, struct plog_lack *lack, struct errmsg *msg);
 time_ms plog__segment_time(struct partition_log *log, unsigned i); // largest timestamp; -1 none
 
 void plog__hint(struct partition_log *log, log_offset offset, log_offset base, uint64_t pos);

@@ -9,10 +9,19 @@
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_holes.h"
 
+static int need_index(struct partition_log *log, unsigned i, const struct plog_read_args *args,
+                      struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    if (args->lack && !s->offsets_loaded)
+        return plog__lack(s, PLOG_LACKS_OFFSETS, args->lack, msg);
+    return plog__index(log, i, false, msg);
+}
+
 // Position of the first batch of segment i that holds or follows `offset`; the segment's size if there is
 // none.
 static int position_of(struct partition_log *log, unsigned i, struct vfs_file *file, log_offset offset,
-                       bool nowait, uint64_t *pos, struct errmsg *msg)
+                       const struct plog_read_args *args, uint64_t *pos, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
     if (offset <= s->base) {
@@ -25,14 +34,14 @@ static int position_of(struct partition_log *log, unsigned i, struct vfs_file *f
         *pos = s->size;
         return 0;
     }
-    int rc = plog__index(log, i, false, msg);
+    int rc = need_index(log, i, args, msg);
     log_offset base;
     if (rc == 0)
-        rc = segment_find(s, file, offset, nowait, pos, &base);
+        rc = segment_find(s, file, offset, args->nowait, pos, &base);
     if (rc == ERR_CORRUPT)
         rc = err_set(msg, ERR_CORRUPT, "%s-%d: segment %lld cannot be read at byte %llu", log->topic,
                      (int)log->partition, (long long)s->base, (unsigned long long)*pos);
-    else if (rc && rc != ERR_BUSY)
+    else if (rc && rc != ERR_BUSY && rc != ERR_AGAIN)
         rc = err_set(msg, rc, "%s-%d: cannot read segment %lld: %s", log->topic, (int)log->partition,
                      (long long)s->base, err_text(rc));
     return rc;
@@ -45,7 +54,7 @@ static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file
                     log_offset *next, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
-    int rc = plog__index(log, i, false, msg);
+    int rc = need_index(log, i, args, msg);
     if (rc)
         return rc;
     uint64_t at = sparse_index_before(s->index, limit);
@@ -77,27 +86,6 @@ static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file
     return rc;
 }
 
-// The offset index of a closed segment is neither in memory nor in the page cache: *out becomes its file.
-static bool index_is_cold(struct partition_log *log, const struct segment *s, struct plog_range *out)
-{
-    if (s->offsets_loaded)
-        return false;
-    struct vfs *fs = log_dir_fs(log->dir);
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    uint64_t size = 0;
-    plog__dir(log, dir);
-    if (!layout_path(path, dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN) ||
-        fs->ops->open(fs, path, VFS_READ, &out->file, NULL))
-        return false; // then it is made anew
-    if (fs->ops->size(out->file, &size) || size == 0 || fs->ops->cached(out->file, 0, size)) {
-        plog_range_release(out);
-        return false;
-    }
-    out->pos = 0;
-    out->len = (size_t)size;
-    return true;
-}
-
 static int try_segment(struct partition_log *log, unsigned i, const struct plog_read_args *args,
                        struct plog_range *out, struct errmsg *msg)
 {
@@ -107,14 +95,12 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     const struct batch_hole *hole = plog__hole_from(s, args->offset);
     if (hole && hole->from <= args->offset)
         return plog__damage_error(log, s, hole, msg);
-    if (args->nowait && index_is_cold(log, s, out))
-        return ERR_AGAIN;
     int rc = plog__open(log, s, &file, msg);
     if (rc)
         return rc;
     log_offset seg_end = plog__segment_end(log, i);
     uint64_t pos = 0, end = s->size;
-    rc = position_of(log, i, file, args->offset, args->nowait, &pos, msg);
+    rc = position_of(log, i, file, args->offset, args, &pos, msg);
     out->next_offset = seg_end;
     if (rc == 0 && hole && hole->from <= args->bound) {
         end = hole->pos;
@@ -122,7 +108,7 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
         if (pos >= end && hole->from < args->bound) // only a gap lies between the reader and the hole
             rc = plog__damage_error(log, s, hole, msg);
     } else if (rc == 0 && args->bound < seg_end) {
-        rc = position_of(log, i, file, args->bound, args->nowait, &end, msg);
+        rc = position_of(log, i, file, args->bound, args, &end, msg);
         out->next_offset = args->bound;
     }
     out->limited = rc == 0 && end > pos && end - pos > args->max_bytes;
@@ -151,32 +137,6 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     return rc;
 }
 
-// An index has no checksum: one that was read and leads to no batch is made anew, once. Where that fails it
-// is not the index, and the old one stays.
-static int renew_index(struct partition_log *log, unsigned i, struct errmsg *msg)
-{
-    struct segment *s = log->loaded->segments[i], fresh = {.base = s->base, .size = s->size};
-    fresh.holes = s->holes;
-    fresh.holes_count = s->holes_count;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    plog__hints_clear(log);
-    int rc = segment_rebuild_index(&fresh, &at, log->config->index_interval_bytes, msg);
-    file_cache_close(at.files, &fresh.file);
-    s->index_read = rc && rc != ERR_CORRUPT; // to be tried again
-    if (rc)
-        return rc;
-    segment_index_drop(s);
-    s->index = fresh.index;
-    s->offsets_loaded = s->times_loaded = true;
-    if (i + 1 == log->loaded->count)
-        log->changed = true;                           // written by a clean stop
-    else if (segment_write_indexes(s, &at, NULL) == 0) // where it cannot be written, memory does
-        log->loaded->names_changed++;
-    return 0;
-}
-
 static int read_segment(struct partition_log *log, unsigned i, const struct plog_read_args *args,
                         struct plog_range *out, struct errmsg *msg)
 {
@@ -184,7 +144,9 @@ static int read_segment(struct partition_log *log, unsigned i, const struct plog
     const struct batch_hole *hole = plog__hole_from(log->loaded->segments[i], args->offset);
     if (rc != ERR_CORRUPT || !log->loaded->segments[i]->index_read || (hole && hole->from <= args->offset))
         return rc;
-    rc = renew_index(log, i, msg);
+    if (args->lack)
+        return plog__lack(log->loaded->segments[i], PLOG_LACKS_GOOD_OFFSETS, args->lack, msg);
+    rc = plog__renew_index(log, i, NULL, msg);
     return rc ? rc : try_segment(log, i, args, out, msg);
 }
 
@@ -246,7 +208,7 @@ int plog_locate(struct partition_log *log, log_offset offset, log_offset *segmen
     rc = plog__open(log, l->segments[i], &file, msg);
     if (rc)
         return rc;
-    rc = position_of(log, i, file, offset, false, pos, msg);
+    rc = position_of(log, i, file, offset, &(struct plog_read_args){0}, pos, msg);
     vfs_file_unref(file);
     *segment = l->segments[i]->base;
     return rc;

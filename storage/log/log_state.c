@@ -146,58 +146,6 @@ log_offset plog__segment_end(const struct partition_log *log, unsigned i)
     return i + 1 < l->count ? l->segments[i + 1]->base : plog__load(&log->end);
 }
 
-// Keeps only a few indexes of closed segments in memory, the one just used among them.
-static void drop_other_indexes(struct partition_log *log, unsigned used)
-{
-    struct log_loaded *l = log->loaded;
-    unsigned have = 0;
-    for (unsigned i = 0; i + 1 < l->count; i++)
-        have += l->segments[i]->index != NULL;
-    for (unsigned i = 0; i + 1 < l->count && have > LOG_CLOSED_INDEXES; i++) {
-        if (i == used || !l->segments[i]->index || l->segments[i]->pin)
-            continue;
-        segment_index_drop(l->segments[i]);
-        have--;
-    }
-}
-
-// Does the time index of a closed segment know its largest timestamp? A file that lost its last entries looks
-// whole, but what follows the last offset entry shows it; it would hide the segment from searches by time.
-static bool times_are_complete(struct segment *s, const struct segment_place *at)
-{
-    log_offset next;
-    struct errmsg why;
-    if (segment_scan_tail(s, at, &next, &why))
-        return true; // damaged records are another matter, told where they are read
-    const struct sparse_index *ix = s->index;
-    return ix->max_timestamp <= (ix->times_count ? ix->times[ix->times_count - 1].timestamp : -1);
-}
-
-int plog__index(struct partition_log *log, unsigned i, bool times, struct errmsg *msg)
-{
-    struct segment *s = log->loaded->segments[i];
-    if (s->offsets_loaded && (!times || s->times_loaded))
-        return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    struct errmsg why;
-    int rc = segment_load_offsets(s, &at, &why);
-    if (rc == 0 && times)
-        rc = segment_load_times(s, &at, &why);
-    if (rc == 0 && times && i + 1 < log->loaded->count && !times_are_complete(s, &at))
-        rc = ERR_CORRUPT;
-    if (rc == ERR_NOTFOUND || rc == ERR_CORRUPT) {
-        rc = segment_rebuild_index(s, &at, log->config->index_interval_bytes, msg);
-        if (rc == 0 && segment_write_indexes(s, &at, &why) == 0) // where it cannot be written, memory does
-            log->loaded->names_changed++;
-    } else if (rc) {
-        rc = err_set(msg, rc, "%s", why.text);
-    }
-    drop_other_indexes(log, i);
-    return rc;
-}
-
 time_ms plog__segment_time(struct partition_log *log, unsigned i)
 {
     struct log_loaded *l = log->loaded;

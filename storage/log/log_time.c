@@ -12,6 +12,7 @@ struct wanted {
     log_offset bound;  // nor those at or above
     time_ms timestamp; // least one
     bool largest;      // the largest instead of the first
+    struct mutex *lock; // released for the disk; NULL: kept
 };
 
 // A client may send the last time that there is.
@@ -47,15 +48,19 @@ static int look_inside(const uint8_t *batch, const struct wanted *w, struct plog
 static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, const struct wanted *w,
                           struct plog_timestamp *out, bool *found, struct errmsg *msg)
 {
-    struct segment *s = log->loaded->segments[i];
-    uint64_t pos = sparse_index_position(s->index, rel);
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    int rc = plog__index_unlocking(log, i, false, w->lock, msg);
     struct vfs_file *file;
-    int rc = segment_open(s, &at, 0, &file, msg);
+    if (rc == 0)
+        rc = plog__open(log, log->loaded->segments[i], &file, msg);
     if (rc)
         return rc;
+    uint64_t pos = sparse_index_position(log->loaded->segments[i]->index, rel);
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    struct segment copy, *s = &copy;
+    segment_copy_init(s, log->loaded->segments[i]);
+    if (w->lock) // appends may go on: they only add bytes behind the copy's size
+        mutex_unlock(w->lock);
     struct batch_scan scan;
     segment_scan_init(&scan, s, file, pos, NULL, TIME_SCAN_BYTES);
     const uint8_t *b;
@@ -82,6 +87,8 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
         }
         batch_scan_skip(&scan, size);
     }
+    if (w->lock)
+        mutex_lock(w->lock);
     const struct batch_hole *hole = w->largest ? NULL : plog__hole_from(s, s->base + rel);
     if ((rc == 0 || rc == ERR_NOTFOUND) && hole && hole->end <= scan.pos && hole->from < w->bound)
         rc = plog__damage_error(log, s, hole, msg); // the first such record may be in there
@@ -93,6 +100,7 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
                     dir, (long long)s->base, (unsigned long long)scan.pos, err_text(rc));
     batch_scan_fini(&scan);
     vfs_file_unref(file);
+    segment_copy_fini(s, log_dir__files(log->dir));
     return rc;
 }
 
@@ -105,39 +113,25 @@ static bool is_older(const struct partition_log *log, unsigned i, time_ms timest
            s->max_timestamp < timestamp;
 }
 
-int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
-                        struct plog_timestamp *out, struct errmsg *msg)
+static int find_first(struct partition_log *log, const struct wanted *w, struct plog_timestamp *out,
+                      struct errmsg *msg)
 {
-    return plog_find_timestamp_from(log, timestamp, 0, bound, out, msg);
-}
-
-int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
-                             struct plog_timestamp *out, struct errmsg *msg)
-{
-    *out = (struct plog_timestamp){-1, -1, -1};
-    int rc = plog__need(log, msg);
-    if (rc)
-        return rc;
     struct log_loaded *l = log->loaded;
-    struct wanted w = {
-        .from = plog__load(&log->start), .bound = bound, .timestamp = timestamp, .largest = false};
-    if (from > w.from)
-        w.from = from < bound ? from : bound;
-    for (unsigned i = l->count ? plog__segment_index(log, w.from) : 0;
-         i < l->count && l->segments[i]->base < bound; i++) {
-        if (is_older(log, i, timestamp))
+    for (unsigned i = l->count ? plog__segment_index(log, w->from) : 0;
+         i < l->count && l->segments[i]->base < w->bound; i++) {
+        if (is_older(log, i, w->timestamp))
             continue;
-        rc = plog__index(log, i, true, msg);
+        int rc = plog__index_unlocking(log, i, true, w->lock, msg);
         if (rc)
             return rc;
-        if (plog__segment_time(log, i) < timestamp)
+        if (plog__segment_time(log, i) < w->timestamp)
             continue;
         const struct segment *s = l->segments[i];
-        uint32_t rel = sparse_index_time(s->index, timestamp); // all records up to there are older
-        if (w.from > s->base && w.from - s->base > rel)
-            rel = (uint32_t)(w.from - s->base);
+        uint32_t rel = sparse_index_time(s->index, w->timestamp); // all records up to there are older
+        if (w->from > s->base && w->from - s->base > rel)
+            rel = (uint32_t)(w->from - s->base);
         bool found;
-        rc = search_segment(log, i, rel, &w, out, &found, msg);
+        rc = search_segment(log, i, rel, w, out, &found, msg);
         if (rc || found)
             return rc;
     }
@@ -150,7 +144,7 @@ int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_o
 static int look_for_largest(struct partition_log *log, unsigned i, const struct wanted *w,
                             struct plog_timestamp *out, struct errmsg *msg)
 {
-    int rc = plog__index(log, i, true, msg);
+    int rc = plog__index_unlocking(log, i, true, w->lock, msg);
     if (rc)
         return rc;
     time_ms most = plog__segment_time(log, i);
@@ -169,35 +163,71 @@ static int look_for_largest(struct partition_log *log, unsigned i, const struct 
 }
 
 // The segment below the bound that is said to have the largest time.
-static unsigned most_recent(struct partition_log *log, unsigned first, log_offset bound)
+static unsigned most_recent(struct partition_log *log, unsigned first, const struct wanted *w)
 {
     const struct log_loaded *l = log->loaded;
     unsigned best = first;
-    for (unsigned i = first; i < l->count && l->segments[i]->base < bound; i++)
-        if (plog__segment_time(log, i) > plog__segment_time(log, best))
+    time_ms most = INT64_MIN;
+    for (unsigned i = first; i < l->count && l->segments[i]->base < w->bound; i++) {
+        if (l->segments[i]->max_timestamp == SEGMENT_TIME_UNKNOWN &&
+            plog__index_unlocking(log, i, true, w->lock, NULL) != 0)
+            continue; // the search reports it
+        if (plog__segment_time(log, i) > most) {
+            most = plog__segment_time(log, i);
             best = i;
+        }
+    }
     return best;
 }
 
-int plog_find_max_timestamp(struct partition_log *log, log_offset bound, struct plog_timestamp *out,
-                            struct errmsg *msg)
+static int find_largest(struct partition_log *log, const struct wanted *w, struct plog_timestamp *out,
+                        struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    unsigned first = l->count ? plog__segment_index(log, w->from) : 0;
+    if (first >= l->count || l->segments[first]->base >= w->bound)
+        return 0;
+    // The best guess first: then only segments that may have as large a time are looked into, for the first
+    // record that has it.
+    int rc = look_for_largest(log, most_recent(log, first, w), w, out, msg);
+    if (out->offset >= 0)
+        *out = (struct plog_timestamp){-1, out->timestamp - 1, -1};
+    for (unsigned i = first; rc == 0 && i < l->count && l->segments[i]->base < w->bound; i++)
+        if (!is_older(log, i, later(out->timestamp)))
+            rc = look_for_largest(log, i, w, out, msg);
+    return rc;
+}
+
+int plog_search_time(struct partition_log *log, const struct plog_time_search *search, struct mutex *lock,
+                     struct plog_timestamp *out, struct errmsg *msg)
 {
     *out = (struct plog_timestamp){-1, -1, -1};
     int rc = plog__need(log, msg);
     if (rc)
         return rc;
-    struct log_loaded *l = log->loaded;
-    struct wanted w = {.from = plog__load(&log->start), .bound = bound, .largest = true};
-    unsigned first = l->count ? plog__segment_index(log, w.from) : 0;
-    if (first >= l->count || l->segments[first]->base >= bound)
-        return 0;
-    // The best guess first: then only segments that may have as large a time are looked into, for the first
-    // record that has it.
-    rc = look_for_largest(log, most_recent(log, first, bound), &w, out, msg);
-    if (out->offset >= 0)
-        *out = (struct plog_timestamp){-1, out->timestamp - 1, -1};
-    for (unsigned i = first; rc == 0 && i < l->count && l->segments[i]->base < bound; i++)
-        if (!is_older(log, i, later(out->timestamp)))
-            rc = look_for_largest(log, i, &w, out, msg);
-    return rc;
+    struct wanted w = {plog__load(&log->start), search->bound, search->timestamp, search->largest, lock};
+    if (w.largest)
+        return find_largest(log, &w, out, msg);
+    if (search->from > w.from)
+        w.from = search->from < w.bound ? search->from : w.bound;
+    return find_first(log, &w, out, msg);
+}
+
+int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
+                        struct plog_timestamp *out, struct errmsg *msg)
+{
+    return plog_find_timestamp_from(log, timestamp, 0, bound, out, msg);
+}
+
+int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
+                             struct plog_timestamp *out, struct errmsg *msg)
+{
+    struct plog_time_search search = {.timestamp = timestamp, .from = from, .bound = bound};
+    return plog_search_time(log, &search, NULL, out, msg);
+}
+
+int plog_find_max_timestamp(struct partition_log *log, log_offset bound, struct plog_timestamp *out,
+                            struct errmsg *msg)
+{
+    return plog_search_time(log, &(struct plog_time_search){.largest = true, .bound = bound}, NULL, out, msg);
 }

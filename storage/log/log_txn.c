@@ -148,6 +148,12 @@ static bool search_index(struct aborted_search *a, const struct txn_index *t)
 int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, struct plog_aborted **out,
                     unsigned *count, struct errmsg *msg)
 {
+    return plog_cached_aborted_in(log, from, to, NULL, out, count, msg);
+}
+
+int plog_cached_aborted_in(struct partition_log *log, log_offset from, log_offset to, struct plog_lack *lack,
+                           struct plog_aborted **out, unsigned *count, struct errmsg *msg)
+{
     *out = NULL;
     *count = 0;
     int rc = plog__need(log, msg);
@@ -158,14 +164,16 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
     bool more = true;
     for (unsigned i = l->count ? plog__segment_index(log, from) : 0; i + 1 < l->count && more && rc == 0;
          i++) {
-        if (!l->segments[i]->has_aborted)
+        struct segment *s = l->segments[i];
+        if (!s->has_aborted)
             continue;
-        if (l->segments[i]->pin) {
-            more = search_index(&a, l->segments[i]->pin->aborted);
+        s->index_used = l->index_clock;
+        if (segment_cached_aborted(s)) {
+            more = search_index(&a, segment_cached_aborted(s));
             continue;
         }
         struct txn_index t = {NULL, 0, 0, false};
-        rc = plog__load_aborted(log, i, &t, msg);
+        rc = lack ? plog__lack(s, PLOG_LACKS_ABORTED, lack, msg) : plog__load_aborted(log, i, &t, msg);
         if (rc == 0)
             more = search_index(&a, &t);
         txn_index_fini(&t);

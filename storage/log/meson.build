@@ -19,6 +19,7 @@ storage_sources += files(
   'log_gaps.c',
   'log_holes.c',
   'log_holes_file.c',
+  'log_indexes.c',
   'log_keep.c',
   'log_load.c',
   'log_open.c',

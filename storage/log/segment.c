@@ -6,6 +6,7 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
+#include "storage/format/txn_index.h"
 
 struct segment *segment_new(log_offset base)
 {
@@ -17,10 +18,35 @@ struct segment *segment_new(log_offset base)
 
 void segment_free(struct segment *s, struct file_cache *files)
 {
-    file_cache_close(files, &s->file);
-    segment_index_drop(s);
-    mem_free(s->holes);
+    segment_aborted_drop(s);
+    segment_copy_fini(s, files);
     mem_free(s);
+}
+
+void segment_copy_init(struct segment *copy, const struct segment *s)
+{
+    *copy = (struct segment){
+        .base = s->base, .size = s->size, .checksums_known = s->checksums_known, .holes_count = s->holes_count};
+    memcpy(copy->checksums, s->checksums, sizeof s->checksums);
+    if (s->holes_count) {
+        copy->holes = mem_calloc(s->holes_count, sizeof *s->holes);
+        memcpy(copy->holes, s->holes, s->holes_count * sizeof *s->holes);
+    }
+}
+
+void segment_copy_fini(struct segment *copy, struct file_cache *files)
+{
+    file_cache_close(files, &copy->file);
+    segment_index_drop(copy);
+    mem_free(copy->holes);
+}
+
+void segment_aborted_drop(struct segment *s)
+{
+    if (s->aborted)
+        txn_index_fini(s->aborted);
+    mem_free(s->aborted);
+    s->aborted = NULL;
 }
 
 struct sparse_index *segment_index_make(struct segment *s)

@@ -42,6 +42,11 @@ struct segment {
     uint8_t checksums_known;          // a bit for each enum layout_kind
     uint32_t checksums[LAYOUT_KINDS]; // what its index files must have (log_checksums.h)
 
+    struct txn_index *aborted; // closed segment: its .txnindex in memory, or NULL
+    uint32_t aborted_checksum; // of the file that `aborted` is from
+    int load_error;            // of plog_load_index, until a read has reported it
+    uint64_t index_used;       // the log's index_clock at the last use of its indexes
+
     const struct segment_pin *pin; // NULL except during a swap
 
     struct batch_hole *holes;       // known damage, in file order (log_holes.h); NULL if there never was any
@@ -60,6 +65,10 @@ struct segment *segment_new(log_offset base);
 void segment_free(struct segment *s, struct file_cache *files); // closes its file
 struct sparse_index *segment_index_make(struct segment *s);     // an empty one in memory, marked as loaded
 void segment_index_drop(struct segment *s);                     // frees the memory
+void segment_aborted_drop(struct segment *s);
+// A copy for use without the log's lock: sizes, checksums and holes, but no open file and no index.
+void segment_copy_init(struct segment *copy, const struct segment *s);
+void segment_copy_fini(struct segment *copy, struct file_cache *files);
 
 static inline int64_t segment_checksum(const struct segment *s, enum layout_kind kind)
 {
@@ -69,6 +78,14 @@ static inline void segment_set_checksum(struct segment *s, enum layout_kind kind
 {
     s->checksums_known |= (uint8_t)(1U << kind);
     s->checksums[kind] = crc;
+}
+
+// The aborted transactions of a closed segment if they are in memory and current; else NULL.
+static inline const struct txn_index *segment_cached_aborted(const struct segment *s)
+{
+    if (s->pin)
+        return s->pin->aborted;
+    return segment_checksum(s, LAYOUT_TXNINDEX) == s->aborted_checksum ? s->aborted : NULL;
 }
 
 // The .log, counted.

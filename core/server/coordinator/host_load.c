@@ -116,6 +116,7 @@ static int replay_log(struct load *l)
         return ERR_IO;
     while (err == 0 && l->next < l->end && l->term == l->host->term) {
         struct plog_range range = {0};
+        partition_preload_index(l->partition, l->next);
         err = locate(l, &range);
         if (err != 0 || !range.file)
             break;

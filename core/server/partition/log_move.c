@@ -7,8 +7,9 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_write_back.h"
+#include "storage/log/log_prepare.h"
 
-#define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while the partition is locked
+#define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while appends wait
 
 // The next batches of the source.
 struct piece {
@@ -111,46 +112,76 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
 {
     struct partition *p = move->partition;
     struct replica_manager *m = p->manager;
-    struct log_dir *from = plog_dir(p->log);
+    struct partition_log *old = p->log, *fresh = move->future;
+    struct log_dir *from = plog_dir(old), *to = plog_dir(fresh);
+    bool start_moved = plog_start_offset(old) > plog_start_offset(fresh);
+    plog_future_copy_state(fresh, old); // it may have changed during the syncs
+    (void)plog_advance_start(fresh, plog_start_offset(old), NULL);
+    p->log = fresh;
+    atomic_store(&p->dir, to);
+    plog_hold_appends(fresh, true);
+    mutex_unlock(&p->lock);
     char suffix[33];
     replica_random_hex(m, suffix);
-    int err = plog_delete(p->log, suffix, why);
+    if (start_moved) // a failure other than a full disk takes the directory offline
+        (void)log_dir_checkpoint_now(to, NULL);
+    int err = plog_delete(old, suffix, why);
+    mutex_lock(&p->lock);
+    plog_hold_appends(fresh, false);
     if (err != 0) {
         p->log = NULL;
+        atomic_store(&p->dir, from);
         log_dir_offline(from, "%s", why->text);
         partition_end_waits_locked(p, KE_KAFKA_STORAGE_ERROR, wl);
         return err;
     }
-    p->log = move->future;
     move->future = NULL;
-    atomic_store(&p->dir, move->target);
     count_partition(m, from, -1);
-    count_partition(m, move->target, 1);
-    struct uuid dir_id = log_dir_id(move->target);
+    count_partition(m, to, 1);
+    struct uuid dir_id = log_dir_id(to);
     if (m->broker->ops->assign_replica_dir)
         m->broker->ops->assign_replica_dir(m->broker, &p->topic_id, p->index, &dir_id);
     replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix,
                            p->rules->log->file_delete_delay_ms);
     log_info(m->broker->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
-             plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(move->target));
+             plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(to));
     return 0;
 }
 
+// Releases the lock for the disk work.
+static int complete_future_locked(struct log_move *move, struct errmsg *why)
+{
+    struct partition *p = move->partition;
+    int err = 0;
+    while (err == 0 && !move->caught_up) {
+        struct piece piece;
+        err = read_piece_locked(move, LAST_STEP_BYTES_MAX, &piece, why);
+        mutex_unlock(&p->lock);
+        if (err == 0)
+            err = write_piece(move, &piece, why);
+        mutex_lock(&p->lock);
+    }
+    if (err != 0)
+        return err;
+    if (!is_steady_locked(move) || plog_end_offset(move->future) != plog_end_offset(p->log))
+        return ERR_AGAIN;
+    plog_future_copy_state(move->future, p->log);
+    mutex_unlock(&p->lock);
+    err = plog_future_promote(move->future, why);
+    mutex_lock(&p->lock);
+    return err;
+}
+
+// Appends wait for the I/O lock meanwhile, and reads go on.
 static int switch_locked(struct log_move *move, struct wake_list *wl, struct errmsg *why)
 {
     struct partition_log *source = move->partition->log;
     if (!is_steady_locked(move) ||
         plog_size_from(source, plog_end_offset(move->future)) > LAST_STEP_BYTES_MAX)
         return 0;
-    int err = 0;
-    while (err == 0 && !move->caught_up) {
-        struct piece piece;
-        err = read_piece_locked(move, LAST_STEP_BYTES_MAX, &piece, why);
-        if (err == 0)
-            err = write_piece(move, &piece, why);
-    }
-    if (err == 0)
-        err = plog_future_promote(move->future, source, why);
+    plog_hold_appends(source, true);
+    int err = complete_future_locked(move, why);
+    plog_hold_appends(source, false);
     return err == 0 ? replace_log_locked(move, wl, why) : err;
 }
 

@@ -23,6 +23,7 @@ server_sources += files(
   'partition_lookup.c',
   'partition_loss.c',
   'partition_read.c',
+  'partition_read_ahead.c',
   'preload.c',
   'read_guard.c',
   'replica_apply.c',

@@ -20,6 +20,7 @@
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
 #include "core/server/partition/write_behind.h"
+#include "storage/log/log_indexes.h"
 #include "storage/log/log_purge.h"
 
 struct append_op;
@@ -160,7 +161,7 @@ struct partition_read_args {
     bool min_one;                  // a first batch above it is given whole
     bool committed;                // isolation read_committed
     bool any_replica;              // a follower may answer too (KIP-392)
-    bool wait;                     // may wait for the disk: instead of answering `cold`
+    bool wait;                     // the bytes were read ahead: only a missing index makes it `cold`
     bool repair;                   // for a replica that repairs itself; it reads like a consumer
     bool stock_replica;            // the asking follower is Apache Kafka, or Kraft before 0.2
     broker_id replica;             // asking follower; -1 a consumer
@@ -171,7 +172,7 @@ struct partition_read_args {
 };
 struct partition_read {
     int16_t error;                // enum kafka_error
-    bool cold;                    // bytes of `range` are not in memory: read ahead and ask again
+    bool cold;                    // an index or the bytes of `range` are not in memory: read ahead and ask again
     int32_t throttled_ms;         // a replication throttle holds the records back for this long; 0 not
     bool charged;                 // `range` was charged to the leader's throttle
     bool older_segment;           // `range` ends with its segment, and there is more after it
@@ -184,6 +185,7 @@ struct partition_read {
     leader_epoch diverging_epoch; // -1 none
     log_offset diverging_end;     // end offset of that epoch
     struct plog_range range;      // bytes; release it. len 0: nothing
+    struct plog_lack lack;        // the index that makes it cold, if any
     struct chunk *memory;         // followers only: `range` lies in it instead of a file; release it
     bool tells_purge;             // `purge` is set: a follower reads a compacted log
     struct log_purge purge;       // at the moment of the read
@@ -192,6 +194,11 @@ struct partition_read {
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
+// Brings into memory what a cold read with these arguments needs. Blocks: call it on a pool, with no lock held.
+void partition_read_ahead(struct partition *p, log_offset offset, size_t max_bytes, bool committed,
+                          const struct partition_read *cold);
+// Loads the offset index for a read that is not made by a data loop. Blocks in the same way.
+void partition_preload_index(struct partition *p, log_offset offset);
 void partition_watch_remove(struct partition *p, struct partition_watch *w);
 
 // ---- offsets

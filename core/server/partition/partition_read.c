@@ -83,7 +83,8 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
                                .bound = read_guard_bound_locked(p, args, out->bound),
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
-                               .nowait = !args->wait};
+                               .nowait = !args->wait,
+.lack = &out->lack};
     int err = plog_read(p->log, &r, &out->range, NULL);
     if (err == 0 && out->range.len == 0 && r.bound < out->bound) { // the rest of the epoch was compacted away
         r.bound = out->bound;
@@ -107,8 +108,12 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         err = read_guard_check_locked(p, args, out, now);
     }
     if (err == 0 && args->committed && out->range.len > 0) {
-        err = plog_aborted_in(p->log, args->offset, out->range.next_offset, &out->aborted,
-                              &out->aborted_count, NULL);
+        err = plog_cached_aborted_in(p->log, args->offset, out->range.next_offset, &out->lack, &out->aborted,
+                                     &out->aborted_count, NULL);
+    }
+    if (err == ERR_AGAIN) {
+        out->cold = true;
+        return;
     }
     if (err != 0) {
         refuse_for(p, args, out, err);

@@ -4,6 +4,7 @@
 
 #include "core/record/batch.h"
 #include "core/server/partition/log_move.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_manager.h"
 
 #define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
@@ -76,10 +77,10 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
     return bytes;
 }
 
-// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range` or the whole log must be read from disk
+// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range`, an index or the whole log must be read from disk
 // first.
 static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
-                  struct plog_range *range)
+                  struct plog_range *range, struct plog_lack *lack)
 {
     if (!lock_soon(b, p))
         return ERR_BUSY;
@@ -90,7 +91,8 @@ static int locate(struct broker *b, struct partition *p, log_offset offset, bool
                                       .bound = p->state.high_watermark,
                                       .max_bytes = 1,
                                       .min_one = true,
-                                      .nowait = !wait};
+                                      .nowait = !wait,
+.lack = lack};
         *end = args.bound;
         err = 0;
         if (args.offset < args.bound)
@@ -118,10 +120,14 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
     for (int i = 0; again && i < READS_MAX; i++) {
         struct plog_range range = {0};
         uint8_t header[BATCH_HEADER_BYTES];
-        int err = locate(b, p, offset, read_ahead, &end, &range);
+        struct plog_lack lack = {0};
+        int err = locate(b, p, offset, read_ahead, &end, &range, &lack);
         read_ahead = err == ERR_AGAIN && range.file;
         again = false;
-        if (err == ERR_AGAIN) {
+        if (lack.kind != PLOG_LACKS_NOTHING) {
+            struct plog_owner owner = partition_log_owner(p);
+            again = plog_load_index(&owner, lack);
+        } else if (err == ERR_AGAIN) {
             again = range.file ? plog_range_readahead(&range) == 0 : partition_load(p) == KE_NONE;
         } else if (err == 0 && range.len < sizeof header) {
             *age_ms = 0;

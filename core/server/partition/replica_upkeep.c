@@ -105,6 +105,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
         (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
+        plog_drop_idle_indexes(p->log);
         partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete && replica_retention_step_locked(m, p, &files) == 0 &&
             files.count > 0) {

@@ -88,7 +88,7 @@ static void check_answer(struct lm_life *f, int k, const struct question *q, con
 static log_offset ask(struct lm_life *f, int k, const struct question *q, const log_offset *bases,
                       unsigned count)
 {
-    struct plog_read_args args = {q->offset, q->bound, q->max_bytes, q->min_one, q->nowait};
+    struct plog_read_args args = {q->offset, q->bound, q->max_bytes, q->min_one, q->nowait, NULL};
     struct plog_range got;
     struct errmsg msg = {""};
     int rc = 0;

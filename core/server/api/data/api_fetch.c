@@ -163,9 +163,12 @@ static void load_log(void *data, size_t slot)
 
 static void read_ahead(void *data, size_t slot)
 {
-    const struct partition_read *r = &((struct fetch_op *)data)->slots[slot].read;
-    if (r->cold) {
-        (void)plog_range_readahead(&r->range);
+    const struct fetch_op *op = data;
+    const struct fetch_item *item = op->slots[slot].item;
+    int64_t max_bytes = item->max_bytes < op->max_bytes ? item->max_bytes : op->max_bytes;
+    if (op->slots[slot].read.cold) {
+        partition_read_ahead(item->partition, item->offset, max_bytes > 0 ? (size_t)max_bytes : 0,
+                             op->committed, &op->slots[slot].read);
     }
 }
 

@@ -122,14 +122,17 @@ static void run_search(const struct list_op *op, const struct search *s)
     partition_answer *a = s->answer;
     struct plog_timestamp found = {.offset = -1, .timestamp = -1, .epoch = -1};
     log_offset end = -1;
+    mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     a->error_code = check(op, p, s->current_epoch);
     if (a->error_code == KE_NONE) {
         int16_t unknown_end = view_end(op, p, &end);
-        int err =
-            s->timestamp == TIME_MAX_TIMESTAMP
-                ? plog_find_max_timestamp(p->log, op->consumer ? p->state.high_watermark : end, &found, NULL)
-                : plog_find_timestamp_from(p->log, s->timestamp, s->from, end, &found, NULL);
+        bool largest = s->timestamp == TIME_MAX_TIMESTAMP;
+        struct plog_time_search search = {.largest = largest,
+                                          .timestamp = s->timestamp,
+                                          .from = s->from,
+                                          .bound = largest && op->consumer ? p->state.high_watermark : end};
+        int err = plog_search_time(p->log, &search, &p->lock, &found, NULL);
         if (found.offset >= end) { // the largest timestamp is not stable yet
             found = (struct plog_timestamp){.offset = -1, .timestamp = -1, .epoch = -1};
         }
@@ -141,6 +144,7 @@ static void run_search(const struct list_op *op, const struct search *s)
         }
     }
     mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
     if (a->error_code == KE_NONE) {
         a->offset = found.offset;
         a->timestamp = found.timestamp;
