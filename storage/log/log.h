@@ -147,6 +147,7 @@ plog_high_watermark(const struct partition_log *log); // at open: the checkpoint
 enum plog_append_flags {
     PLOG_AS_FOLLOWER = 1,  // producer sequences are noted, never refused
     PLOG_NO_PRODUCERS = 2, // metadata log: no producer state
+    PLOG_NO_ROLL = 4,      // the batches are known to fit the active segment
 };
 struct plog_append_result {
     log_offset first_offset; // base offset of the first batch
@@ -186,11 +187,11 @@ int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)
 
 // ---- read -------------------------------------------------------------------------------------------------
 struct plog_read_args {
-    log_offset offset; // first wanted
-    log_offset bound;  // exclusive: high watermark, last stable offset or end offset
-    size_t max_bytes;  // most bytes
-    bool min_one;      // a first batch larger than max_bytes is given whole
-    bool nowait;       // never wait for the disk: ERR_AGAIN instead
+    log_offset offset;      // first wanted
+    log_offset bound;       // exclusive: high watermark, last stable offset or end offset
+    size_t max_bytes;       // most bytes
+    bool min_one;           // a first batch larger than max_bytes is given whole
+    bool nowait;            // never wait for the disk: ERR_AGAIN instead
     struct plog_lack *lack; // set: never read an index (log_indexes.h)
 };
 struct plog_range {

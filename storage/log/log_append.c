@@ -232,20 +232,20 @@ static unsigned run_length(const struct partition_log *log, const struct segment
     return n;
 }
 
-static int append_runs(struct partition_log *log, const struct slice *batches, unsigned count, time_ms now,
-                       struct plog_append_result *out, struct errmsg *msg)
+static int append_runs(struct partition_log *log, const struct slice *batches, unsigned count, bool may_roll,
+                       time_ms now, struct plog_append_result *out, struct errmsg *msg)
 {
     for (unsigned at = 0; at < count;) {
         struct segment *s = plog__active(log);
         const uint8_t *first = batches[at].data;
-        if (must_roll(log, s, first, 0, now)) {
+        if (may_roll && must_roll(log, s, first, 0, now)) {
             int rc = plog__roll(log, next_base(log, first), now, NULL, msg);
             if (rc)
                 return rc;
             out->rolled = s != plog__active(log);
             s = plog__active(log);
         }
-        unsigned n = run_length(log, s, batches, at, count, now);
+        unsigned n = may_roll ? run_length(log, s, batches, at, count, now) : count;
         int rc = write_run(log, s, batches + at, n, msg);
         if (rc)
             return rc;
@@ -291,7 +291,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     if (rc == 0)
         rc = plog__sync_before_append(log, NULL, msg);
     if (rc == 0)
-        rc = append_runs(log, batches, count, now, out, msg);
+        rc = append_runs(log, batches, count, !(flags & PLOG_NO_ROLL), now, out, msg);
     if (rc) {
         struct errmsg why;
         if (plog__load(&log->end) > before &&
@@ -312,13 +312,15 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
 int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms now, struct errmsg *msg)
 {
     struct slice run[1024]; // batches of one write
+    // What plog_ready_bytes has accepted must not roll between two of the writes.
+    bool ready = plog_ready_bytes(log, bytes, now) == bytes.len;
     int rc = 0;
     for (size_t pos = 0; pos < bytes.len && rc == 0;) {
         unsigned count = 0;
         for (; count < sizeof run / sizeof *run && pos < bytes.len; pos += run[count++].len)
             run[count] = slice_of(bytes.data + pos, batch_size(bytes.data + pos));
         struct plog_append_result written;
-        rc = plog_append(log, run, count, PLOG_AS_FOLLOWER, now, &written, msg);
+        rc = plog_append(log, run, count, PLOG_AS_FOLLOWER | (ready ? PLOG_NO_ROLL : 0), now, &written, msg);
     }
     return rc;
 }

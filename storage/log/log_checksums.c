@@ -136,7 +136,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
     return rc || can_wait ? rc : plog__checksums_write(log, msg);
 }
 
-static void format(const struct partition_log *log, struct strbuf *text)
+void plog__checksums_format(const struct partition_log *log, struct strbuf *text)
 {
     const struct log_loaded *l = log->loaded;
     struct checksums c = {l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments),
@@ -160,7 +160,7 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
     if (log->no_producers || l->count == 0)
         return 0;
     struct strbuf text;
-    format(log, &text);
+    plog__checksums_format(log, &text);
     uint32_t crc = crc32c(text.data, text.len);
     int rc = crc == l->checksums.written ? 0 : plog__save_file(log, CHECKSUMS_NAME, strbuf_slice(&text), msg);
     strbuf_fini(&text);

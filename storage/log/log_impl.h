@@ -16,8 +16,8 @@
 #include "storage/format/txn_index.h"
 
 #define PARTITION_LOG_MAGIC 0x9a7101f6u
-#define LOG_HINTS 8           // remembered batch starts: the tail's writers and a few sequential readers
-#define LOG_IOV_STACK 64      // pieces of one write without memory of its own
+#define LOG_HINTS 8      // remembered batch starts: the tail's writers and a few sequential readers
+#define LOG_IOV_STACK 64 // pieces of one write without memory of its own
 
 // A batch starts at `pos` of the segment `base`, and it is the first one that holds or follows `offset`.
 struct log_hint {
@@ -47,11 +47,11 @@ struct log_loaded {
     uint32_t cuts;                    // failed writes whose beginnings were cut off; it only rises
     uint32_t epochs_written;          // writes of the epoch file and those synced with it; it only rises
     uint32_t epochs_synced;           // what that was when it was last synced
-    uint32_t names_changed; // files made, renamed or removed; it only rises, as an append while a flush
-                            // runs may flush itself
-    uint32_t names_synced;  // what that was at the last directory sync
-    uint64_t index_clock;   // rises with each load of an index
-    uint64_t index_swept;   // its value at the last plog_drop_idle_indexes
+    uint32_t names_changed;  // files made, renamed or removed; it only rises, as an append while a flush
+                             // runs may flush itself
+    uint32_t names_synced;   // what that was at the last directory sync
+    uint64_t index_clock;    // rises with each load of an index
+    uint64_t index_swept;    // its value at the last plog_drop_idle_indexes
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
@@ -152,7 +152,8 @@ int plog__index(struct partition_log *log, unsigned i, bool times, struct errmsg
 // The same with a `lock` as in log_prepare.h.
 int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
                           struct errmsg *msg);
-// Rebuilds an index that was read and leads to no batch, once. If the batches are at fault, the old one stays.
+// Rebuilds an index that was read and leads to no batch, once. If the batches are at fault, the old one
+// stays.
 int plog__renew_index(struct partition_log *log, unsigned i, struct mutex *lock, struct errmsg *msg);
 // Returns ERR_AGAIN with *lack filled in, or the error of the last attempt to load it.
 int plog__lack(struct segment *s, enum plog_lack_kind kind, struct plog_lack *lack, struct errmsg *msg);
@@ -175,8 +176,7 @@ bool plog__marker(const uint8_t *batch, size_t size, bool *commit, int32_t *coor
 void plog__release(struct partition_log *log, struct mutex *lock); // holds appends until plog__reacquire
 void plog__reacquire(struct partition_log *log, struct mutex *lock);
 // Creates the directory with partition.metadata, and the first segment at the log end.
-int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock,
-                       struct errmsg *msg);
+int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg);
 int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
                       struct errmsg *msg);
 // Closes the active segment and begins one at `base`. After an error the old one is still active.

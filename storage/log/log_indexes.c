@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads, rebuilds and evicts the indexes of segments.
 //
-// The disk work is done on a private copy of the segment, whose indexes the log adopts afterwards. Reading needs
-// no lock: if the segment has changed meanwhile, the result is dropped. Rebuilding writes files and needs the
-// owner's I/O lock.
+// The disk work is done on a private copy of the segment, whose indexes the log adopts afterwards. Reading
+// needs no lock: if the segment has changed meanwhile, the result is dropped. Rebuilding writes files and
+// needs the owner's I/O lock.
 #include "storage/log/log_indexes.h"
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
@@ -13,8 +13,8 @@ static size_t cached_bytes(const struct segment *s)
 {
     size_t bytes = s->aborted ? s->aborted->cap * sizeof *s->aborted->list : 0;
     if (s->index)
-        bytes += s->index->offsets_cap * sizeof *s->index->offsets +
-                 s->index->times_cap * sizeof *s->index->times;
+        bytes +=
+            s->index->offsets_cap * sizeof *s->index->offsets + s->index->times_cap * sizeof *s->index->times;
     return bytes;
 }
 
@@ -270,7 +270,8 @@ static bool try_reading(const struct plog_owner *owner, struct plog_lack lack)
 }
 
 // A transaction index is rebuilt by a replay that uses the log's state, so that keeps the lock.
-static int load_or_rebuild(struct partition_log *log, unsigned i, enum plog_lack_kind kind, struct mutex *lock)
+static int load_or_rebuild(struct partition_log *log, unsigned i, enum plog_lack_kind kind,
+                           struct mutex *lock)
 {
     if (kind == PLOG_LACKS_OFFSETS)
         return plog__index_unlocking(log, i, false, lock, NULL);

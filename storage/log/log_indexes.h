@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The indexes of closed segments: read without the owner's lock, and cached up to a number of bytes.
 //
-// A data loop passes a struct plog_lack to its reads. They fill it in and return ERR_AGAIN rather than read an
-// index. A pool then calls plog_load_index, and the loop reads again.
+// A data loop passes a struct plog_lack to its reads. They fill it in and return ERR_AGAIN rather than read
+// an index. A pool then calls plog_load_index, and the loop reads again.
 #ifndef KRAFT_STORAGE_LOG_INDEXES_H
 #define KRAFT_STORAGE_LOG_INDEXES_H
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates a log's directory and segments, and syncs what must be durable before an append.
 //
-// Each step copies what it needs under the owner's lock, uses the disk without it, and then records the result.
-// With a NULL lock the caller's stays held throughout.
+// Each step copies what it needs under the owner's lock, uses the disk without it, and then records the
+// result. With a NULL lock the caller's stays held throughout.
 #include "storage/log/log_prepare.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -89,8 +89,7 @@ static int create_dir(const struct partition_log *log, const struct segment_plac
     return rc;
 }
 
-int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock,
-                       struct errmsg *msg)
+int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;

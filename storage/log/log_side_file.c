@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads and replaces the small files of a partition's directory by name.
+#include <stdio.h>
+#include "core/base/mem.h"
+#include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_prepare.h"
 #include "storage/small_file.h"
 
 static int path_of(const struct partition_log *log, const char *name, char path[LAYOUT_PATH_BYTES],
@@ -43,4 +47,81 @@ int plog__save_file(struct partition_log *log, const char *name, struct slice by
     log->loaded->names_changed += rc == 0;
     log->loaded->epochs_written += rc == 0;
     return rc;
+}
+
+// ---- ahead of a flush -------------------------------------------------------------------------------------
+// After a failure the flush tries again and reports it.
+static bool replace_unlocking(struct partition_log *log, const char *name, struct slice bytes,
+                              struct mutex *lock)
+{
+    struct errmsg why = {""};
+    mutex_unlock(lock);
+    int rc = plog__replace_file(log, name, bytes, false, &why);
+    mutex_lock(lock);
+    if (rc && rc != ERR_NOSPACE)
+        (void)plog__failed(log, rc, &why, "flush failed");
+    log->loaded->names_changed += rc == 0;
+    return rc == 0;
+}
+
+static void prepare_epochs(struct partition_log *log, struct mutex *lock)
+{
+    struct log_loaded *l = log->loaded;
+    struct strbuf text;
+    epoch_cache_format(&l->epochs, &text);
+    l->epochs.dirty = false;
+    if (replace_unlocking(log, EPOCH_CACHE_NAME, strbuf_slice(&text), lock)) {
+        l->checksums.epochs = crc32c(text.data, text.len);
+        l->epochs_written++;
+    } else {
+        l->epochs.dirty = true;
+    }
+    strbuf_fini(&text);
+}
+
+static void prepare_aborted(struct partition_log *log, struct mutex *lock)
+{
+    struct log_loaded *l = log->loaded;
+    struct segment *s = plog__active(log);
+    char name[64];
+    uint8_t *data;
+    size_t len;
+    (void)snprintf(name, sizeof name, "%020lld%s", (long long)s->base, layout_suffix[LAYOUT_TXNINDEX]);
+    txn_index_encode(&l->aborted, &data, &len);
+    l->aborted.dirty = false;
+    if (replace_unlocking(log, name, slice_of(data, len), lock)) {
+        s->has_aborted = s->index_unsynced = true;
+        segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));
+    } else {
+        l->aborted.dirty = true;
+    }
+    mem_free(data);
+}
+
+static void prepare_checksums(struct partition_log *log, struct mutex *lock)
+{
+    struct log_loaded *l = log->loaded;
+    struct strbuf text;
+    plog__checksums_format(log, &text);
+    uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
+    if (crc != l->checksums.written && replace_unlocking(log, CHECKSUMS_NAME, strbuf_slice(&text), lock)) {
+        l->checksums.written = crc;
+        l->checksums.names = names + 1; // its own
+        l->epochs_written++;
+    }
+    strbuf_fini(&text);
+}
+
+void plog_prepare_flush(struct partition_log *log, struct mutex *lock)
+{
+    struct log_loaded *l = log->loaded;
+    if (!l || !l->count || log_dir_is_offline(log->dir))
+        return;
+    plog__snapshots_drop_stale(log);
+    if (l->epochs.dirty)
+        prepare_epochs(log, lock);
+    if (l->aborted.dirty && l->aborted.count > 0)
+        prepare_aborted(log, lock);
+    if (l->checksums.names != l->names_changed && !l->epochs.dirty && !l->aborted.dirty)
+        prepare_checksums(log, lock);
 }

@@ -8,10 +8,10 @@
 
 // What a batch is asked for.
 struct wanted {
-    log_offset from;   // records below do not count
-    log_offset bound;  // nor those at or above
-    time_ms timestamp; // least one
-    bool largest;      // the largest instead of the first
+    log_offset from;    // records below do not count
+    log_offset bound;   // nor those at or above
+    time_ms timestamp;  // least one
+    bool largest;       // the largest instead of the first
     struct mutex *lock; // released for the disk; NULL: kept
 };
 

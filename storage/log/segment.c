@@ -25,8 +25,10 @@ void segment_free(struct segment *s, struct file_cache *files)
 
 void segment_copy_init(struct segment *copy, const struct segment *s)
 {
-    *copy = (struct segment){
-        .base = s->base, .size = s->size, .checksums_known = s->checksums_known, .holes_count = s->holes_count};
+    *copy = (struct segment){.base = s->base,
+                             .size = s->size,
+                             .checksums_known = s->checksums_known,
+                             .holes_count = s->holes_count};
     memcpy(copy->checksums, s->checksums, sizeof s->checksums);
     if (s->holes_count) {
         copy->holes = mem_calloc(s->holes_count, sizeof *s->holes);

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many written partitions on three nodes with three replicas. Run K1 with --peers kraft,baseline.
+"""Many written partitions on three nodes with three replicas. Run R1 with --peers kraft,baseline.
 
-K1  30,000 partitions: their first writes, the longest pause of another topic meanwhile, and the return of a killed node
-K2  the same with 100,000 partitions and 20,000 descriptors a process, followed by an orderly restart (Kraft only)
+R1  30,000 partitions: their first writes, the longest pause of another topic meanwhile, and the return of a killed node
+R2  the same with 100,000 partitions and 20,000 descriptors a process, followed by an orderly restart (Kraft only)
 """
 import contextlib
 import multiprocessing
@@ -14,11 +14,11 @@ import time
 
 from brokers import kraft, wire
 
-ROWS = ['K1', 'K2']
+ROWS = ['R1', 'R2']
 FIGURES = [('first_writes_s', 'first writes s', -1), ('pause_ms', 'longest pause of another topic ms', -1),
            ('recovery_s', 'killed node answers s', -1), ('in_sync_s', 'killed node in sync s', -1),
            ('restart_s', 'orderly restart until in sync s', -1), ('descriptors', 'descriptors of a node', -1)]
-LIMITS = [('K1', 'in_sync_ratio', 'K1 time until in sync / baseline', 0.5), ('K1', 'pause_ratio', 'K1 longest pause / baseline', 0.2)]
+LIMITS = [('R1', 'in_sync_ratio', 'R1 time until in sync / baseline', 0.5), ('R1', 'pause_ratio', 'R1 longest pause / baseline', 0.2)]
 
 TOPIC_PARTITIONS = 1000
 DESCRIPTORS = 20_000
@@ -140,12 +140,12 @@ def run(bench, rows):
     opts = bench.opts
     limit = min(DESCRIPTORS, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))  # the servers inherit it
-    for _ in range(opts.pairs if 'K1' in rows else 0):
+    for _ in range(opts.pairs if 'R1' in rows else 0):
         runs = {name: measure(bench, name, 3000 if opts.short else 30_000, False) for name in opts.peers if name in ('kraft', 'baseline')}
         if len(runs) == 2:
             ours, theirs = runs['kraft'][1], runs['baseline'][1]
             ours |= {'in_sync_ratio': ours['in_sync_s'] / theirs['in_sync_s'], 'pause_ratio': ours['pause_ms'] / theirs['pause_ms']}
         for trio, result in runs.values():
-            bench.record('K1', trio, result)
-    if 'K2' in rows and 'kraft' in opts.peers:
-        bench.record('K2', *measure(bench, 'kraft', 5000 if opts.short else 100_000, True))
+            bench.record('R1', trio, result)
+    if 'R2' in rows and 'kraft' in opts.peers:
+        bench.record('R2', *measure(bench, 'kraft', 5000 if opts.short else 100_000, True))

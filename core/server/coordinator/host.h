@@ -84,7 +84,7 @@ struct host {
         int err;                            // the job's result
         struct list visits;                 // that must see the journal in the log before they are admitted
     } files;                                // creates the files that the journal's next batch needs
-    struct log_limit failures; // of log lines about failed loads
+    struct log_limit failures;              // of log lines about failed loads
 };
 
 static inline struct node_loop *host_loop(const struct host *h)

@@ -65,6 +65,6 @@ void data_plane_add_op(struct data_plane *d, struct append_op *op);
 // Writes all runs now. On the loop.
 void data_plane_flush(struct data_plane *d);
 void data_plane_tell_full(struct data_plane *d, struct partition *p); // logs a refused write, rate-limited
-time_ms data_plane_wall(struct data_plane *d); // wall clock of this turn
+time_ms data_plane_wall(struct data_plane *d);                        // wall clock of this turn
 
 #endif

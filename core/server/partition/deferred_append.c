@@ -6,13 +6,13 @@
 #include "core/server/partition/broker.h"
 
 struct deferred_appends {
-    struct node_job job;                  // appends `running`
-    struct list_node link;                // in the plane's `unstarted` while it has no job
-    struct data_plane *plane;             // whose
-    struct partition *partition;          // one reference
-    struct append_entry *running;         // the job's batches; the loop does not touch them
-    struct append_entry *queued, **last;  // batches for the next job, and the end of that list
-    int err;                              // of partition_append
+    struct node_job job;                 // appends `running`
+    struct list_node link;               // in the plane's `unstarted` while it has no job
+    struct data_plane *plane;            // whose
+    struct partition *partition;         // one reference
+    struct append_entry *running;        // the job's batches; the loop does not touch them
+    struct append_entry *queued, **last; // batches for the next job, and the end of that list
+    int err;                             // of partition_append
 };
 
 static uint64_t key_of(const struct partition *p)

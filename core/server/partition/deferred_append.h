@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Appends that a data loop hands to a pool because the log needs new files or a sync first.
 //
-// A loop has at most one such job for each partition. Batches that arrive meanwhile queue behind it, which keeps
-// them in order. The owners of the batches bound that queue: a connection reads no request while it waits.
+// A loop has at most one such job for each partition. Batches that arrive meanwhile queue behind it, which
+// keeps them in order. The owners of the batches bound that queue: a connection reads no request while it
+// waits.
 #ifndef KRAFT_SERVER_DEFERRED_APPEND_H
 #define KRAFT_SERVER_DEFERRED_APPEND_H
 

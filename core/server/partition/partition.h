@@ -171,17 +171,17 @@ struct partition_read_args {
     uint8_t wakes_on;              // enum watch_event bits for `watch`
 };
 struct partition_read {
-    int16_t error;                // enum kafka_error
-    bool cold;                    // an index or the bytes of `range` are not in memory: read ahead and ask again
-    int32_t throttled_ms;         // a replication throttle holds the records back for this long; 0 not
-    bool charged;                 // `range` was charged to the leader's throttle
-    bool older_segment;           // `range` ends with its segment, and there is more after it
-    log_offset high_watermark;    // -1 on error
-    log_offset last_stable;       // -1 on error
-    log_offset log_start;         // -1 on error
-    log_offset bound;             // where the reader's view ends
-    leader_epoch epoch;           // our leader epoch
-    broker_id leader;             // leader that we know of
+    int16_t error;             // enum kafka_error
+    bool cold;                 // an index or the bytes of `range` are not in memory: read ahead and ask again
+    int32_t throttled_ms;      // a replication throttle holds the records back for this long; 0 not
+    bool charged;              // `range` was charged to the leader's throttle
+    bool older_segment;        // `range` ends with its segment, and there is more after it
+    log_offset high_watermark; // -1 on error
+    log_offset last_stable;    // -1 on error
+    log_offset log_start;      // -1 on error
+    log_offset bound;          // where the reader's view ends
+    leader_epoch epoch;        // our leader epoch
+    broker_id leader;          // leader that we know of
     leader_epoch diverging_epoch; // -1 none
     log_offset diverging_end;     // end offset of that epoch
     struct plog_range range;      // bytes; release it. len 0: nothing
@@ -194,7 +194,8 @@ struct partition_read {
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
-// Brings into memory what a cold read with these arguments needs. Blocks: call it on a pool, with no lock held.
+// Brings into memory what a cold read with these arguments needs. Blocks: call it on a pool, with no lock
+// held.
 void partition_read_ahead(struct partition *p, log_offset offset, size_t max_bytes, bool committed,
                           const struct partition_read *cold);
 // Loads the offset index for a read that is not made by a data loop. Blocks in the same way.

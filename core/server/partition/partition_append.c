@@ -6,8 +6,8 @@
 // the stretch is checked against that one; where it does not follow it, the stretch is written first. A
 // failed write fails the batches of its stretch and all after it: no offset was given out.
 //
-// A batch for which the log needs file work ends the run. partition_append does that work without the lock and
-// goes on; the batch is then checked again, because the partition may have changed.
+// A batch for which the log needs file work ends the run. partition_append does that work without the lock
+// and goes on; the batch is then checked again, because the partition may have changed.
 #include "core/server/partition/data_plane.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
@@ -303,11 +303,5 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
 
 struct node_pool *partition_files_pool(const struct partition *p)
 {
-    const struct replica_manager *m = p->manager;
-    const struct log_dir *dir = atomic_load(&p->dir);
-    unsigned i = 0;
-    while (i + 1 < m->dirs_count && m->dirs[i].dir != dir) {
-        i++;
-    }
-    return m->dirs[i].files_pool;
+    return replica_dir_of(p->manager, atomic_load(&p->dir))->files_pool;
 }

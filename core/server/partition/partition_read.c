@@ -84,7 +84,7 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
                                .nowait = !args->wait,
-.lack = &out->lack};
+                               .lack = &out->lack};
     int err = plog_read(p->log, &r, &out->range, NULL);
     if (err == 0 && out->range.len == 0 && r.bound < out->bound) { // the rest of the epoch was compacted away
         r.bound = out->bound;

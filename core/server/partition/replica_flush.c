@@ -11,6 +11,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/disk_stats.h"
+#include "storage/log/log_prepare.h"
 #include "storage/log/log_write_back.h"
 
 #define FLUSH_LANES 8 // concurrent syncs share the disk's cache flushes
@@ -62,6 +63,8 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
     struct plog_flush f;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
+    if (p->log != NULL)
+        plog_prepare_flush(p->log, &p->lock);
     bool begun = p->log != NULL && (rolled_only ? begin_rolled(p, &f) : plog_flush_begin(p->log, &f));
     log_offset clean = p->log != NULL ? plog_recovery_point(p->log) : -1;
     int err = !begun && is_offline(p) ? ERR_OFFLINE : 0;

@@ -91,7 +91,8 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     struct dir_outcome *outcomes = mem_calloc(m->dirs_count, sizeof *outcomes);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         outcomes[i].err = open_dir(m, i, &outcomes[i].why);
-        if (outcomes[i].err == ERR_LOCKED) { // another process works on it: never a reason to go on without it
+        if (outcomes[i].err ==
+            ERR_LOCKED) { // another process works on it: never a reason to go on without it
             (void)err_set(msg, ERR_LOCKED, "%s", outcomes[i].why.text);
             mem_free(outcomes);
             return ERR_LOCKED;

@@ -28,9 +28,9 @@ struct dir_recovery {
     struct dir_outcome *outcome; // written by the thread that sets `failed`
     struct found_log *logs;
     size_t count, cap;
-    bool reads_logs;        // some log is not in a manifest
-    atomic_size_t next;     // log to take in this phase
-    atomic_uint recovered;  // logs that were scanned
+    bool reads_logs;       // some log is not in a manifest
+    atomic_size_t next;    // log to take in this phase
+    atomic_uint recovered; // logs that were scanned
     atomic_bool failed;
 };
 

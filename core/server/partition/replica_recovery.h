@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Opens the logs of all directories at the start, and recovers in parallel those that were not closed cleanly.
+// Opens the logs of all directories at the start, and recovers in parallel those that were not closed
+// cleanly.
 #ifndef KRAFT_SERVER_REPLICA_RECOVERY_H
 #define KRAFT_SERVER_REPLICA_RECOVERY_H
 

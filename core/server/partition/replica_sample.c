@@ -77,8 +77,8 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
     return bytes;
 }
 
-// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range`, an index or the whole log must be read from disk
-// first.
+// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range`, an index or the whole log must be read from
+// disk first.
 static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
                   struct plog_range *range, struct plog_lack *lack)
 {
@@ -92,7 +92,7 @@ static int locate(struct broker *b, struct partition *p, log_offset offset, bool
                                       .max_bytes = 1,
                                       .min_one = true,
                                       .nowait = !wait,
-.lack = lack};
+                                      .lack = lack};
         *end = args.bound;
         err = 0;
         if (args.offset < args.bound)

@@ -69,8 +69,8 @@ static void blocking_done(struct node_job *j)
     task_finish(LIST_ENTRY(j, struct disk_task, job));
 }
 
-// Thousands of logs may wait to be loaded, so their records are fetched again instead. Of a restarted log, only
-// the first batch cannot be asked for afterwards.
+// Thousands of logs may wait to be loaded, so their records are fetched again instead. Of a restarted log,
+// only the first batch cannot be asked for afterwards.
 static size_t bytes_to_copy(const struct followed *e, const struct follower_action *a)
 {
     if (a->step == FOLLOWER_APPEND)

@@ -9,7 +9,7 @@
 #include "core/server/partition/replica_manager.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
-#define COPY_PAUSE_MS 10 // until the disk tasks have written some of their records
+#define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
 #define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
 
 static void end_waits(struct followed *e)

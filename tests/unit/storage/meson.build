@@ -8,6 +8,7 @@ foreach t : [
     'damage',
     'epoch_cache',
     'formats',
+    'indexes',
     'kafka_dirs',
     'log',
     'log_dir',

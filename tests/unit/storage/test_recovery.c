@@ -659,10 +659,53 @@ static void a_check_does_not_take_an_old_message_for_damage(void **state)
     store_fini(&s);
 }
 
+static void recovery_only_reads_an_intact_log(void **state)
+{
+    struct store s;
+    killed(&s, 1 << 20);
+    uint64_t changes = vfs_faulty_calls(s.disk, VFS_CALL_ANY);
+    uint64_t syncs = vfs_faulty_calls(s.disk, VFS_CALL_SYNC_DIR);
+    struct partition_log *log = store_reopen(&s, "t", false, NULL);
+    assert_int_equal(plog_end_offset(log), 80);
+    assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_ANY), changes);
+    assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_SYNC_DIR), syncs);
+    store_fill(&s, log, 3, 1);
+    assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_SYNC_DIR), syncs + 1);
+    plog_drop(log);
+    store_fini(&s);
+}
+
+// The process died in a truncation, after it had unlinked a segment.
+static void a_removed_segment_does_not_return_behind_new_records(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    struct partition_log *log = store_create(&s, "t");
+    store_fill(&s, log, 2, 1);
+    plog_drop(log);
+    store_drop_dir(&s);
+    struct vfs *fs = vfs_faulty_fs(s.disk);
+    const char *removed = "/data/t-0/00000000000000000002.log";
+    write_at(&s, removed, 0, "x", 1);
+    vfs_faulty_write_back(s.disk);
+    assert_int_equal(fs->ops->unlink(fs, removed), 0);
+    vfs_faulty_kill(s.disk);
+    store_open_dir(&s);
+    log = store_reopen(&s, "t", false, NULL);
+    store_fill(&s, log, 1, 1);
+    plog_drop(log);
+    store_drop_dir(&s);
+    vfs_faulty_crash_hard(s.disk);
+    assert_false(vfs_faulty_exists(s.disk, removed));
+    store_fini(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
+        cmocka_unit_test(recovery_only_reads_an_intact_log),
+cmocka_unit_test(a_removed_segment_does_not_return_behind_new_records),
+cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
         cmocka_unit_test(recovery_does_not_cut_at_an_old_message),
         cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),

@@ -1,0 +1,296 @@
+// SPDX-License-Identifier: Apache-2.0
+// A partition's files are created, synced and their indexes read off the data loop and outside its lock.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "core/metadata/image.h"
+#include "core/protocol/gen/alter_replica_log_dirs_request.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/record/batch.h"
+#include "core/server/partition/partition.h"
+#include "core/server/partition/replica_manager.h"
+#include "tests/unit/core/server/broker_fixture.h"
+
+#define BATCHES 20
+
+static struct fixture f;
+static struct client *client;
+static struct partition *watched; // t-0
+static const struct vfs_ops *disk_ops;
+static struct vfs_ops watching_ops;
+static struct {
+    unsigned all, on_loop, under_lock;
+} slow_calls;
+static void (*during_create)(void); // called once, inside the next creation of a file
+
+static void note_slow_call(const char *path)
+{
+    if (!strstr(path, "/t-0"))
+        return;
+    slow_calls.all++;
+    slow_calls.on_loop += node_loop_is_current(f.broker.loops[0].requests.loop);
+    if (mutex_try_lock(&watched->lock))
+        mutex_unlock(&watched->lock);
+    else
+        slow_calls.under_lock++;
+}
+
+static int watch_open(struct vfs *fs, const char *path, int flags, struct vfs_file **out, struct errmsg *msg)
+{
+    void (*hook)(void) = flags & VFS_CREATE ? during_create : NULL;
+    if (hook) {
+        during_create = NULL;
+        hook();
+    }
+    if (flags & VFS_CREATE || (strstr(path, "index") && !(flags & VFS_WRITE)))
+        note_slow_call(path);
+    return disk_ops->open(fs, path, flags, out, msg);
+}
+
+static int watch_mkdir(struct vfs *fs, const char *path)
+{
+    note_slow_call(path);
+    return disk_ops->mkdir(fs, path);
+}
+
+static int watch_rename(struct vfs *fs, const char *from, const char *to)
+{
+    note_slow_call(from);
+    return disk_ops->rename(fs, from, to);
+}
+
+static int watch_sync(struct vfs_file *file)
+{
+    note_slow_call(vfs_faulty_path(file));
+    return disk_ops->sync(file);
+}
+
+static int watch_sync_dir(struct vfs *fs, const char *path)
+{
+    note_slow_call(path);
+    return disk_ops->sync_dir(fs, path);
+}
+
+static void watch(void)
+{
+    struct vfs *fs = vfs_faulty_fs(world_host_disk(f.host));
+    struct uuid id = topic_id(image_topic_named(f.image, SLICE_LIT("t")));
+    watched = replica_manager_find(f.broker.replicas, &id, 0);
+    partition_unref(watched);
+    disk_ops = fs->ops;
+    watching_ops = *disk_ops;
+    watching_ops.open = watch_open;
+    watching_ops.mkdir = watch_mkdir;
+    watching_ops.rename = watch_rename;
+    watching_ops.sync = watch_sync;
+    watching_ops.sync_dir = watch_sync_dir;
+    fs->ops = &watching_ops;
+    memset(&slow_calls, 0, sizeof slow_calls);
+}
+
+static void unwatch(void)
+{
+    vfs_faulty_fs(world_host_disk(f.host))->ops = disk_ops;
+}
+
+static void assert_slow_calls_were_harmless(void)
+{
+    assert_true(slow_calls.all > 0);
+    assert_int_equal(slow_calls.on_loop, 0);
+    assert_int_equal(slow_calls.under_lock, 0);
+    slow_calls.all = 0;
+}
+
+static void small_segments(struct record_list *l)
+{
+    struct kp_config_record *r = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    r->resource_type = 2;
+    r->resource_name = SLICE_LIT("t");
+    r->name = SLICE_LIT("internal.segment.bytes");
+    r->value = SLICE_LIT("250"); // three batches
+}
+
+static int setup(void **state)
+{
+    fixture_start_with(&f, 1, 2);
+    fixture_change(&f, small_segments);
+    client = fixture_connect(&f, 0);
+    watch();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    unwatch();
+    fixture_stop(&f);
+    return 0;
+}
+
+static void send_batches(int32_t first, int32_t count)
+{
+    for (int32_t i = first; i < first + count; i++)
+        client_send_produce(client, "t", 0, 1, fixture_batch(&f, 1, 7, i));
+}
+
+static const struct kp_produce_response_partition_produce_response *produced(void)
+{
+    struct kp_produce_response *out = client_receive(client, KP_API_PRODUCE, client->produce_version);
+    return out->responses[0].partition_responses;
+}
+
+static void expect_batches(int32_t first, int32_t count)
+{
+    for (int32_t i = first; i < first + count; i++)
+        assert_int_equal(produced()->base_offset, i);
+}
+
+static void fill(void)
+{
+    send_batches(0, BATCHES);
+    expect_batches(0, BATCHES);
+}
+
+static void pipelined_appends_stay_in_order_across_the_first_write_and_rolls(void **state)
+{
+    send_batches(0, BATCHES);
+    expect_batches(0, BATCHES);
+    assert_slow_calls_were_harmless();
+    assert_true(plog_segments(watched->log) > 5);
+    world_run(f.world, 20000); // the rolled segments are flushed
+    assert_slow_calls_were_harmless();
+}
+
+static void a_request_sees_the_records_that_waited_in_front_of_it(void **state)
+{
+    world_host_set_job_us(f.host, 100000, 100000);
+    client_send_produce(client, "t", 0, 0, fixture_batch(&f, 3, -1, -1));
+    assert_int_equal(client_fetch(client, 0, 0)->responses[0].partitions[0].high_watermark, 3);
+}
+
+static void other_partitions_and_readers_go_on_while_a_roll_waits(void **state)
+{
+    struct client *other = fixture_connect(&f, 1);
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    assert_int_equal(client_produce(other, "t", 1, 1, batch, NULL), KE_NONE);
+    send_batches(0, 3);
+    expect_batches(0, 3);
+    world_disk_stick(f.host, true);
+    send_batches(3, 2);
+    assert_int_equal(client_produce(other, "t", 1, 1, batch, NULL), KE_NONE);
+    assert_int_equal(client_fetch_of(other, "t", 0, 0)->high_watermark, 3);
+    assert_false(client_has_reply(client));
+    world_disk_stick(f.host, false);
+    expect_batches(3, 2);
+}
+
+static void try_a_small_append(void)
+{
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    struct append_entry e = {.batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len}, *rest = &e;
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_try_append(watched, &rest, batch_max_timestamp(batch.data), &wl), 0);
+    assert_ptr_equal(rest, &e);
+}
+
+// It would fit the old segment, but the new one is already named after the log end.
+static void another_loop_does_not_append_during_a_roll(void **state)
+{
+    send_batches(0, 1);
+    expect_batches(0, 1);
+    during_create = try_a_small_append;
+    assert_int_equal(client_produce(client, "t", 0, 1, fixture_batch(&f, 30, -1, -1), NULL), KE_NONE);
+    assert_null(during_create);
+}
+
+static void a_roll_without_space_refuses_the_batch_and_a_retry_succeeds(void **state)
+{
+    send_batches(0, 3);
+    expect_batches(0, 3);
+    vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_CREATE, 2, ERR_NOSPACE, true, false);
+    send_batches(3, 1);
+    assert_int_equal(produced()->error_code, KE_KAFKA_STORAGE_ERROR);
+    vfs_faulty_heal(world_host_disk(f.host));
+    send_batches(3, 1);
+    expect_batches(3, 1);
+}
+
+static void the_first_roll_after_a_crash_syncs_on_the_pool(void **state)
+{
+    send_batches(0, 2);
+    expect_batches(0, 2);
+    unwatch();
+    fixture_restart(&f, false);
+    fixture_change(&f, small_segments);
+    client = fixture_connect(&f, 0);
+    watch();
+    send_batches(2, 4);
+    expect_batches(2, 4);
+    assert_slow_calls_were_harmless();
+}
+
+static void a_fetch_has_its_index_read_or_rebuilt_on_the_pool(void **state)
+{
+    fill();
+    slow_calls.all = 0;
+    assert_int_equal(batch_base_offset(client_fetch_of(client, "t", 0, 1)->records.bytes.data), 1);
+    assert_slow_calls_were_harmless();
+    const char *index = vfs_faulty_exists(world_host_disk(f.host), "/data/t-0")
+                            ? "/data/t-0/00000000000000000003.index"
+                            : "/more/t-0/00000000000000000003.index";
+    vfs_faulty_replace(world_host_disk(f.host), index, SLICE_NULL);
+    assert_int_equal(batch_base_offset(client_fetch_of(client, "t", 0, 4)->records.bytes.data), 4);
+    assert_slow_calls_were_harmless();
+    assert_true(vfs_faulty_exists(world_host_disk(f.host), index));
+}
+
+static void a_search_by_time_reads_indexes_without_the_lock(void **state)
+{
+    fill();
+    slow_calls.all = 0;
+    struct kp_list_offsets_request_list_offsets_partition p = {.current_leader_epoch = -1, .timestamp = 1};
+    struct kp_list_offsets_request_list_offsets_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_count = 1};
+    struct kp_list_offsets_request in = {.replica_id = -1, .topics = &t, .topics_count = 1};
+    struct kp_list_offsets_response *out = client_call(client, KP_API_LIST_OFFSETS, 7, &in);
+    assert_int_equal(out->topics[0].partitions[0].offset, 0);
+    assert_slow_calls_were_harmless();
+}
+
+static void a_move_between_directories_ends_without_the_lock(void **state)
+{
+    fill();
+    bool was_in_data = vfs_faulty_exists(world_host_disk(f.host), "/data/t-0");
+    int32_t index = 0;
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
+        .name = SLICE_LIT("t"), .partitions = &index, .partitions_count = 1};
+    struct kp_alter_replica_log_dirs_request_alter_replica_log_dir dir = {
+        .path = slice_str(was_in_data ? "/more" : "/data"), .topics = &topic, .topics_count = 1};
+    (void)client_call(client, KP_API_ALTER_REPLICA_LOG_DIRS, 2,
+                      &(struct kp_alter_replica_log_dirs_request){.dirs = &dir, .dirs_count = 1});
+    world_run(f.world, 3000);
+    assert_true(vfs_faulty_exists(world_host_disk(f.host), "/data/t-0") != was_in_data);
+    assert_slow_calls_were_harmless();
+    send_batches(BATCHES, 1);
+    expect_batches(BATCHES, 1);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),
+                                       TEST(a_request_sees_the_records_that_waited_in_front_of_it),
+                                       TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
+                                       TEST(another_loop_does_not_append_during_a_roll),
+                                       TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
+                                       TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
+                                       TEST(a_fetch_has_its_index_read_or_rebuilt_on_the_pool),
+                                       TEST(a_search_by_time_reads_indexes_without_the_lock),
+                                       TEST(a_move_between_directories_ends_without_the_lock)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// A follower goes on fetching while it saves a new log start, and reports only the one that is saved.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/create_topics_request.h"
+#include "core/protocol/gen/delete_records_request.h"
+#include "core/protocol/gen/delete_records_response.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/record/builder.h"
+#include "tests/unit/core/server/node_fixture.h"
+
+#define LONG_MS 30000
+#define TIMEOUT_MS 1000
+
+static int16_t produce(struct nodes *n, struct sim_node *leader)
+{
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    struct builder builder;
+    struct kp_produce_request_partition_produce_data p = {0};
+    builder_init(&builder, &options);
+    builder_append(&builder, 1000, SLICE_NULL, SLICE_LIT("v"), NULL, 0);
+    assert_int_equal(builder_finish(&builder, &p.records.bytes, NULL), 0);
+    struct kp_produce_request_topic_produce_data t = {
+        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_count = 1};
+    struct kp_produce_request in = {
+        .acks = -1, .timeout_ms = TIMEOUT_MS, .topic_data = &t, .topic_data_count = 1};
+    struct kp_produce_response *out = nodes_ask(n, leader, KP_API_PRODUCE, 9, &in, LONG_MS);
+    builder_fini(&builder);
+    return out->responses[0].partition_responses[0].error_code;
+}
+
+static int16_t delete_first_record(struct nodes *n, struct sim_node *leader)
+{
+    struct kp_delete_records_request_delete_records_partition p = {.offset = 1};
+    struct kp_delete_records_request_delete_records_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_count = 1};
+    struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = TIMEOUT_MS};
+    struct kp_delete_records_response *out = nodes_ask(n, leader, KP_API_DELETE_RECORDS, 2, &in, LONG_MS);
+    return out->topics[0].partitions[0].error_code;
+}
+
+static void only_delete_records_waits_for_the_checkpoint_of_a_follower(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "min.insync.replicas=2");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct kp_create_topics_request_creatable_topic t = {
+        .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = 2};
+    struct kp_create_topics_request create = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS};
+    assert_non_null(nodes_ask(&n, nodes_get(&n, 11), KP_API_CREATE_TOPICS, 7, &create, LONG_MS));
+    world_run(n.world, 1000);
+    bool first_leads = produce(&n, nodes_get(&n, 11)) == KE_NONE;
+    struct sim_node *leader = nodes_get(&n, first_leads ? 11 : 12);
+    struct sim_node *follower = nodes_get(&n, first_leads ? 12 : 11);
+    assert_int_equal(produce(&n, leader), KE_NONE);
+    assert_int_equal(produce(&n, leader), KE_NONE);
+
+    world_disk_stick(follower->host, true);
+    assert_int_equal(delete_first_record(&n, leader), KE_REQUEST_TIMED_OUT);
+    assert_int_equal(produce(&n, leader), KE_NONE);
+    world_disk_stick(follower->host, false);
+    assert_int_equal(delete_first_record(&n, leader), KE_NONE);
+    nodes_free(&n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_delete_records_waits_for_the_checkpoint_of_a_follower)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
