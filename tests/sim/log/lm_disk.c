@@ -135,12 +135,16 @@ void lm_check_flushed(struct lm_life *f, int k)
                  (long long)bases[i]);
 }
 
-// After a start that read the log: what a process before it has removed must not come back behind what is
-// appended now.
+// At the first append after a start that read the log: what a process before it has removed must not come
+// back behind what is appended now. Segments that this process has added or removed need not be durable yet.
 void lm_check_recovered(struct lm_life *f, int k)
 {
     log_offset bases[256];
-    unsigned count = lm_bases(f, k, bases, 256);
+    unsigned count = f->recovered_count[k];
+    f->recovered_count[k] = 0;
+    if (count == 0 || lm_bases(f, k, bases, 256) != count ||
+        memcmp(bases, f->recovered[k], count * sizeof *bases) != 0)
+        return;
     char dir[LM_LINE_BYTES];
     struct names n = {.wanted = NULL};
     plog_path(f->logs[k], dir, sizeof(dir));

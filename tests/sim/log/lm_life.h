@@ -65,6 +65,8 @@ struct lm_life {
     bool limited;                   // the disk may be full
     log_offset bases[LM_LOGS][256]; // segments, as the last process had them
     unsigned bases_count[LM_LOGS];
+    log_offset recovered[LM_LOGS][256]; // segments that the last recovery left, until the first append
+    unsigned recovered_count[LM_LOGS];
     struct lm_injury injury;
     uint8_t topic[LM_LOGS]; // which topic of this name the log is of: each deletion begins another
     bool deleting[LM_LOGS]; // a deletion failed: it may be done
@@ -116,7 +118,7 @@ int lm_first_mismatch(struct producer_states *all, const struct lm_producer *p);
 
 // ---- the disk (lm_disk.c)
 void lm_check_flushed(struct lm_life *f, int k);   // all was flushed, and no sync has failed
-void lm_check_recovered(struct lm_life *f, int k); // the start has read the log
+void lm_check_recovered(struct lm_life *f, int k); // an append has succeeded
 void lm_check_closed(struct lm_life *f, int k);    // after a clean stop
 void lm_check_deleted(struct lm_life *f, int k);
 

@@ -228,8 +228,10 @@ int lm_op_append(struct lm_life *f, int k, struct errmsg *msg)
     int rc =
         plog_append(f->logs[k], pieces, n, lm_one_in(f->run, 4) ? PLOG_AS_FOLLOWER : 0, f->now, &got, msg);
     mem_free(block);
-    if (rc == 0)
+    if (rc == 0) {
         check_appended(f, k, run, n, &got);
+        lm_check_recovered(f, k);
+    }
     for (unsigned i = 0; i < n; i++) {
         if (rc == 0)
             lm_book_add(f->run, b, run[i]);

@@ -163,7 +163,7 @@ static void read_found(struct lm_life *f, int k, struct found *out, unsigned at,
     log_offset from = plog_start_offset(log), end = plog_end_offset(log), next = -1;
     bool parted = false;
     while (from < end) {
-        struct plog_read_args args = {from, end, 3000, true, false};
+        struct plog_read_args args = {from, end, 3000, true, false, NULL};
         struct plog_range r;
         struct errmsg msg = {""};
         int rc = plog_read(log, &args, &r, &msg);
@@ -580,8 +580,7 @@ void lm_life_stop(struct lm_life *f, enum lm_stop how)
             check_clean(f, k, &report[k]);
         else
             take_over(f, k, how, &report[k]);
-        if (report[k].scanned)
-            lm_check_recovered(f, k);
+        f->recovered_count[k] = report[k].scanned ? lm_bases(f, k, f->recovered[k], 256) : 0;
         if (exact)
             lm_adopt_producers(f, k, false);
     }

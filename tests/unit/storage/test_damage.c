@@ -184,7 +184,7 @@ static void assert_whole(struct replica *r)
 
 static int read_at(struct replica *r, log_offset offset, log_offset *next)
 {
-    struct plog_read_args args = {offset, plog_end_offset(r->locks.log), 1 << 20, true, false};
+    struct plog_read_args args = {offset, plog_end_offset(r->locks.log), 1 << 20, true, false, NULL};
     struct plog_range range;
     int rc = plog_read(r->locks.log, &args, &range, NULL);
     *next = range.next_offset;

@@ -704,8 +704,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(recovery_only_reads_an_intact_log),
-cmocka_unit_test(a_removed_segment_does_not_return_behind_new_records),
-cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
+        cmocka_unit_test(a_removed_segment_does_not_return_behind_new_records),
+        cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
         cmocka_unit_test(recovery_does_not_cut_at_an_old_message),
         cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),

@@ -13,6 +13,7 @@
 #include "core/server/partition/partition_wake.h"
 #include "storage/file_cache.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_prepare.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 #define APPENDS 5000 // batches of each appender
@@ -130,7 +131,9 @@ static void *read_all(void *data)
         if (r.error != KE_NONE) {
             abort();
         }
-        if (r.range.len > 0) {
+        if (r.cold) {
+            partition_read_ahead(s->p, at, args.max_bytes, false, &r);
+        } else if (r.range.len > 0) {
             at = check_range(&r, at, &s->read);
         } else if (last) {
             plog_range_release(&r.range);
@@ -145,6 +148,7 @@ static void flush(struct partition *p)
     struct plog_flush f;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
+    plog_prepare_flush(p->log, &p->lock);
     bool begun = plog_flush_begin(p->log, &f);
     mutex_unlock(&p->lock);
     if (begun) {
@@ -174,10 +178,13 @@ static void *change(void *data)
         partition_set_rules(s->p, s->rules[version & 1], NOW, &wl);
         flush(s->p);
         if (version % 50 == 0) {
+            mutex_lock(&s->p->io_lock);
             mutex_lock(&s->p->lock);
             struct plog_timestamp found;
-            (void)plog_find_timestamp(s->p->log, NOW, s->p->state.high_watermark, &found, NULL);
+            struct plog_time_search search = {.timestamp = NOW, .bound = s->p->state.high_watermark};
+            (void)plog_search_time(s->p->log, &search, &s->p->lock, &found, NULL);
             mutex_unlock(&s->p->lock);
+            mutex_unlock(&s->p->io_lock);
         }
     }
     return NULL;
