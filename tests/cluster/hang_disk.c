@@ -28,6 +28,12 @@ ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
     return syscall(SYS_pread64, fd, buf, nbytes, offset);
 }
 
+ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
+{
+    wait_for_disk(fd);
+    return syscall(SYS_pwrite64, fd, buf, n, offset);
+}
+
 ssize_t pwritev64(int fd, const struct iovec *iovec, int count, off64_t offset)
 {
     wait_for_disk(fd);
