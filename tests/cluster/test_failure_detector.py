@@ -2,8 +2,10 @@
 """Brokers notice a silent peer: it leaves the ISR, a stranded leader hands over, and an isolated one lets its clients go."""
 import contextlib
 import itertools
+import json
 import re
 import signal
+import struct
 import time
 
 import pytest
@@ -12,9 +14,11 @@ import kraft
 import replicated
 import trial
 import wire
+from test_tls_cluster import SASL, Secured
 
 NO_QUICK_FENCING = {'broker.session.timeout.ms': 600_000}
-REQUEST_TIMED_OUT = 7
+AWAIT_PROBE = 20011
+REQUEST_TIMED_OUT, INVALID_REQUEST, STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, INCONSISTENT_CLUSTER_ID = 7, 42, 77, 102, 104
 CLOSING, ACCEPTING = 'closing connections so that clients', 'accepting connections again'
 VERDICT_MS = 2500  # by then every quick path would have acted
 
@@ -74,6 +78,44 @@ def test_a_frozen_follower_leaves_only_the_isrs_that_wait_for_it_and_can_spare_i
         brokers.wait_equal(topic, everybody)
 
 
+def test_a_flapping_follower_waits_longer_each_time(cluster):
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING)
+    for wait_ms in 250, 500, 1000:
+        wait_probing(brokers.nodes)
+        with frozen(brokers[13]):
+            assert produce(brokers[11], 't') == wire.NONE
+            resumed = time.monotonic()
+        brokers.wait_isr('t', [11, 12, 13])
+        assert time.monotonic() - resumed >= wait_ms / 1000
+        assert logged(brokers[11], f'broker=13 wait_ms={wait_ms}')
+
+
+def test_probes_work_over_sasl_ssl_with_acls_and_expiring_sessions(cluster):
+    secured = Secured(cluster, 'SASL_SSL', SASL | NO_QUICK_FENCING | {'connections.max.reauth.ms': 500}, controllers=1, brokers=3)
+    nodes = secured.brokers.nodes
+    secured.admin('topics', 'create', '--topic', 'events', '--replication-factor', '3')
+    secured.wait_in_sync()
+    leader_id = json.loads(secured.admin('topics', 'describe', '--topic', 'events', '--output', 'json'))[0]['partitions'][0]['leader']
+    follower = next(node for node in nodes[1:] if node.id != leader_id)
+    wait_probing(nodes)
+    time.sleep(0.5)  # the first sessions expire
+    with frozen(follower):
+        secured.admin('produce', '--topic', 'events', input='x\n')
+        kraft.wait_for('quick removal', lambda: logged(secured.brokers[leader_id], f'removed={follower.id} reason=silent'))
+
+
+def test_a_request_of_the_wrong_broker_or_cluster_is_refused(cluster):
+    brokers = start(cluster, {})
+
+    def error(cluster_id=cluster.cluster_id, broker=12, observer=11):
+        with wire.Client(brokers[11].port) as client:
+            r = client.call(AWAIT_PROBE, 0, bytes([0, len(cluster_id) + 1]) + cluster_id.encode() + struct.pack('>iqib', broker, 0, observer, 0))
+        r.take('b')
+        return r.i16()
+    assert [error(cluster_id='other'), error(observer=13), error(broker=99), error()] == \
+        [INCONSISTENT_CLUSTER_ID, INVALID_REQUEST, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH]
+
+
 def test_an_isolated_leader_closes_its_connections_and_then_serves_again(cluster):
     brokers = start(cluster, {'shared': ([11, 12, 13], 2), 'own': ([11], 1)})
     leader = brokers[11]
@@ -123,6 +165,7 @@ def test_a_paused_leader_accuses_nobody(cluster):
     assert not logged(brokers[11], 'no sign of life') and not logged(brokers[11], 'shrank the ISR')
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_cut_from_its_live_followers_hands_over():
     with trial.World(clocks=False, disks=False) as world:
         if not world.hosts.nft:

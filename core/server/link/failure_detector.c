@@ -275,12 +275,18 @@ static void report_peer(struct peer *p)
     mono_us now = clock_of(d);
     mono_us quiet = now > p->liveness.heard ? now - p->liveness.heard : 0;
     enum peer_state state = state_of(p);
-    if (!peer_is_missed(state) && quiet < periods(d, 1))
+    mono_us wait = 0;
+    if (p->backoff.pending && !peer_is_missed(state) && quiet < periods(d, 1)) {
         rejoin_backoff_returned(&p->backoff, d->opts.period_ms, now);
+        wait = p->backoff.until - now;
+    }
     bool barred = rejoin_backoff_bars(&p->backoff, now);
     if (state == PEER_SILENT && p->reported == PEER_ALIVE)
         d->alert_until = now + periods(d, ALERT_PERIODS);
     mutex_unlock(&d->lock);
+    if (wait > 0)
+        log_info(d->opts.log, "replica", "a follower that was silent is back and waits before it rejoins the ISRs",
+                 "broker=%d wait_ms=%llu", p->id, (unsigned long long)(wait / 1000));
     bool changed = state != p->reported || (p->reported_barred && !barred);
     p->reported_barred = barred;
     if (!changed)
