@@ -285,7 +285,8 @@ static void report_peer(struct peer *p)
         d->alert_until = now + periods(d, ALERT_PERIODS);
     mutex_unlock(&d->lock);
     if (wait > 0)
-        log_info(d->opts.log, "replica", "a follower that was silent is back and waits before it rejoins the ISRs",
+        log_info(d->opts.log, "replica",
+                 "a follower that was silent is back and waits before it rejoins the ISRs",
                  "broker=%d wait_ms=%llu", p->id, (unsigned long long)(wait / 1000));
     bool changed = state != p->reported || (p->reported_barred && !barred);
     p->reported_barred = barred;
