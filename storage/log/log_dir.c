@@ -88,6 +88,17 @@ static void leave_doubt(struct log_dir *d)
         atomic_store(&d->reserve_there, false);
 }
 
+void log_dir__note_failed_sync(struct log_dir *d)
+{
+    if (atomic_exchange(&d->abandoned, false))
+        leave_doubt(d);
+}
+
+bool log_dir__has_failed(const struct log_dir *d)
+{
+    return atomic_load(&d->reason_set);
+}
+
 static void go_offline(struct log_dir *d, const char *reason)
 {
     if (!atomic_exchange(&d->is_offline, true) && d->offline)
@@ -96,8 +107,10 @@ static void go_offline(struct log_dir *d, const char *reason)
 
 void log_dir_abandon(struct log_dir *d, const char *reason)
 {
-    if (!atomic_exchange(&d->reason_set, true))
+    if (!atomic_exchange(&d->reason_set, true)) {
+        atomic_store(&d->abandoned, true);
         (void)err_set(&d->reason, ERR_OFFLINE, "%s", reason);
+    }
     go_offline(d, reason);
 }
 
@@ -170,6 +183,7 @@ int log_dir_sync_all(struct log_dir *d, struct errmsg *msg)
         return rc;
     if (rc != ERR_BUSY) { // no descriptor left: nothing is wrong with the disk
         atomic_store(&d->fs_lost, true);
+        log_dir__note_failed_sync(d);
         log_dir_offline(d, "cannot sync the file system of %s: %s", d->path, err_text(rc));
     }
     return err_set(msg, rc, "cannot sync the file system of %s: %s", d->path, err_text(rc));

@@ -81,6 +81,7 @@ struct log_dir {
     atomic_bool fs_lost;                          // that one could not be synced
     atomic_bool is_offline;                       // for the life of the process
     atomic_bool reason_set;                       // `reason` is being or was written
+    atomic_bool abandoned;                        // it went offline without the doubt file
     struct errmsg reason;                         // why
     atomic_bool full;                             // the last write found no space
     atomic_bool touched_hw, touched;              // checkpointed values have changed
@@ -92,6 +93,10 @@ void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
                           bool good);                                 // for the checkpoints and the manifest
 int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
+// Also true while another thread is still taking the directory offline.
+bool log_dir__has_failed(const struct log_dir *d);
+// After a failed sync or write-back, on its thread. Leaves the doubt file if the directory was abandoned.
+void log_dir__note_failed_sync(struct log_dir *d);
 void log_dir__note_full(struct log_dir *d, bool full);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);

@@ -146,9 +146,11 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
     struct vfs *fs = log_dir_fs(f->log->dir);
     for (unsigned i = 0; i < f->count && f->result == 0; i++) {
         f->result = plog__sync(f->files[i]);
-        if (f->result)
+        if (f->result) {
+            log_dir__note_failed_sync(f->log->dir);
             (void)err_set(msg, f->result, "cannot sync %s-%d: %s", f->log->topic, (int)f->log->partition,
                           err_text(f->result));
+        }
     }
     if (f->result == 0 && f->sync_dir) {
         f->result = fs->ops->sync_dir(fs, f->sync_dir);
@@ -169,7 +171,7 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
         vfs_file_unref(f->files[i]);
     int rc = f->result;
     // Another sync of the file system has failed meanwhile: what it lost, the next one does not tell.
-    if (rc == 0 && log_dir_is_offline(log->dir))
+    if (rc == 0 && log_dir__has_failed(log->dir))
         rc = ERR_IO;
     bool same = l && l->generation == f->generation;
     if (rc == 0 && f->metadata)

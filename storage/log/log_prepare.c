@@ -254,9 +254,11 @@ static int write_side_files(struct roll *r, struct errmsg *msg)
 static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
 {
     int rc = r->sync_old ? plog__sync(r->old_file) : 0;
-    if (rc)
+    if (rc) {
+        log_dir__note_failed_sync(r->log->dir);
         return err_set(msg, rc, "cannot sync %s/%020lld.log: %s", r->at.dir, (long long)r->old_base,
                        err_text(rc));
+    }
     r->synced_old = r->sync_old;
     if (r->checkpoint)
         rc = log_dir_checkpoint(r->log->dir, msg);

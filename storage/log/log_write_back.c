@@ -51,6 +51,7 @@ int plog_write_back(struct log_dir *dir, const struct plog_range *range, enum vf
     int rc = range->file->fs->ops->write_back(range->file, range->pos, range->len, mode);
     if (rc == 0)
         return 0;
+    log_dir__note_failed_sync(dir);
     log_dir_offline(dir, "cannot write a segment to the disk: %s", err_text(rc));
     return ERR_IO;
 }

@@ -7,6 +7,7 @@ foreach t : [
     'compaction_pairs',
     'damage',
     'epoch_cache',
+    'failed_syncs',
     'formats',
     'indexes',
     'kafka_dirs',
