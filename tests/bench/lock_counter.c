@@ -26,6 +26,7 @@ struct row {
 static struct row *rows;
 static size_t rows_count;
 static int (*real_lock)(pthread_mutex_t *mutex);
+static int (*real_destroy)(pthread_mutex_t *mutex);
 static _Thread_local uint64_t thread_id;
 static _Thread_local bool counting; // backtrace takes locks too
 
@@ -56,7 +57,8 @@ static void note_callers(struct row *r, const void *first)
         r->callers[i] = (char *)frames[at + i] - (char *)info.dli_fbase - 1;
 }
 
-static void count_lock(uint64_t mutex, const void *caller)
+// The calling thread's row for the mutex.
+static struct row *row_of(uint64_t mutex, const void *caller)
 {
     if (!thread_id)
         thread_id = (uint64_t)gettid();
@@ -68,10 +70,8 @@ static void count_lock(uint64_t mutex, const void *caller)
             r->mutex = mutex;
             note_callers(r, caller);
         }
-        if (atomic_load(&r->thread) == thread_id && r->mutex == mutex) {
-            r->count++;
-            return;
-        }
+        if (atomic_load(&r->thread) == thread_id && r->mutex == mutex)
+            return r;
     }
     abort(); // the table is full
 }
@@ -82,8 +82,21 @@ __attribute__((visibility("default"))) int pthread_mutex_lock(pthread_mutex_t *m
         *(void **)&real_lock = dlsym(RTLD_NEXT, "pthread_mutex_lock");
     if (rows && !counting) {
         counting = true;
-        count_lock((uint64_t)(uintptr_t)mutex, __builtin_return_address(0));
+        row_of((uint64_t)(uintptr_t)mutex, __builtin_return_address(0))->count++;
         counting = false;
     }
     return real_lock(mutex);
+}
+
+// A mutex that lives for one request is not counted: another thread's may get the same address.
+__attribute__((visibility("default"))) int pthread_mutex_destroy(pthread_mutex_t *mutex)
+{
+    if (!real_destroy)
+        *(void **)&real_destroy = dlsym(RTLD_NEXT, "pthread_mutex_destroy");
+    if (rows && !counting) {
+        counting = true;
+        row_of((uint64_t)(uintptr_t)mutex, __builtin_return_address(0))->count = 0;
+        counting = false;
+    }
+    return real_destroy(mutex);
 }

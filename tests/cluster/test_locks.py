@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import os
+import time
 
 import pytest
 
@@ -15,8 +16,8 @@ from lock_counts import LIBRARY, LockCounts
 pytestmark = pytest.mark.skipif(kraft.SANITIZED or not os.path.exists(LIBRARY), reason='needs lock_counter.so and no sanitizer')
 
 LOOPS = 4
-ROUNDS = 100
-OCCASIONAL = 0.05  # locks per request; timers and index growth take a few, however many requests there are
+ROUNDS = 200
+REPORT_SECONDS = 0.01  # between two reports of a follower's fetch session to the failure detector
 
 
 def start(cluster, brokers, extra):
@@ -63,7 +64,7 @@ def shared_per_request(counts, callers, request, loops):
     before = counts.read()
     for caller in callers * ROUNDS:
         request(caller)
-    locks, requests = counts.since(before), len(callers) * ROUNDS
+    locks, requests = counts.since(before, ROUNDS // 2), len(callers) * ROUNDS
     assert len([lock for lock in locks if lock.count >= ROUNDS]) >= LOOPS, 'the partition locks were not counted'
     shared = collections.Counter()
     for lock in locks:
@@ -72,7 +73,7 @@ def shared_per_request(counts, callers, request, loops):
     print(f'\n{request.__name__}: {sum(lock.count for lock in locks) / requests:.2f} locks a request, {shared.total():.2f} shared')
     for place, count in shared.most_common():
         print(f'  {count:.2f} {place}')
-    return shared.total()
+    return shared
 
 
 @contextlib.contextmanager
@@ -89,7 +90,7 @@ def test_loops_that_serve_different_partitions_share_no_lock(cluster, extra):
     node, counts = start(cluster, 1, extra)
     with connect(node) as callers:
         shared = [shared_per_request(counts, callers, request, 2) for request in (Caller.produce, Caller.fetch, Caller.fetch_in_session)]
-    assert max(shared) < OCCASIONAL
+    assert not any(shared)
 
 
 def test_a_replicated_produce_takes_no_lock_that_all_loops_take(cluster):
@@ -97,4 +98,8 @@ def test_a_replicated_produce_takes_no_lock_that_all_loops_take(cluster):
     shared by all producers, so it has more fetchers than partitions, of which two rarely meet in one."""
     node, counts = start(cluster, 2, {'num.replica.fetchers': 64})
     with connect(node) as callers:
-        assert shared_per_request(counts, callers, Caller.produce, LOOPS) < OCCASIONAL
+        began = time.monotonic()
+        shared = shared_per_request(counts, callers, Caller.produce, LOOPS)
+        reports = 2 * LOOPS * ((time.monotonic() - began) / REPORT_SECONDS + 1)
+    assert all('failure_detector' in place for place in shared)
+    assert shared.total() * LOOPS * ROUNDS <= reports

@@ -36,14 +36,16 @@ class LockCounts:
         with open(self.path, 'rb') as f:
             return {(thread, mutex): rest for thread, mutex, *rest in ROW.iter_unpack(f.read()) if thread in loops}
 
-    def since(self, before):
-        """The mutexes that data loops took since `before = read()`: how often, by how many loops, and where first."""
+    def since(self, before, at_least):
+        """The mutexes that data loops took since `before = read()`: how often, by how many loops, and where first.
+
+        A loop's use of a mutex counts from `at_least` times on, which leaves out timers and growing indexes."""
         uses = collections.defaultdict(list)
         for key, (count, *callers) in self.read().items():
-            if more := count - before.get(key, [0])[0]:
+            if (more := count - before.get(key, [0])[0]) >= at_least:
                 uses[key[1]].append((more, callers))
         return [Lock(sum(count for count, _ in rows), len(rows), rows[0][1]) for rows in uses.values()]
 
     def describe(self, lock):
-        lines = subprocess.check_output(['addr2line', '-f', '-e', self.node.program, *map(hex, lock.place)], text=True).splitlines()
-        return ' < '.join(name for name in lines[::2] if name != 'mutex_lock')
+        lines = subprocess.check_output(['addr2line', '-fise', self.node.program, *map(hex, lock.place)], text=True).splitlines()
+        return ' < '.join(f'{name} ({source.split()[0]})' for name, source in zip(lines[::2], lines[1::2], strict=True) if name != 'mutex_lock')

@@ -61,6 +61,8 @@ struct fetch_session {
     broker_id replica;          // who read last; -1 a consumer
     broker_epoch replica_epoch; // its broker epoch
     bool committed;             // its isolation was read_committed
+    mono_us fetch_report_due;   // when the failure detector next hears of a follower's fetch
+    mono_us answer_report_due;  // and of an answer to it
     struct hmap by_key;         // every fetch_item, by topic and index
     struct list pending;        // items that the next fetch reads even if their partition did not change
     struct watch_set watches;   // reports changes of the others

@@ -13,6 +13,7 @@
 // Logs that are not loaded and bytes that are not in the page cache are read on pools, several partitions
 // at a time, so a cold reader never stalls the loop. That job runs exactly while READING (or ENDED after it).
 #include "core/base/assert.h"
+#include "core/config/server_config.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -29,6 +30,7 @@
 
 #define REPLICA_STATE_FROM 15       // version with ReplicaState
 #define ANY_REPLICA_FROM 11         // version whose consumers may read from followers
+#define REPORTS_PER_SILENCE 25      // of a session to the failure detector, in kraft.failover.silence.ms
 #define PASSES_MAX 3                // over its partitions before a fetch lets the loop serve others
 #define EXACT_SLOTS_FROM 64         // more slots than this are allocated at once, not by growing
 #define PRESSED_BYTES_MAX (1 << 20) // of a consumer's response while memory is short
@@ -42,6 +44,38 @@ static void try_fetch(struct fetch_op *op, bool final);
 static mono_us now_of(const struct fetch_op *op)
 {
     return node_now(op->rq->loop->loop);
+}
+
+// The failure detector has one lock for all loops, so a busy session reports to it only now and then. In
+// between, the detector awaits the next fetch, and so probes a follower that stops.
+static bool report_is_due(const struct fetch_op *op, mono_us *due)
+{
+    if (now_of(op) < *due) {
+        return false;
+    }
+    *due = now_of(op) + (mono_us)op->broker->config->silence_ms * 1000 / REPORTS_PER_SILENCE;
+    return true;
+}
+
+static void report_fetch(const struct fetch_op *op)
+{
+    struct fetch_session *s = op->session; // NULL if the fetch is refused
+    if (op->replica < 0 || op->broker->detector == NULL ||
+        (s != NULL && !report_is_due(op, &s->fetch_report_due))) {
+        return;
+    }
+    failure_detector_fetched(op->broker->detector, op->replica, now_of(op));
+    if (s != NULL) {
+        s->answer_report_due = 0;
+    }
+}
+
+static void report_answer(const struct fetch_op *op)
+{
+    if (op->replica >= 0 && op->broker->detector != NULL &&
+        report_is_due(op, &op->session->answer_report_due)) {
+        failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
+    }
 }
 
 static void unpark(struct fetch_op *op)
@@ -73,9 +107,7 @@ static void end(struct fetch_op *op)
         request_abandon(rq);
         return;
     }
-    if (op->replica >= 0) {
-        failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
-    }
+    report_answer(op);
     fetch_reply(op); // does not finish the request: the session is given back before
     int err = op->encode_error;
     dispose(op);
@@ -340,13 +372,11 @@ static void handle(struct request *rq)
         request_from_peer(rq);
     }
     mono_us now = node_now(rq->loop->loop);
-    if (op->replica >= 0) {
-        failure_detector_fetched(b->detector, op->replica, now);
-    }
     // Randomness is a system call: only a session that is begun needs an id.
     uint64_t random = in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
     int16_t error = fetch_session_begin(b->sessions, in, rq->version, op->replica >= 0, now, random,
                                         &op->session, &op->incremental);
+    report_fetch(op);
     if (error != KE_NONE) {
         refuse(rq, error);
         return;
