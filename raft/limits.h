@@ -36,11 +36,17 @@
 #define RAFT_READ_BYTES_MAX (1u << 20) // read and checked at once for an observer: a heartbeat waits for it
 #define RAFT_ROLL_AT_SNAPSHOT_BYTES                                                                          \
     (1u << 20) // an active segment above this is rolled when a snapshot was made, so that it can be pruned
-#define RAFT_TAKE_OVER_RETRY_MS 5              // pause between attempts to stand at once
-#define RAFT_TAKE_OVER_RANK_MS 50              // head start of each rank before the next one
-#define RAFT_TAKE_OVER_AGAIN_MS 300            // per rank, until a split vote is repeated
-#define RAFT_TAKE_OVER_TRIES 20                // attempts before the election timeout is left to do it
-#define RAFT_MARK_SYNC_MS 1000                 // the mark is synced this often
+#define RAFT_TAKE_OVER_RETRY_MS 5   // pause between attempts to stand at once
+#define RAFT_TAKE_OVER_RANK_MS 50   // head start of each rank before the next one
+#define RAFT_TAKE_OVER_AGAIN_MS 300 // per rank, until a split vote is repeated
+#define RAFT_TAKE_OVER_TRIES 20     // attempts before the election timeout is left to do it
+#define RAFT_SILENCE_POLLS 10       // of the owner per `silence_ms`, while the leader sends nothing
+#define RAFT_SILENCE_POLLS_MAX 100  // in all; by then the election timeout has taken over
+#define RAFT_SILENCE_ROUNDS 2       // early candidacies after a leader fell silent
+#define RAFT_CUT_OFF_MS 50       // for a leader that closed its connection to be heard again, or a successor
+#define RAFT_CUT_OFF_ELECTIONS 3 // election timeouts for a first leader to be heard
+#define RAFT_CLOCK_STEP_TICKS 3  // a longer gap in this member's own running counts as that long
+#define RAFT_MARK_SYNC_MS 1000   // the mark is synced this often
 #define RAFT_SNAPSHOT_BATCH_BYTES (512u << 10) // a batch of a checkpoint is ended past this
 
 _Static_assert(RAFT_APPEND_BYTES_MAX + QUORUM_BATCH_BYTES_MAX <

@@ -104,6 +104,7 @@ static void check_leadership(struct quorum *q)
         q->active = false;
         q->barrier_term = 0;
         transport_forget_offers(q);
+        quorum__watch_turned(q);
     }
     q->seen_state = q->raft.state;
     q->seen_term = q->raft.current_term;
@@ -243,6 +244,10 @@ static void publish(struct node_task *t)
         q->voters_changed = false;
         if (q->opts.hooks.on_voters)
             q->opts.hooks.on_voters(q->opts.hooks.data);
+    }
+    if (q->watch.told_cut_off != q->watch.cut_off) {
+        q->watch.told_cut_off = q->watch.cut_off;
+        q->opts.hooks.on_cut_off(q->opts.hooks.data, q->watch.cut_off);
     }
     if (!q->told_any || q->told_active != q->active || q->told_leader != q->seen_leader ||
         q->told_term != q->seen_term) {
@@ -410,6 +415,7 @@ void quorum_destroy(struct quorum *q)
     node_timer_stop(q->opts.loop, &q->tick_timer);
     node_timer_stop(q->opts.loop, &q->takeover_timer);
     node_timer_stop(q->opts.loop, &q->stop_timer);
+    quorum__watch_stop(q);
     mlog_free(q->log_store);
     transport_fini(q);
     while (q->sets_count)

@@ -64,6 +64,12 @@ struct quorum_hooks {
     void (*on_leadership)(void *data, bool active, node_id leader, leader_epoch term);
     // The set of voters or an endpoint changed (read it with quorum_describe).
     void (*on_voters)(void *data);
+    // Polled while the leader sends nothing: whether its node is silent in every other way too. Needed with
+    // `silence_ms`.
+    bool (*is_missing)(void *data, node_id leader);
+    // No leader sends the log to this node any more (it may have been removed from the voters), or one does
+    // again.
+    void (*on_cut_off)(void *data, bool cut_off);
     // quorum_shutdown is done: the log is closed and synced, no hook comes after this one. quorum_destroy is
     // allowed inside.
     void (*stopped)(void *data);
@@ -87,7 +93,8 @@ struct quorum_opts {
                         // directory id
     uint32_t election_timeout_ms; // controller.quorum.election.timeout.ms; 0 = 1000. The heartbeat is a tenth
                                   // of it.
-    uint32_t snapshot_bytes;      // metadata.log.max.record.bytes.between.snapshots; 0 = 20 MiB
+    uint32_t silence_ms;     // without a message from the leader, until `is_missing` is polled; 0 = never
+    uint32_t snapshot_bytes; // metadata.log.max.record.bytes.between.snapshots; 0 = 20 MiB
     uint64_t snapshot_interval_ms; // metadata.log.max.snapshot.interval.ms; 0 = never by time
     uint32_t segment_bytes;        // metadata.log.segment.bytes; 0 = 1 GiB
     int64_t retention_bytes;       // metadata.max.retention.bytes; -1 = no limit, 0 = 100 MiB

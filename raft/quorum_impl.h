@@ -136,6 +136,18 @@ struct pending_append {
     raft_io_append_cb cb;       // its callback
 };
 
+struct leader_watch {
+    raft_id leader;               // the last one that was heard; 0: none
+    node_id node;                 // its node id
+    struct node_timer poll_timer; // fires once it has been quiet for `silence_ms`
+    unsigned polls;               // since it was heard
+    bool missing;                 // the owner has missed it since
+    mono_us stand_at;             // next early candidacy, if `missing`
+    unsigned rounds;              // early candidacies so far
+    struct node_timer feed_timer; // sets `cut_off`
+    bool cut_off, told_cut_off;   // for on_cut_off
+};
+
 struct quorum {
     struct quorum_opts opts; // with texts copied
     char *dir;               // opts.dir
@@ -154,6 +166,8 @@ struct quorum {
     raft_io_recv_cb recv; // "
     unsigned tick_ms;     // period
     struct node_timer tick_timer;
+    mono_us clock_read_at; // when libraft last asked for the time
+    mono_us paused;        // time that is hidden from it
     struct node_job load_job;
 
     // disk
@@ -214,6 +228,7 @@ struct quorum {
     struct node_timer takeover_timer;
     raft_id takeover_leader; // whose process died
     int takeover_tries;      // so far
+    struct leader_watch watch;
 
     // proposals
     struct list proposals; // in libraft, by index
@@ -317,6 +332,14 @@ void quorum__change_answer(struct quorum *q, int err, const char *why);
 void quorum__announce_commit(struct quorum *q);
 void quorum__leader_process_gone(struct quorum *q, raft_id leader);
 void quorum__take_over_stop(struct quorum *q);
+uint64_t quorum__own_rank(struct quorum *q, raft_id leader); // among the voters that could succeed it
+
+// ---- leader_watch.c ----
+void quorum__watch_heard(struct quorum *q, const struct peer *leader);
+void quorum__watch_candidate(struct quorum *q, const struct raft_request_vote *vote); // has asked for a vote
+void quorum__watch_link_closed(struct quorum *q, raft_id peer); // the one that the peer had dialled
+void quorum__watch_turned(struct quorum *q); // state or term has changed; before seen_term follows
+void quorum__watch_stop(struct quorum *q);
 
 // ---- quorum_stop.c ----
 void quorum__append_done(void *pending); // mlog_done of an append

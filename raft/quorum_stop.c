@@ -43,6 +43,7 @@ static void begin_close(struct quorum *q)
     q->active = false;
     node_timer_stop(q->opts.loop, &q->stop_timer);
     quorum__take_over_stop(q);
+    quorum__watch_stop(q);
     q->close_waits++;
     mlog_close(q->log_store, log_closed, q);
     transport_close(q);

@@ -18,9 +18,16 @@ static int io_init(struct raft_io *io, raft_id id, const char *address)
     return 0;
 }
 
+// The library's time stands still while this member does not run. It could hear nobody then, and members that
+// are resumed together would otherwise all time out at once.
 static raft_time io_time(struct raft_io *io)
 {
-    return node_clock(quorum_of_io(io)->opts.node) / 1000;
+    struct quorum *q = quorum_of_io(io);
+    mono_us now = node_clock(q->opts.node), step_max = (mono_us)q->tick_ms * RAFT_CLOCK_STEP_TICKS * 1000;
+    if (q->clock_read_at != 0 && now - q->clock_read_at > step_max)
+        q->paused += now - q->clock_read_at - step_max;
+    q->clock_read_at = now;
+    return (now - q->paused) / 1000;
 }
 
 static int io_random(struct raft_io *io, int min, int max)

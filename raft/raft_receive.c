@@ -212,6 +212,7 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
             q->heard_leader_at = node_clock(q->opts.node);
             q->heard_term = w.term;
             q->heard_commit = w.leader_commit;
+            quorum__watch_heard(q, l->peer);
         }
     }
     if (!err)
@@ -236,12 +237,15 @@ static struct raft_server *own_server(struct quorum *q)
 
 static bool leader_is_silent(struct quorum *q)
 {
-    return q->raft.state == RAFT_FOLLOWER && raft_role(&q->raft) != RAFT_VOTER &&
-           node_clock(q->opts.node) - q->heard_leader_at > q->raft.election_timeout * 1000ull;
+    if (q->raft.state != RAFT_FOLLOWER)
+        return false;
+    return q->watch.missing ||
+           (raft_role(&q->raft) != RAFT_VOTER &&
+            node_clock(q->opts.node) - q->heard_leader_at > q->raft.election_timeout * 1000ull);
 }
 
 // Rule 10: for the length of the call a member counts as a voter, and one without a vote forgets a silent
-// leader.
+// leader. So does a voter whose owner misses the leader too (leader_watch.c).
 static void receive_vote(struct quorum *q, struct raft_message *m, raft_id from)
 {
     struct raft *r = &q->raft;
@@ -293,6 +297,7 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
     if (kind == WIRE_VOTE) {
         if (m.request_vote.candidate_id != from)
             return ERR_MALFORMED;
+        quorum__watch_candidate(q, &m.request_vote);
         receive_vote(q, &m, from);
         return 0;
     }

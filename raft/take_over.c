@@ -24,7 +24,7 @@ static bool is_vacant(const struct quorum *q, raft_id gone)
 }
 
 // Members with a lower id that are connected stand before us.
-static uint64_t own_rank(struct quorum *q, raft_id leader)
+uint64_t quorum__own_rank(struct quorum *q, raft_id leader)
 {
     uint64_t rank = 0;
     const struct voter_set *set = quorum__voters(q);
@@ -41,7 +41,7 @@ static uint64_t own_rank(struct quorum *q, raft_id leader)
 static void shorten_candidacy(struct quorum *q)
 {
     unsigned *timeout_ms = &q->raft.candidate_state.randomized_election_timeout;
-    uint64_t soon_ms = RAFT_TAKE_OVER_AGAIN_MS * (1 + own_rank(q, q->takeover_leader));
+    uint64_t soon_ms = RAFT_TAKE_OVER_AGAIN_MS * (1 + quorum__own_rank(q, q->takeover_leader));
     if (q->raft.state == RAFT_CANDIDATE && soon_ms < *timeout_ms)
         *timeout_ms = (unsigned)soon_ms;
 }
@@ -67,12 +67,12 @@ void quorum__leader_process_gone(struct quorum *q, raft_id gone)
 {
     if (!may_stand(q) || !is_vacant(q, gone))
         return;
-    log_info(q->log, "raft", "the leader's process is gone", "leader=%016llx term=%llu", gone,
-             q->raft.current_term);
+    log_info(q->log, "raft", "the leader's process is gone", "leader=%d term=%llu",
+             (int)transport_peer(q, gone)->node_id, q->raft.current_term);
     q->takeover_leader = gone;
     q->takeover_tries = 0;
     q->takeover_timer.fire = take_over_fire;
-    node_timer_start(q->opts.loop, &q->takeover_timer, own_rank(q, gone) * RAFT_TAKE_OVER_RANK_MS);
+    node_timer_start(q->opts.loop, &q->takeover_timer, quorum__own_rank(q, gone) * RAFT_TAKE_OVER_RANK_MS);
 }
 
 void quorum__take_over_stop(struct quorum *q)

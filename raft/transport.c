@@ -211,8 +211,10 @@ static void link_closed(struct node_conn *c, int reason)
     node_timer_stop(q->opts.loop, &l->hello);
     quorum__fetch_link_lost(q, l);
     link_names(l, NULL);
-    if (p && p->in == l)
+    if (p && p->in == l) {
         p->in = NULL;
+        quorum__watch_link_closed(q, p->id);
+    }
     if (p && p->out == l) {
         p->out = NULL;
         if (was_ready) { // it worked until now: dial at once, and know what a refusal means

@@ -7,6 +7,7 @@ server_sources = files(
   'server_controller.c',
   'server_failover.c',
   'server_isolation.c',
+  'server_metadata.c',
   'server_quotas.c',
   'server_sasl.c',
   'stall_rules.c',

@@ -444,6 +444,7 @@ int server_start(struct server *s, struct errmsg *msg)
     note_ports(s);
     gather_places(s);
     server_sasl_start(s);
+    server_metadata_init(s);
     s->start_broker.run = start_broker_task;
     s->start_controller.run = start_controller_task;
     s->stop_broker.run = stop_broker_task;
@@ -512,6 +513,8 @@ void server_free(struct server *s)
     image_unref(s->published);
     image_unref(s->tls_image);
     image_unref(s->mail);
+    image_unref(s->newest);
+    roll_call_client_free(s->roll_call);
     image_unref(s->peer_acls);
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);

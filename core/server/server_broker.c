@@ -250,6 +250,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
 void server_broker_image(struct server *s, struct image *newest)
 {
     struct image *image = (struct image *)(uintptr_t)image_visible(newest);
+    roll_call_client_update(s->roll_call, image);
     if (s->lifecycle && (s->published || holds_own_registration(s, image)))
         image_applier_submit(s->applier, image);
 }
@@ -303,6 +304,27 @@ static void open_metadata_dir(struct server *s)
     s->metadata_dir_owned = true;
 }
 
+struct metadata_follower_opts server_follower_opts(struct server *s)
+{
+    if (!s->metadata)
+        s->metadata =
+            server_open_channel(s, s->broker_loop, "metadata", s->config->fetch_timeout_ms, on_found);
+    return (struct metadata_follower_opts){.node = s->node,
+                                           .loop = s->broker_loop,
+                                           .log = s->log,
+                                           .fs = s->opts.fs,
+                                           .channel = s->metadata,
+                                           .id = s->config->id,
+                                           .directory_id = s->opts.metadata_dir_id,
+                                           .cluster_id = s->cluster_id,
+                                           .segment_bytes = s->config->metadata_segment_bytes,
+                                           .snapshot_bytes = s->config->snapshot_bytes,
+                                           .pool = s->pool_short,
+                                           .on_image = follower_image,
+                                           .on_clock = follower_clock,
+                                           .data = s};
+}
+
 static void start_follower(struct server *s)
 {
     struct errmsg msg = {.text = ""};
@@ -312,24 +334,10 @@ static void start_follower(struct server *s)
         node_stop(s->node, "the metadata directory cannot be listed: %s", msg.text);
     if (s->metadata_dir_owned)
         log_dir_loaded(s->metadata_dir);
-    s->metadata = server_open_channel(s, s->broker_loop, "metadata", s->config->fetch_timeout_ms, on_found);
-    struct metadata_follower_opts o = {.node = s->node,
-                                       .loop = s->broker_loop,
-                                       .log = s->log,
-                                       .fs = s->opts.fs,
-                                       .dir = s->metadata_dir,
-                                       .channel = s->metadata,
-                                       .id = s->config->id,
-                                       .directory_id = s->opts.metadata_dir_id,
-                                       .cluster_id = s->cluster_id,
-                                       .segment_bytes = s->config->metadata_segment_bytes,
-                                       .snapshot_bytes = s->config->snapshot_bytes,
-                                       .pool = s->pool_short,
-                                       .existing = m.found,
-                                       .clean = m.clean,
-                                       .on_image = follower_image,
-                                       .on_clock = follower_clock,
-                                       .data = s};
+    struct metadata_follower_opts o = server_follower_opts(s);
+    o.dir = s->metadata_dir;
+    o.existing = m.found;
+    o.clean = m.clean;
     int err = metadata_follower_start(&o, &s->follower, &msg);
     if (err != 0)
         node_stop(s->node, "the metadata log cannot be opened: %s", msg.text[0] ? msg.text : err_text(err));
@@ -362,6 +370,8 @@ static void close_lines(struct server *s)
         s->metadata_dir = NULL;
     }
     server_failover_stop(s);
+    if (!s->controller_loop)
+        roll_call_client_stop(s->roll_call);
     broker_presence_free(s->presence);
     s->presence = NULL;
     s->registration_in_doubt = broker_lifecycle_in_doubt(s->lifecycle);

@@ -20,7 +20,7 @@ static void mail_task(struct node_task *t)
     s->mail = NULL;
     mutex_unlock(&s->mail_lock);
     if (image)
-        server_broker_image(s, image);
+        server_take_quorum_image(s, image);
     image_unref(image);
 }
 
@@ -43,6 +43,8 @@ static void on_image(void *data, struct image *image)
         mail_image(s, image);
     else
         tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
+    if (!s->broker_loop)
+        roll_call_client_update(s->roll_call, image);
     if (s->registration)
         controller_registration_image(s->registration, image);
     if (!s->broker_loop && !s->controller_announced && image_metadata_version(image) > 0) {
@@ -52,22 +54,12 @@ static void on_image(void *data, struct image *image)
     }
 }
 
-// The broker half's lines follow at once, instead of waiting for a hung predecessor.
-static void leader_task(struct node_task *t)
-{
-    struct server *s = (struct server *)(void *)((char *)t - offsetof(struct server, leader_task));
-    atomic_store(&s->leader_posted, false);
-    server_broker_follow(s, atomic_load(&s->leader));
-}
-
-static void on_leader(void *data, node_id leader)
+static void on_leader(void *data, node_id leader, leader_epoch epoch)
 {
     struct server *s = data;
     if (s->registrations)
         controller_channel_follow(s->registrations, leader);
-    atomic_store(&s->leader, leader);
-    if (s->broker_loop && !atomic_exchange(&s->leader_posted, true))
-        node_loop_post(s->broker_loop, &s->leader_task);
+    server_note_leader(s, leader, epoch);
 }
 
 // ---- the end --------------------------------------------------------------------------------------------
@@ -84,6 +76,7 @@ static void on_stopped(void *data)
 void server_controller_stop(struct server *s)
 {
     atomic_store(&s->controller_accepts, false);
+    roll_call_client_stop(s->roll_call);
     if (s->membership)
         controller_membership_free(s->membership);
     s->membership = NULL;
@@ -150,7 +143,6 @@ static void register_controller(struct server *s)
 void server_controller_start(struct server *s)
 {
     s->mail_task.run = mail_task;
-    s->leader_task.run = leader_task;
     const struct server_config *c = s->config;
     struct errmsg msg = {.text = ""};
     char *dir = path_join(c->metadata_log_dir, "__cluster_metadata-0");
@@ -170,6 +162,7 @@ void server_controller_start(struct server *s)
                             .disk_replaced = s->opts.disk_replaced,
                             .peers_are_authorized = c->authorizer,
                             .election_timeout_ms = c->election_timeout_ms,
+                            .silence_ms = c->quick_election_ms,
                             .snapshot_bytes = c->snapshot_bytes,
                             .snapshot_interval_ms = c->snapshot_interval_ms,
                             .segment_bytes = c->metadata_segment_bytes,
@@ -192,7 +185,9 @@ void server_controller_start(struct server *s)
                                          c->auto_rebalance ? c->rebalance_check_seconds * 1000 : 0,
                                      .unclean_interval_ms = UNCLEAN_INTERVAL_MS,
                                      .on_image = on_image,
+                                     .quick_fencing_ms = c->quick_fencing_ms,
                                      .on_leader = on_leader,
+                                     .on_cut_off = c->is_broker && !voters ? server_note_cut_off : NULL,
                                      .stopped = on_stopped,
                                      .data = s};
     int err = controller_node_create(&o, &s->controller, &msg);

@@ -29,6 +29,7 @@
 #include "core/server/replication/isr_proposals.h"
 #include "core/server/controller_client/metadata_follower.h"
 #include "core/server/controller_client/producer_ids.h"
+#include "core/server/controller_client/roll_call_client.h"
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/link/suspects.h"
 #include "core/server/server.h"
@@ -89,7 +90,7 @@ struct server {
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
-    struct metadata_follower *follower;                          // without the controller role
+    struct metadata_follower *follower; // without the controller role, or while `cut_off`
     struct log_dir *metadata_dir;       // of the follower; the server's own when `metadata_dir_owned`
     bool metadata_dir_owned;            // it is no entry of log.dirs
     struct file_cache *metadata_files;  // of an owned one
@@ -117,7 +118,13 @@ struct server {
 
     struct node_task leader_task; // another leader: to the broker loop
     atomic_bool leader_posted;    // it is under way
-    _Atomic node_id leader;       // whom it tells of
+    _Atomic uint64_t leader;      // the newest one: epoch in the high half, node id in the low one
+
+    struct roll_call_client *roll_call; // NULL when quick failover is off
+    struct image *newest;               // broker loop of a combined node: from either source
+    atomic_bool cut_off;                // no leader sends the log to the quorum member
+    struct node_task cut_off_task;      // tells the broker loop
+    atomic_bool cut_off_posted;         // it is under way
 
     // controller half
     struct controller_opts controller_opts;           // decider's
@@ -155,6 +162,12 @@ void server_failover_stop(struct server *s);
 struct follower_standing server_failover_standing(struct broker *b, broker_id id); // for broker_ops
 void server_failover_free(struct server *s);
 
+// server_metadata.c
+void server_metadata_init(struct server *s);                               // before either half starts
+void server_note_leader(void *server, node_id leader, leader_epoch epoch); // any thread
+void server_note_cut_off(void *server, bool cut_off);                      // any thread
+void server_take_quorum_image(struct server *s, struct image *image);      // on the broker loop
+
 // server_sasl.c
 int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks
 struct login_listener *server_sasl_listener(struct server *s,
@@ -168,9 +181,10 @@ void server_sasl_free(struct server *s);
 void server_broker_start(struct server *s);
 void server_broker_stop(struct server *s); // then server_controller_stop or `stopped`
 void server_controller_start(struct server *s);
-void server_controller_stop(struct server *s);                   // then `stopped`
-void server_broker_follow(struct server *s, node_id active);     // on the broker loop
-void server_broker_image(struct server *s, struct image *image); // on the broker loop
+void server_controller_stop(struct server *s);                        // then `stopped`
+void server_broker_follow(struct server *s, node_id active);          // on the broker loop
+void server_broker_image(struct server *s, struct image *image);      // on the broker loop
+struct metadata_follower_opts server_follower_opts(struct server *s); // opens the channel `metadata`
 const struct broker_ops *server_broker_ops(void);
 broker_epoch server_previous_epoch(struct server *s); // of the last clean stop; -1 none
 void server_teach_controllers(struct controller_channel *channel, const struct image *image);

@@ -92,6 +92,7 @@ schema_files = files(
   'kraft/manage_set_aside.schema',
   'kraft/report_logs.schema',
   'kraft/retry_log_dirs.schema',
+  'kraft/roll_call.schema',
   'kraft/transfer_quorum_leader.schema',
   'kraft/verify_replicas.schema',
   'leave_group.schema',

@@ -4,15 +4,25 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/active/controller_roll_call.h"
 #include "core/server/link/broker_presence.h"
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))
 
 // ---- timers ---------------------------------------------------------------------------------------------
+static void discount_own_pause(struct controller_node *cn)
+{
+    mono_us now = node_now(cn->opts.loop), usual = (mono_us)CONTROLLER_PAUSE_MS * 1000;
+    if (now - cn->ticked > usual)
+        controller_sessions_extend(&cn->sessions, now - cn->ticked - usual, now);
+    cn->ticked = now;
+}
+
 static void tick_cb(struct node_timer *t)
 {
     struct controller_node *cn = OF(t, tick);
+    discount_own_pause(cn);
     if (cn->state == CONTROLLER_SERVING)
         controller_node_run(cn, &controller_op_expire);
     controller_node_move_replicas(cn);
@@ -97,7 +107,9 @@ static void leadership_hook(void *data, bool active, node_id leader, leader_epoc
     if (cn->stats)
         time_election(cn->stats, leader, node_now(cn->opts.loop));
     if (leader >= 0 && cn->opts.on_leader)
-        cn->opts.on_leader(cn->opts.data, leader);
+        cn->opts.on_leader(cn->opts.data, leader, term);
+    if (leader >= 0)
+        controller_roll_call_release(cn);
     if (!active) {
         resign(cn);
         log_info(cn->opts.log, "controller", "leadership changed", "leader=%d epoch=%d", leader, term);
@@ -109,7 +121,20 @@ static void leadership_hook(void *data, bool active, node_id leader, leader_epoc
     MUST(list_is_empty(&cn->queue) && list_is_empty(&cn->asking));
     cn->latest = quorum_image(cn->quorum);
     controller_sessions_reset(&cn->sessions, node_now(cn->opts.loop));
+    cn->ticked = node_now(cn->opts.loop);
     controller_node_activate(cn);
+}
+
+static bool is_missing_hook(void *data, node_id leader)
+{
+    struct controller_node *cn = data;
+    return controller_roll_call_poll(cn, leader, NULL, cn->quick_election_ms) == ATTENDANCE_MISSING;
+}
+
+static void cut_off_hook(void *data, bool cut_off)
+{
+    struct controller_node *cn = data;
+    cn->opts.on_cut_off(cn->opts.data, cut_off);
 }
 
 // ---- committed images and who waits for them ------------------------------------------------------------
@@ -254,12 +279,17 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     list_init(&cn->asking);
     list_init(&cn->watches);
     list_init(&cn->waiters);
+    list_init(&cn->held_calls);
+    roll_call_init(&cn->roll_call);
+    cn->quick_election_ms = opts->quorum->silence_ms;
     controller_sessions_init(&cn->sessions, node_now(opts->loop));
     struct quorum_opts q = *opts->quorum;
     q.hooks = (struct quorum_hooks){.data = cn,
                                     .on_image = image_hook,
                                     .on_high_watermark = high_watermark_hook,
                                     .on_leadership = leadership_hook,
+                                    .is_missing = is_missing_hook,
+                                    .on_cut_off = opts->on_cut_off ? cut_off_hook : NULL,
                                     .stopped = stopped_hook};
     int err = quorum_create(&q, &cn->quorum, msg);
     if (err != 0) {
@@ -297,6 +327,8 @@ void controller_node_shutdown(struct controller_node *cn)
     node_timer_stop(cn->opts.loop, &cn->noop_timer);
     node_timer_stop(cn->opts.loop, &cn->balance_timer);
     node_timer_stop(cn->opts.loop, &cn->unclean_timer);
+    node_timer_stop(cn->opts.loop, &cn->silence_timer);
+    controller_roll_call_release(cn);
     wake_waiters(cn);
     quorum_shutdown(cn->quorum);
 }
@@ -307,6 +339,7 @@ void controller_node_destroy(struct controller_node *cn)
     wake_waiters(cn);
     quorum_destroy(cn->quorum);
     cn->quorum = NULL;
+    roll_call_fini(&cn->roll_call);
     controller_sessions_fini(&cn->sessions);
     image_unref(cn->committed);
 }

@@ -8,7 +8,8 @@
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
-#define CONTROLLER_TICK_MS 250 // sessions are looked at this often: a fraction of the shortest timeout
+#define CONTROLLER_TICK_MS 250   // sessions are looked at this often: a fraction of the shortest timeout
+#define CONTROLLER_PAUSE_MS 1000 // a longer gap between ticks is a pause of the controller itself
 #define CONTROLLER_BALANCE_PAUSE_MS 250 // between the batches of a balance run, for clients to follow
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
     300000 // an observer that has not fetched for so long is no longer listed
@@ -61,6 +62,13 @@ struct controller_node {
     struct list watches;                 // heartbeat connections
     struct broker_presence *presence;    // connections to the brokers; NULL once stopping
     struct node_timer gone_timer;        // looks at refused brokers again
+    struct roll_call roll_call;          // who answers
+    uint32_t quick_election_ms;          // for a quiet leader to answer it
+    struct list held_calls;              // their RollCall requests
+    struct node_timer silence_timer;     // polls the roll call while a broker is suspected
+    unsigned silence_ops;                // fencings of silent brokers that are queued or in flight
+    mono_us silence_next;                // no further ones before
+    mono_us ticked;                      // when `tick` last fired
     struct list waiters;                 // parked fetches
     struct controller_stats *stats;      // NULL: nothing is counted
     log_offset high_watermark;           // as last told to them
@@ -97,6 +105,7 @@ void controller_audit_write(struct list *ops, bool committed);
 void controller_node_start_watching(struct controller_node *cn);
 void controller_node_stop_watching(struct controller_node *cn);
 void controller_node_fence_gone_brokers(struct controller_node *cn);
+void controller_node_check_silence(struct controller_node *cn); // a heartbeat has named a silent broker
 void controller_node_drop_watches(struct controller_node *cn);
 void controller_envelope_refuse(
     struct request *rq); // api_envelope.c: the embedded request met no active controller

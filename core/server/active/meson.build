@@ -4,6 +4,8 @@ server_sources += files(
   'controller_mover.c',
   'controller_node.c',
   'controller_node_life.c',
+  'controller_roll_call.c',
+  'controller_silence.c',
   'controller_watch.c',
   'election_log.c',
   'fencing_log.c',

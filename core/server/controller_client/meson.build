@@ -12,4 +12,5 @@ server_sources += files(
   'metadata_follower.c',
   'metadata_follower_snapshot.c',
   'producer_ids.c',
+  'roll_call_client.c',
 )

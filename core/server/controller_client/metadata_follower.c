@@ -144,7 +144,7 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
 // ---- fetching -------------------------------------------------------------------------------------------
 log_offset metadata_follower__end(const struct metadata_follower *mf)
 {
-    return plog_end_offset(mf->plog);
+    return mf->plog ? plog_end_offset(mf->plog) : image_offset(mf->image) + 1;
 }
 
 static int encode_fetch(struct channel_request *r, int16_t version, struct rope *out)
@@ -180,8 +180,9 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
 {
     struct plog_append_result result;
     struct errmsg msg = {.text = ""};
-    int err = plog_append(mf->plog, batches, count, PLOG_AS_FOLLOWER | PLOG_NO_PRODUCERS,
-                          node_wall(mf->opts.node), &result, &msg);
+    int err = mf->plog ? plog_append(mf->plog, batches, count, PLOG_AS_FOLLOWER | PLOG_NO_PRODUCERS,
+                                     node_wall(mf->opts.node), &result, &msg)
+                       : 0;
     if (err == ERR_NOSPACE || err == ERR_BUSY) {
         log_error(mf->opts.log, "metadata",
                   err == ERR_BUSY ? "no descriptor for the metadata log, waiting"
@@ -273,6 +274,8 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
     log_offset theirs = p->snapshot_id.end_offset; // of an epoch older than all that they have
     if (theirs < 0)
         theirs = p->diverging_epoch.end_offset;
+    if (theirs >= 0 && !mf->plog) // the log is the quorum member's, which reports this itself
+        return false;
     if (theirs >= 0)
         node_stop(mf->opts.node,
                   "the controllers do not have the metadata that this node replayed (end offset %lld, epoch "
@@ -321,7 +324,7 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
             log_warn(mf->opts.log, "metadata", "fetch answer is malformed", "bytes=%zu", body.len);
         else if (a.error_code == KE_INCONSISTENT_CLUSTER_ID)
             node_stop(mf->opts.node, "the controllers belong to another cluster than %s (cluster id %s)",
-                      log_dir_path(mf->opts.dir), mf->opts.cluster_id);
+                      mf->path, mf->opts.cluster_id);
         else if (a.error_code != KE_NONE)
             log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s",
                      kafka_error_name(a.error_code));
@@ -407,16 +410,31 @@ static int begin_anew(struct metadata_follower *mf, struct errmsg *msg)
     return err == 0 ? load(mf, msg) : err;
 }
 
-int metadata_follower_start(const struct metadata_follower_opts *opts, struct metadata_follower **out,
-                            struct errmsg *msg)
+static struct metadata_follower *create(const struct metadata_follower_opts *opts, const char *dir,
+                                        struct image *owned)
 {
     MUST(node_loop_is_current(opts->loop));
     struct metadata_follower *mf = mem_zalloc(sizeof *mf);
     mf->opts = *opts;
     mf->quorum_epoch = -1;
-    mf->image = image_empty();
+    mf->image = owned;
     mf->timer.fire = timer_cb;
-    mf->path = path_join(log_dir_path(opts->dir), "__cluster_metadata-0");
+    mf->path = path_join(dir, "__cluster_metadata-0");
+    return mf;
+}
+
+struct metadata_follower *metadata_follower_start_in_memory(const struct metadata_follower_opts *opts,
+                                                            const char *dir, const struct image *from)
+{
+    struct metadata_follower *mf = create(opts, dir, from ? image_ref(from) : image_empty());
+    metadata_follower__fetch(mf);
+    return mf;
+}
+
+int metadata_follower_start(const struct metadata_follower_opts *opts, struct metadata_follower **out,
+                            struct errmsg *msg)
+{
+    struct metadata_follower *mf = create(opts, log_dir_path(opts->dir), image_empty());
     vfs_make_private(opts->fs, mf->path); // an older release left it open to all
     int err = load(mf, msg);
     if (err == ERR_CORRUPT && mf->plog)
@@ -445,7 +463,7 @@ int metadata_follower_stop(struct metadata_follower *mf, struct errmsg *msg)
         controller_channel_cancel(mf->opts.channel, &mf->request);
     node_timer_stop(mf->opts.loop, &mf->timer);
     metadata_follower__drop_fetched(mf);
-    int err = plog_close(mf->plog, msg);
+    int err = mf->plog ? plog_close(mf->plog, msg) : 0;
     image_unref(mf->image);
     mf->image = NULL;
     if (mf->writing) // its `done` frees

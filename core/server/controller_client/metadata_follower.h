@@ -56,6 +56,10 @@ struct metadata_follower_opts {
 // that cannot be kept aside).
 int metadata_follower_start(const struct metadata_follower_opts *opts, struct metadata_follower **out,
                             struct errmsg *msg);
+// For a node whose directory `dir` belongs to its quorum member: goes on from an image (NULL: from the start)
+// and stores nothing, except a snapshot while it is being fetched. Ignores the options about the local log.
+struct metadata_follower *metadata_follower_start_in_memory(const struct metadata_follower_opts *opts,
+                                                            const char *dir, const struct image *from);
 uint64_t metadata_follower_errors(const struct metadata_follower *mf); // records that did not replay
 // Stops fetching (its channel must be open still), closes the log. Blocks on the disk. Frees.
 int metadata_follower_stop(struct metadata_follower *mf, struct errmsg *msg);

@@ -23,7 +23,7 @@ struct follower_snapshot {
 
 struct metadata_follower {
     struct metadata_follower_opts opts; // as given
-    struct partition_log *plog;         // __cluster_metadata-0
+    struct partition_log *plog;         // __cluster_metadata-0; NULL when following in memory
     char *path;                         // its directory
     struct image *image;                // of all that is in it
     struct channel_request request;     // the one request

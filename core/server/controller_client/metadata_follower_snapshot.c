@@ -99,12 +99,26 @@ static void give_up(struct metadata_follower *mf, const char *why)
     node_timer_start(mf->opts.loop, &mf->timer, RETRY_MS);
 }
 
-static void install(struct metadata_follower *mf)
+static void store(struct metadata_follower *mf)
 {
     struct follower_snapshot *s = &mf->snapshot;
     struct errmsg msg = {.text = ""};
     struct vfs *fs = mf->opts.fs;
-    int err = s->file->fs->ops->sync(s->file);
+    int err = fs->ops->rename(fs, s->part, s->path);
+    if (err == 0)
+        err = fs->ops->sync_dir(fs, mf->path);
+    if (err == 0)
+        err = plog_truncate_fully(mf->plog, s->end_offset, &msg);
+    if (err != 0)
+        node_stop(mf->opts.node, "the snapshot of the metadata log cannot be stored in %s: %s", mf->path,
+                  msg.text[0] ? msg.text : err_text(err));
+}
+
+static void install(struct metadata_follower *mf)
+{
+    struct follower_snapshot *s = &mf->snapshot;
+    struct errmsg msg = {.text = ""};
+    int err = mf->plog ? s->file->fs->ops->sync(s->file) : 0;
     vfs_file_unref(s->file);
     s->file = NULL;
     if (err == 0)
@@ -113,14 +127,8 @@ static void install(struct metadata_follower *mf)
         give_up(mf, msg.text[0] ? msg.text : err_text(err));
         return;
     }
-    err = fs->ops->rename(fs, s->part, s->path);
-    if (err == 0)
-        err = fs->ops->sync_dir(fs, mf->path);
-    if (err == 0)
-        err = plog_truncate_fully(mf->plog, s->end_offset, &msg);
-    if (err != 0)
-        node_stop(mf->opts.node, "the snapshot of the metadata log cannot be stored in %s: %s", mf->path,
-                  msg.text[0] ? msg.text : err_text(err));
+    if (mf->plog)
+        store(mf);
     log_info(mf->opts.log, "metadata", "snapshot loaded", "end_offset=%lld epoch=%d bytes=%llu",
              (long long)s->end_offset, s->epoch, (unsigned long long)s->position);
     metadata_follower__drop_fetched(mf);
@@ -228,11 +236,12 @@ void metadata_follower__fetch_snapshot(struct metadata_follower *mf, log_offset 
     *s = (struct follower_snapshot){.active = true, .end_offset = end_offset, .epoch = epoch};
     checkpoint_name(end_offset, epoch, "", name);
     s->path = path_join(mf->path, name);
-    checkpoint_name(end_offset, epoch, ".part", name);
+    checkpoint_name(end_offset, epoch, mf->plog ? ".part" : ".tmp", name); // a quorum member writes .part
     s->part = path_join(mf->path, name);
     log_info(mf->opts.log, "metadata", "fetching a snapshot", "end_offset=%lld epoch=%d",
              (long long)end_offset, epoch);
-    int err = plog_materialize(mf->plog, node_wall(mf->opts.node), &msg); // the directory must be there
+    int err =
+        mf->plog ? plog_materialize(mf->plog, node_wall(mf->opts.node), &msg) : 0; // makes the directory
     if (err == 0)
         err = fs->ops->open(fs, s->part, VFS_READ | VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &s->file, &msg);
     if (err != 0)
@@ -313,7 +322,8 @@ static void snapshot_done(struct node_job *j)
 
 void metadata_follower__maybe_snapshot(struct metadata_follower *mf)
 {
-    if (mf->writing || mf->bytes_since_snapshot < mf->opts.snapshot_bytes || image_in_transaction(mf->image))
+    if (!mf->plog || mf->writing || mf->bytes_since_snapshot < mf->opts.snapshot_bytes ||
+        image_in_transaction(mf->image))
         return;
     struct snapshot_job *s = mem_zalloc(sizeof *s);
     s->job = (struct node_job){.work = snapshot_work, .done = snapshot_done, .loop = mf->opts.loop};

@@ -33,12 +33,11 @@ static const struct bound by_controller = {400, 24}; // the active one
 
 struct in_time {
     struct sim *sim;
-    mono_us calm_us;    // when the faults were over
-    mono_us well_us;    // since when everything is well; 0: it is not
-    mono_us leader_us;  // the same for the quorum
-    mono_us disks_us;   // when the last call of a disk that was slow is over
-    mono_us removal_us; // when a request to remove a voter was last sent or answered; 0: never
-    bool backlog;       // some follower was far behind when everything was well
+    mono_us calm_us;   // when the faults were over
+    mono_us well_us;   // since when everything is well; 0: it is not
+    mono_us leader_us; // the same for the quorum
+    mono_us disks_us;  // when the last call of a disk that was slow is over
+    bool backlog;      // some follower was far behind when everything was well
 };
 
 static void *make(struct sim *s)
@@ -79,9 +78,6 @@ static void check(const struct in_time *t, const struct sim_note *n)
     const struct bound *b = bound_of(p, n->request->api);
     mono_us since = b == &by_controller ? t->leader_us : t->well_us;
     if (since == 0 || n->request->since_us < since || (t->backlog && n->request->api == KP_API_PRODUCE))
-        return;
-    // A combined node that is removed from the voters gets no metadata until it has stood for election.
-    if (t->removal_us && p->combined && n->request->since_us < t->removal_us + late_elections_us(p))
         return;
     mono_us slowest = (mono_us)p->net_us_max + p->disk_us_max;
     mono_us most = (b->pause_ms + n->request->wait_ms) * 1000ull + b->calls * slowest;
@@ -134,8 +130,6 @@ static void note(void *state, const struct sim_note *n)
     struct in_time *t = state;
     if (n->kind == NOTE_WELL)
         t->backlog = has_backlog(t->sim);
-    if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_VOTER_REMOVE)
-        t->removal_us = world_now(t->sim->world);
     if (n->kind == NOTE_CALM)
         begin_calm(t);
     else if (n->kind == NOTE_WELL)

@@ -95,6 +95,16 @@ static void format(struct server *s)
     s->kept = (struct quorum_state){.voted = -1}; // a new disk
 }
 
+static bool is_missing(void *data, node_id leader)
+{
+    return ((struct server *)data)->misses_leader;
+}
+
+static void on_cut_off(void *data, bool cut_off)
+{
+    ((struct server *)data)->cut_off = cut_off;
+}
+
 static int accept_magic(struct node_conn *conn, void *data)
 {
     struct server *s = data;
@@ -113,28 +123,33 @@ static void start_inside(void *data)
     s->loop = node_loop_create(n, "controller");
     if (!s->formatted)
         format(s);
-    struct quorum_opts o = {
-        .node = n,
-        .loop = s->loop,
-        .raft_log = node_pool_create(n, "raft-log", 1),
-        .short_pool = node_pool_create(n, "short", 2),
-        .fs = world_host_fs(s->host),
-        .dir = CLUSTER_DIR,
-        .cluster_id = s->cluster_id ? s->cluster_id : CLUSTER_ID,
-        .disk_replaced = s->disk_replaced,
-        .id = (node_id)s->number,
-        .directory_id = s->directory,
-        .static_voters = c->opts.dynamic ? NULL : voters,
-        .static_voters_count = c->opts.voters,
-        .election_timeout_ms = c->opts.election_ms,
-        .snapshot_bytes = c->opts.snapshot_bytes,
-        .snapshot_fetch_bytes = c->opts.fetch_bytes,
-        .retention_bytes = c->opts.retention_bytes,
-        .segment_bytes = c->opts.segment_bytes,
-        .trailing_bytes = c->opts.trailing_bytes,
-        .append_bytes = c->opts.append_bytes,
-        .log = &c->log,
-        .hooks = {.data = s, .on_image = on_image, .on_leadership = on_leadership, .stopped = on_stopped}};
+    struct quorum_opts o = {.node = n,
+                            .loop = s->loop,
+                            .raft_log = node_pool_create(n, "raft-log", 1),
+                            .short_pool = node_pool_create(n, "short", 2),
+                            .fs = world_host_fs(s->host),
+                            .dir = CLUSTER_DIR,
+                            .cluster_id = s->cluster_id ? s->cluster_id : CLUSTER_ID,
+                            .disk_replaced = s->disk_replaced,
+                            .id = (node_id)s->number,
+                            .directory_id = s->directory,
+                            .static_voters = c->opts.dynamic ? NULL : voters,
+                            .static_voters_count = c->opts.voters,
+                            .election_timeout_ms = c->opts.election_ms,
+                            .silence_ms = c->opts.silence_ms,
+                            .snapshot_bytes = c->opts.snapshot_bytes,
+                            .snapshot_fetch_bytes = c->opts.fetch_bytes,
+                            .retention_bytes = c->opts.retention_bytes,
+                            .segment_bytes = c->opts.segment_bytes,
+                            .trailing_bytes = c->opts.trailing_bytes,
+                            .append_bytes = c->opts.append_bytes,
+                            .log = &c->log,
+                            .hooks = {.data = s,
+                                      .on_image = on_image,
+                                      .on_leadership = on_leadership,
+                                      .is_missing = is_missing,
+                                      .on_cut_off = on_cut_off,
+                                      .stopped = on_stopped}};
     o.endpoint = cluster_voter(c, s->number).endpoints[0];
     struct quorum *q = NULL;
     s->create_err = quorum_create(&o, &q, &s->why);

@@ -39,6 +39,8 @@ struct server {
     leader_epoch term;         // the same; never goes back over restarts
     log_offset image_end;      // last on_image
     log_offset checked;        // log bytes compared up to here in this life
+    bool misses_leader;        // what its owner answers to is_missing
+    bool cut_off;              // last on_cut_off
     bool stopped;              // hooks.stopped came
     int create_err;            // of the last start
     struct errmsg why;         // of it
@@ -100,6 +102,7 @@ struct cluster_opts {
     uint32_t segment_bytes;  // 0: default
     uint32_t trailing_bytes; // 0: default
     uint32_t append_bytes;   // 0: default
+    uint32_t silence_ms;     // 0: the election timeout alone replaces a silent leader
 };
 struct cluster {
     struct world *w;

@@ -7,6 +7,8 @@ test('raft quorum', executable('test_raft_quorum', 'test_quorum.c', include_dire
   suite: 'quick')
 test('raft rules', executable('test_raft_rules', 'test_rules.c', include_directories: root_inc, dependencies: raft_cluster_dep),
   suite: 'quick')
+test('raft leader watch', executable('test_raft_leader_watch', 'test_leader_watch.c', include_directories: root_inc,
+  dependencies: raft_cluster_dep), suite: 'quick')
 test('raft metadata log', executable('test_raft_metadata_log', 'test_metadata_log.c', include_directories: root_inc,
   dependencies: raft_cluster_dep), suite: 'quick')
 test('raft encodings', executable('test_raft_encodings', 'test_encodings.c', include_directories: root_inc,

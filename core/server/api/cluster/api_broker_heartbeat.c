@@ -4,13 +4,18 @@
 
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/controller_roll_call.h"
 
 CONTROLLER_API_DECIDE(broker_heartbeat, controller_broker_heartbeat)
 CONTROLLER_API_FAIL(broker_heartbeat)
 
 static void reply(struct controller_op *op)
 {
+    const struct kp_broker_heartbeat_request *in = op->in;
+    if (op->committed && kp_tag_get(&in->unknown_tags, KP_TAG_SILENT_BROKERS).len > 0)
+        controller_node_check_silence(op->node);
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 
@@ -25,6 +30,7 @@ static void handle_on_controller(struct request *rq)
         return;
     // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
     controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
+    controller_roll_call_excuse(cn, in->broker_id);
     controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
     controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
 }

@@ -30,6 +30,7 @@ server_sources += files(
   'api_remove_raft_voter.c',
   'api_report_logs.c',
   'api_retry_log_dirs.c',
+  'api_roll_call.c',
   'api_transfer_quorum_leader.c',
   'api_unregister_broker.c',
   'api_unregister_controller.c',

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// The RollCall requests that a controller holds.
+#include "core/server/active/controller_roll_call.h"
+
+#include "core/protocol/gen/roll_call_request.h"
+#include "core/protocol/gen/roll_call_response.h"
+#include "core/server/active/controller_node_priv.h"
+
+// In its request's arena. A connection has at most one.
+struct held_call {
+    struct list_node link;        // node->held_calls
+    struct node_timer timer;      // ends the wait
+    struct controller_node *node; // whose
+    struct request *rq;           // to respond to
+    node_id sender;               // of it
+};
+
+static void respond(struct controller_node *cn, struct request *rq, enum kafka_error error)
+{
+    struct kp_roll_call_response out;
+    kp_roll_call_response_init(&out);
+    out.error_code = (int16_t)error;
+    if (error == KE_NONE) {
+        out.leader_id = quorum_leader(cn->quorum);
+        out.leader_epoch = quorum_term(cn->quorum);
+    }
+    REQUEST_REPLY(rq, roll_call_response, &out);
+}
+
+static void unhold(struct held_call *call)
+{
+    list_remove(&call->link);
+    node_timer_stop(call->node->opts.loop, &call->timer);
+}
+
+static void release(struct held_call *call)
+{
+    unhold(call);
+    respond(call->node, call->rq, call->node->stopping ? KE_NOT_CONTROLLER : KE_NONE);
+}
+
+static void timer_cb(struct node_timer *t)
+{
+    release(LIST_ENTRY(t, struct held_call, timer));
+}
+
+static void cancel_cb(struct request *rq)
+{
+    unhold(rq->state);
+    request_abandon(rq);
+}
+
+static enum kafka_error check(const struct controller_node *cn, const struct kp_roll_call_request *in)
+{
+    if (!slice_equal(in->cluster_id, cn->opts.controller->cluster_id))
+        return KE_INCONSISTENT_CLUSTER_ID;
+    if (in->controller_id != cn->opts.controller->id)
+        return KE_UNKNOWN_CONTROLLER_ID;
+    return cn->stopping ? KE_NOT_CONTROLLER : KE_NONE;
+}
+
+void controller_roll_call_handle(struct controller_node *cn, struct request *rq,
+                                 const struct kp_roll_call_request *in)
+{
+    enum kafka_error error = check(cn, in);
+    if (error == KE_NONE)
+        roll_call_answered(&cn->roll_call, in->node_id, in->incarnation_id, node_now(cn->opts.loop));
+    if (error != KE_NONE || (quorum_leader(cn->quorum) >= 0 && quorum_term(cn->quorum) > in->leader_epoch)) {
+        respond(cn, rq, error);
+        return;
+    }
+    struct held_call *call = arena_alloc(&rq->arena, sizeof *call);
+    *call = (struct held_call){.timer.fire = timer_cb, .node = cn, .rq = rq, .sender = in->node_id};
+    rq->state = call;
+    rq->cancel = cancel_cb;
+    list_add_tail(&cn->held_calls, &call->link);
+    node_timer_start(cn->opts.loop, &call->timer, ROLL_CALL_WAIT_MS);
+}
+
+// The newest: an older one may be on a connection that is dead.
+static struct held_call *call_of(struct controller_node *cn, node_id id)
+{
+    struct held_call *found = NULL;
+    LIST_FOR_EACH(n, &cn->held_calls)
+    {
+        struct held_call *call = LIST_ENTRY(n, struct held_call, link);
+        if (call->sender == id)
+            found = call;
+    }
+    return found;
+}
+
+enum attendance controller_roll_call_poll(struct controller_node *cn, node_id id,
+                                          const struct uuid *incarnation, uint32_t timeout_ms)
+{
+    struct roll_call_result result =
+        roll_call_poll(&cn->roll_call, id, incarnation, timeout_ms, node_now(cn->opts.loop));
+    struct held_call *call = result.ask ? call_of(cn, id) : NULL;
+    if (call)
+        release(call);
+    return result.attendance;
+}
+
+void controller_roll_call_excuse(struct controller_node *cn, node_id id)
+{
+    if (!call_of(cn, id))
+        roll_call_forget(&cn->roll_call, id);
+}
+
+void controller_roll_call_release(struct controller_node *cn)
+{
+    struct list calls;
+    list_init(&calls);
+    list_splice_tail(&calls, &cn->held_calls);
+    while (!list_is_empty(&calls))
+        release(LIST_ENTRY(list_first(&calls), struct held_call, link));
+}

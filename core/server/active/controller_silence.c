@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds a roll call of the brokers for as long as one of them names another as silent, and queues the fencing
+// of those that it confirms. core/controller/silent_brokers.h has the rules.
+#include "core/base/mem.h"
+#include "core/controller/silent_brokers.h"
+#include "core/server/active/controller_node_priv.h"
+#include "core/server/active/controller_roll_call.h"
+
+struct silence_op {
+    struct controller_op op; // first member
+    struct arena arena;      // op.arena
+    broker_id broker;        // the silent one
+    broker_epoch epoch;      // its registration
+    broker_id witness;       // who else misses it
+    uint32_t left;           // ISRs that it leaves, if it stays unfenced
+};
+
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    struct silence_op *s = (struct silence_op *)op;
+    controller_fence_silent_broker(c, s->broker, s->epoch, records);
+    bool stays = records->count > 0 && records->items[records->count - 1].type == METADATA_PARTITION_CHANGE;
+    s->left = stays ? records->count : 0;
+}
+
+static void fail(struct controller_op *op, enum kafka_error error) {}
+
+static void reply(struct controller_op *op)
+{
+    struct silence_op *s = (struct silence_op *)op;
+    struct controller_node *cn = op->node;
+    if (op->committed && s->left > 0)
+        log_warn(cn->opts.log, "controller", "took a silent broker out of the ISRs that can do without it",
+                 "broker=%d epoch=%lld reason=silent witness=%d partitions=%u partitions_waiting=%lld",
+                 s->broker, (long long)s->epoch, s->witness, s->left,
+                 (long long)image_set_count(cn->committed, IMAGE_SET_ISR, s->broker));
+    cn->silence_ops--;
+    arena_fini(&s->arena);
+    mem_free(s);
+}
+
+static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness)
+{
+    static const struct controller_op_type type = {"fence a silent broker", decide, fail, reply, false};
+    struct silence_op *s = mem_alloc(sizeof *s);
+    *s = (struct silence_op){
+        .op = {.type = &type, .arena = &s->arena}, .broker = b->id, .epoch = b->epoch, .witness = witness};
+    arena_init(&s->arena);
+    cn->silence_ops++;
+    controller_node_submit(cn, &s->op);
+}
+
+static void take_attendance(struct controller_node *cn, bool suspected)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
+        enum attendance *attendance = &controller_session_of(&cn->sessions, b->id, b->epoch)->attendance;
+        if (!suspected || b->fenced)
+            *attendance = ATTENDANCE_UNKNOWN;
+        else if (uuid_equal(b->incarnation, cn->opts.controller->local_broker))
+            *attendance = ATTENDANCE_PRESENT;
+        else
+            *attendance = controller_roll_call_poll(cn, b->id, &b->incarnation, cn->opts.quick_fencing_ms);
+    }
+}
+
+static void poll_cb(struct node_timer *t)
+{
+    struct controller_node *cn = LIST_ENTRY(t, struct controller_node, silence_timer);
+    if (cn->state != CONTROLLER_SERVING)
+        return;
+    struct controller c;
+    controller_node_context(cn, NULL, &c);
+    c.image = cn->latest;
+    bool suspected = silent_brokers_suspected(&c);
+    take_attendance(cn, suspected);
+    if (!suspected)
+        return;
+    node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / ROLL_CALL_POLLS_PER_TIMEOUT);
+    if (cn->silence_ops > 0 || c.now < cn->silence_next)
+        return;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
+        broker_id witness = silent_broker_witness(&c, b);
+        if (witness < 0)
+            continue;
+        submit(cn, b, witness);
+        // A broker that has to stay unfenced costs a walk over its partitions each time.
+        cn->silence_next = c.now + (mono_us)cn->opts.quick_fencing_ms * 1000 / 2;
+    }
+}
+
+void controller_node_check_silence(struct controller_node *cn)
+{
+    cn->silence_timer.fire = poll_cb;
+    if (cn->opts.quick_fencing_ms > 0 && !cn->stopping && !node_timer_running(&cn->silence_timer))
+        node_timer_start(cn->opts.loop, &cn->silence_timer, 0);
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// How the broker half learns which controller is active, and where a combined node's broker gets its images.
+//
+// They come from the node's own quorum member. While no leader sends that member the log, as after its
+// removal from the voters, the broker fetches the log itself. Both sources give committed images, so the
+// newer one counts.
+#include "core/server/server_priv.h"
+
+// ---- the active controller ----
+static void leader_task(struct node_task *t)
+{
+    struct server *s = LIST_ENTRY(t, struct server, leader_task);
+    atomic_store(&s->leader_posted, false);
+    server_broker_follow(s, (node_id)(uint32_t)atomic_load(&s->leader));
+}
+
+void server_note_leader(void *server, node_id leader, leader_epoch epoch)
+{
+    struct server *s = server;
+    uint64_t named = (uint64_t)(uint32_t)epoch << 32 | (uint32_t)leader, known = atomic_load(&s->leader);
+    do {
+        if (!s->broker_loop || named < known)
+            return;
+    } while (!atomic_compare_exchange_weak(&s->leader, &known, named));
+    if (!atomic_exchange(&s->leader_posted, true))
+        node_loop_post(s->broker_loop, &s->leader_task);
+}
+
+// ---- images ----
+static void take_image(struct server *s, struct image *image)
+{
+    struct image *before = s->newest;
+    s->newest = image_ref(image);
+    image_unref(before);
+    server_broker_image(s, image);
+}
+
+static void fetched_cb(void *data, struct image *image, log_offset offset)
+{
+    struct server *s = data;
+    if (!s->newest || offset > image_offset(s->newest))
+        take_image(s, image);
+}
+
+void server_take_quorum_image(struct server *s, struct image *image)
+{
+    if (s->newest && image_offset(image) < image_offset(s->newest))
+        return;
+    take_image(s, image);
+    if (s->follower && !atomic_load(&s->cut_off)) {
+        (void)metadata_follower_stop(s->follower, NULL); // it has no log that could fail to close
+        s->follower = NULL;
+        log_info(s->log, "metadata", "the quorum sends the metadata log again", "offset=%lld",
+                 (long long)image_offset(image));
+    }
+}
+
+static void cut_off_task(struct node_task *t)
+{
+    struct server *s = LIST_ENTRY(t, struct server, cut_off_task);
+    atomic_store(&s->cut_off_posted, false);
+    if (!s->lifecycle || s->follower || !atomic_load(&s->cut_off))
+        return;
+    log_info(s->log, "metadata", "no leader sends the metadata log to this node, fetching it as an observer",
+             "offset=%lld", (long long)(s->newest ? image_offset(s->newest) : -1));
+    struct metadata_follower_opts opts = server_follower_opts(s);
+    opts.on_image = fetched_cb;
+    if (s->newest)
+        server_teach_controllers(s->metadata, s->newest);
+    controller_channel_follow(s->metadata, atomic_load(&s->active_controller));
+    s->follower = metadata_follower_start_in_memory(&opts, s->config->metadata_log_dir, s->newest);
+}
+
+void server_note_cut_off(void *server, bool cut_off)
+{
+    struct server *s = server;
+    atomic_store(&s->cut_off, cut_off);
+    if (cut_off && !atomic_exchange(&s->cut_off_posted, true))
+        node_loop_post(s->broker_loop, &s->cut_off_task);
+}
+
+void server_metadata_init(struct server *s)
+{
+    s->leader_task.run = leader_task;
+    s->cut_off_task.run = cut_off_task;
+    if (s->config->silence_ms > 0)
+        s->roll_call =
+            roll_call_client_create(&(struct roll_call_client_opts){.node = s->node,
+                                                                    .id = s->config->id,
+                                                                    .incarnation = s->incarnation,
+                                                                    .cluster_id = s->cluster_id,
+                                                                    .places = s->places,
+                                                                    .places_count = s->places_count,
+                                                                    .security = &s->to_controllers,
+                                                                    .on_leader = server_note_leader,
+                                                                    .data = s});
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+// Silent leaders, paused members and removed voters, in a simulated world.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "tests/unit/raft/cluster.h"
+
+#define SILENCE_MS 250
+#define EARLY_MS 800 // less than any election timeout, counted from the last heartbeat
+#define SEEDS 8
+
+struct scene {
+    struct cluster *c;     // running
+    struct server *leader; // at the start
+    struct server *first;  // the follower with the lowest id
+    leader_epoch term;     // at the start
+};
+
+static struct scene start(uint64_t seed, unsigned voters)
+{
+    struct cluster *c = cluster_new(
+        seed, &(struct cluster_opts){.voters = voters, .dynamic = true, .silence_ms = SILENCE_MS});
+    cluster_start_all(c);
+    assert_true(cluster_wait_active(c, 10000));
+    assert_true(cluster_commit(c, 3, 2000));
+    cluster_run(c, 1000 + seed * 13);
+    struct server *leader = &c->servers[cluster_active(c)];
+    return (struct scene){c, leader, &c->servers[leader->number == 0], leader->term};
+}
+
+static void all_miss_the_leader(struct scene *s)
+{
+    for (unsigned i = 0; i < s->c->count; i++)
+        s->c->servers[i].misses_leader = true;
+}
+
+static void finish(struct scene *s, leader_epoch elections)
+{
+    world_heal(s->c->w);
+    cluster_run(s->c, 3000);
+    cluster_settle(s->c, 10000);
+    assert_int_equal(s->first->term, s->term + elections);
+    cluster_free(s->c);
+}
+
+static bool has_successor(const struct scene *s)
+{
+    for (unsigned i = 0; i < s->c->count; i++)
+        if (s->c->servers[i].active && s->c->servers[i].term > s->term)
+            return true;
+    return false;
+}
+
+static void a_leader_that_all_miss_is_replaced_in_one_early_election(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, seed % 2 ? 3 : 5);
+        all_miss_the_leader(&s);
+        world_pause(s.leader->host);
+        cluster_run(s.c, EARLY_MS);
+        assert_true(has_successor(&s));
+        finish(&s, 1);
+    }
+}
+
+static void the_first_in_rank_gives_way_if_its_log_is_shorter(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        world_cut(s.c->w, s.leader->host, s.first->host, true);
+        assert_true(cluster_commit(s.c, 1, 100));
+        all_miss_the_leader(&s);
+        world_pause(s.leader->host);
+        cluster_run(s.c, EARLY_MS);
+        assert_true(has_successor(&s) && !s.first->active);
+        finish(&s, 1);
+    }
+}
+
+static void slow_links_do_not_split_the_vote(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        for (unsigned a = 0; a < 3; a++)
+            for (unsigned b = 0; b < 3; b++)
+                world_set_link_us(s.c->w, s.c->servers[a].host, s.c->servers[b].host, 50000, 50000);
+        all_miss_the_leader(&s);
+        cluster_run(s.c, 5000);
+        assert_int_equal(s.first->term, s.term);
+        world_pause(s.leader->host);
+        cluster_run(s.c, EARLY_MS);
+        assert_true(has_successor(&s));
+        finish(&s, 1);
+    }
+}
+
+static void a_quiet_leader_whose_node_answers_keeps_the_election_timeout(void **state)
+{
+    struct scene s = start(1, 3);
+    world_pause(s.leader->host);
+    cluster_run(s.c, EARLY_MS);
+    finish(&s, 0);
+}
+
+static void one_member_cannot_depose_the_leader(void **state)
+{
+    struct scene s = start(2, 3);
+    all_miss_the_leader(&s);
+    world_cut(s.c->w, s.leader->host, s.first->host, true);
+    cluster_run(s.c, 5000);
+    finish(&s, 0);
+}
+
+static void a_leader_with_a_slow_disk_stays(void **state)
+{
+    struct scene s = start(3, 3);
+    all_miss_the_leader(&s);
+    world_host_set_job_us(s.leader->host, 2000000, 2000000);
+    assert_true(cluster_commit(s.c, 3, 20000));
+    finish(&s, 0);
+}
+
+static void members_that_are_paused_together_elect_nobody(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        for (unsigned i = 0; i < 3; i++)
+            world_pause(s.c->servers[i].host);
+        cluster_run(s.c, 30000);
+        for (unsigned i = 0; i < 3; i++) {
+            world_resume(s.c->servers[(i + seed) % 3].host);
+            cluster_run(s.c, 50);
+        }
+        finish(&s, 0);
+    }
+}
+
+static void a_removed_voter_learns_that_the_log_has_stopped_coming(void **state)
+{
+    struct scene s = start(4, 3);
+    assert_false(s.first->cut_off);
+    cluster_remove(s.c, s.first->number);
+    assert_true(cluster_wait_change(s.c, 1, 5000));
+    cluster_run(s.c, 100);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(s.c->servers[i].cut_off, i == s.first->number);
+    cluster_add(s.c, s.first->number);
+    assert_true(cluster_wait_change(s.c, 2, 20000));
+    assert_false(s.first->cut_off);
+    finish(&s, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_leader_that_all_miss_is_replaced_in_one_early_election),
+        cmocka_unit_test(the_first_in_rank_gives_way_if_its_log_is_shorter),
+        cmocka_unit_test(slow_links_do_not_split_the_vote),
+        cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
+        cmocka_unit_test(one_member_cannot_depose_the_leader),
+        cmocka_unit_test(a_leader_with_a_slow_disk_stays),
+        cmocka_unit_test(members_that_are_paused_together_elect_nobody),
+        cmocka_unit_test(a_removed_voter_learns_that_the_log_has_stopped_coming),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
