@@ -18,6 +18,8 @@ static void note_suspect(struct server *s, broker_id id, enum peer_state state)
 static void peers_changed(void *data, broker_id id, enum peer_state state)
 {
     struct server *s = data;
+    if (s->lifecycle) // this broker is the controller's witness
+        broker_lifecycle_hurry(s->lifecycle);
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);
     if (s->config->quick_fencing_ms > 0) {
@@ -47,6 +49,18 @@ void server_failover_image(struct server *s, const struct image *image)
 {
     if (s->broker.detector)
         failure_detector_update(s->broker.detector, image);
+}
+
+uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max)
+{
+    struct server *s = server;
+    uint32_t count = 0;
+    if (s->config->quick_fencing_ms == 0 || !s->published)
+        return 0;
+    for (const struct image_broker *b = NULL; count < max && (b = image_broker_next(s->published, b)) != NULL;)
+        if (failure_detector_misses(s->broker.detector, b->id))
+            ids[count++] = b->id;
+    return count;
 }
 
 struct follower_standing server_failover_standing(struct broker *b, broker_id id)

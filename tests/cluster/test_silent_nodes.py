@@ -2,8 +2,11 @@
 """The controllers' side of silent failures: early elections, quick fencing, and a voter that was removed."""
 import re
 import signal
+import time
 from contextlib import contextmanager
 from pathlib import Path
+
+import pytest
 
 import kraft
 import quorum
@@ -33,6 +36,12 @@ def wait_line(nodes, pattern):
     return kraft.wait_for(f'log line {pattern}', lambda: re.search(pattern, logs(nodes)))
 
 
+def wait_watched(brokers, node):
+    for witness in brokers.nodes:
+        if witness is not node:
+            wait_line([witness], rf'a broker answers probes broker={node.id}\b')
+
+
 def start_combined(cluster, extra):
     nodes, _ = quorum.build(cluster, combined=True, extra=extra)
     for node in nodes:
@@ -51,6 +60,48 @@ def test_brokers_follow_the_successor_of_a_frozen_controller(cluster):
         wait_line(brokers.controllers, f'the leader is silent.* leader={active.id} ')
         wait_line(brokers.nodes, rf'found the active controller.* channel=metadata controller=(?!{active.id})')
         brokers.create_topic('after', [[11]])
+
+
+def test_a_frozen_broker_is_fenced_and_returns(cluster):
+    brokers = replicated.start(cluster, extra=QUICK_ONLY)
+    brokers.create_topic('t', [[11, 12, 13]])
+    brokers.produce('t', wire.batch())
+    wait_watched(brokers, brokers[11])
+    with frozen(brokers[11]):
+        wait_line(brokers.controllers, r'WARN .*fenced a broker broker=11 .*reason=silent last_heartbeat_ms=\d+ leaders_moved=1 partitions_offline=0')
+        assert replicated.Brokers(brokers.nodes[1:]).produce('t', wire.batch()) == 1
+    wait_line(brokers.controllers, 'unfenced a broker that has returned broker=11 .*fenced_for=silent')
+    brokers.wait_isr('t', [11, 12, 13])
+
+
+def test_a_frozen_active_controller_loses_its_partitions_except_those_that_only_it_has(cluster):
+    brokers = start_combined(cluster, QUICK_ONLY)
+    active = brokers[quorum.leader_of(brokers[1])]
+    others = replicated.Brokers([n for n in brokers.nodes if n is not active])
+    brokers.create_topic('shared', [[active.id] + [n.id for n in others.nodes]])
+    brokers.create_topic('alone', [[active.id]])
+    brokers.produce('shared', wire.batch())
+    wait_watched(brokers, active)
+    with frozen(active):
+        wait_line(others.nodes, f'took a silent broker out of the ISRs.* broker={active.id} .*partitions=1 partitions_waiting=1')
+        assert others.produce('shared', wire.batch()) == 1
+        assert replicated.partitions(others.nodes[0], 'alone')[0].leader == active.id
+
+
+@pytest.mark.slow
+def test_nodes_that_are_frozen_together_accuse_nobody(cluster):
+    brokers = start_combined(cluster, {'broker.session.timeout.ms': 4000, 'broker.heartbeat.interval.ms': 200})
+    brokers.create_topic('t', [[1, 2, 3]])
+    brokers.produce('t', wire.batch())
+    for node in brokers.nodes:
+        wait_watched(brokers, node)
+    before = [len(logs([n])) for n in brokers.nodes]
+    with frozen(*brokers.nodes):
+        time.sleep(5)  # longer than the session and any election timeout
+    assert brokers.produce('t', wire.batch()) == 1
+    time.sleep(1)  # for a wrong verdict to show
+    since = ''.join(logs([n])[start:] for n, start in zip(brokers.nodes, before))
+    assert not re.search('fenced a broker|silent broker|state of the quorum member', since), since
 
 
 def test_a_removed_voter_gets_metadata_also_after_the_log_has_moved_on(cluster):

@@ -6,6 +6,7 @@
 #include "core/base/bytes.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
+#include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
@@ -172,6 +173,17 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
 }
 
 // ---- heartbeats -----------------------------------------------------------------------------------------
+static void name_silent_brokers(struct broker_lifecycle *lc, struct kp_unknown_tags *tags, struct arena *arena)
+{
+    broker_id ids[SESSION_MISSED_MAX];
+    uint8_t bytes[sizeof ids];
+    uint32_t count = lc->opts.list_missed(lc->opts.data, ids, SESSION_MISSED_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        bytes_store_be32(bytes + i * sizeof *ids, (uint32_t)ids[i]);
+    if (count > 0)
+        kp_tag_add(tags, KP_TAG_SILENT_BROKERS, slice_of(bytes, count * sizeof *ids), arena);
+}
+
 static int encode_heartbeat(struct channel_request *r, int16_t version, struct rope *out)
 {
     struct broker_lifecycle *lc = FROM(r, request);
@@ -189,7 +201,12 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
         q.cordoned_log_dirs = lc->cordoned;
         q.cordoned_log_dirs_count = (int32_t)lc->cordoned_count;
     }
-    return kp_broker_heartbeat_request_encode(&q, out, version);
+    struct arena arena;
+    arena_init(&arena);
+    name_silent_brokers(lc, &q.unknown_tags, &arena);
+    int err = kp_broker_heartbeat_request_encode(&q, out, version);
+    arena_fini(&arena);
+    return err;
 }
 
 static void finish_shutdown(struct broker_lifecycle *lc)

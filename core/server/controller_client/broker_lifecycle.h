@@ -43,6 +43,8 @@ struct broker_lifecycle_opts {
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*stopped)(void *data);                        // controlled shutdown is over
+    // Fills in the brokers that this one misses, at most `max`, and returns their number.
+    uint32_t (*list_missed)(void *data, broker_id *ids, uint32_t max);
     void *data;                                         // first argument
 };
 
