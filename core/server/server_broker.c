@@ -487,7 +487,7 @@ void server_broker_start(struct server *s)
                                       .min_isr = c->min_insync_replicas,
                                       .controlled_shutdown = c->controlled_shutdown,
                                       .may_unfence = may_unfence,
-.list_missed = server_failover_missed,
+                                      .list_missed = server_failover_missed,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);

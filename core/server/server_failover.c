@@ -57,7 +57,8 @@ uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max)
     uint32_t count = 0;
     if (s->config->quick_fencing_ms == 0 || !s->published)
         return 0;
-    for (const struct image_broker *b = NULL; count < max && (b = image_broker_next(s->published, b)) != NULL;)
+    for (const struct image_broker *b = NULL;
+         count < max && (b = image_broker_next(s->published, b)) != NULL;)
         if (failure_detector_misses(s->broker.detector, b->id))
             ids[count++] = b->id;
     return count;

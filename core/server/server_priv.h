@@ -157,7 +157,7 @@ void server_recheck_peers(struct server *s, const struct image *image);
 
 // server_failover.c; on the broker loop, except for the last two
 void server_failover_start(struct server *s);
-void server_failover_image(struct server *s, const struct image *image); // after brokers have changed
+void server_failover_image(struct server *s, const struct image *image);     // after brokers have changed
 uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max); // for heartbeats
 void server_failover_stop(struct server *s);
 struct follower_standing server_failover_standing(struct broker *b, broker_id id); // for broker_ops

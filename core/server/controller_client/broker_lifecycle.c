@@ -173,7 +173,8 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
 }
 
 // ---- heartbeats -----------------------------------------------------------------------------------------
-static void name_silent_brokers(struct broker_lifecycle *lc, struct kp_unknown_tags *tags, struct arena *arena)
+static void name_silent_brokers(struct broker_lifecycle *lc, struct kp_unknown_tags *tags,
+                                struct arena *arena)
 {
     broker_id ids[SESSION_MISSED_MAX];
     uint8_t bytes[sizeof ids];

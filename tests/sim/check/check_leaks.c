@@ -13,7 +13,8 @@
 #define KEPT_BLOCKS 4u        // of each thing that goes by itself
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-#define CONNS_OF_NODE 12u     // from and to another node: Raft, controller channels, fetchers, presence
+// From and to another node: Raft 2, controller channels 5, fetchers 2, presence 4, probes 2, roll call 2.
+#define CONNS_OF_NODE 17u
 #define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
 
 struct leaks {
