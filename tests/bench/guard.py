@@ -25,7 +25,7 @@ import brokers  # noqa: E402
 
 # A turn of the loop makes four calls (poll, receive, write, send) for all requests that it finds.
 CALLS_MAX = {5: 0.81, 64: 0.08}
-INSTRUCTIONS, INSTRUCTIONS_COMPILER = 5700, 'gcc 12'
+INSTRUCTIONS, INSTRUCTIONS_COMPILER = 4650, 'gcc 12'
 INSTRUCTIONS_MARGIN = 1.10
 FAULTS_MAX = 80  # the index in memory grows by a page every 0.8 MB of such requests
 
