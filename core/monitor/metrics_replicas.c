@@ -161,6 +161,15 @@ static void add_replica(struct scan *s, const struct replica_sample *r)
         s->led[i] += figures[i];
 }
 
+static void write_backlogs(struct exposition *e, struct replica_manager *manager)
+{
+    exposition_family(e, "kraft_log_dir_backlog_bytes",
+                      "Appended bytes that wait to be written to the disk.");
+    for (unsigned i = 0; i < replica_manager_dirs(manager); i++)
+        exposition_sample(e, LABEL(e, "dir", replica_manager_dir_path(manager, i)),
+                          (int64_t)replica_manager_dir_backlog(manager, i));
+}
+
 static void write_set_aside(struct exposition *e, struct replica_manager *manager)
 {
     exposition_family(e, "kraft_log_dir_set_aside_bytes", "Size of cutoff files and stray directories.");
@@ -198,6 +207,7 @@ static void write_totals(const struct scan *s, struct broker_sample sample)
     for (unsigned i = 0; i < replica_manager_dirs(manager); i++)
         exposition_sample(e, LABEL(e, "dir", replica_manager_dir_path(manager, i)),
                           replica_sample_dir_bytes(sample, replica_manager_dir(manager, i)));
+    write_backlogs(e, e->monitor->broker->replicas);
     write_set_aside(e, e->monitor->broker->replicas);
 }
 

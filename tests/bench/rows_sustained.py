@@ -25,7 +25,7 @@ LIMITS = [('W1', 'p99_over_alone', 'W1 p99 over p99 alone', 5), ('W2', 'p99_over
 RETENTION = {'log.retention.check.interval.ms': 1000}
 SMALL_STREAMS = {'W1': (12, {}), 'W2': (24, {'flush.messages': 1})}
 PLAIN_FILE_BYTES = 1024 * MIB  # as large as a segment
-PLAIN_FILES_KEPT = 8           # as many as retention keeps in W3
+PLAIN_FILES_KEPT = 6           # as many as retention keeps in W3, on average
 
 
 def stream(bench, trio, topic, partitions, batch_bytes, rate):
@@ -51,22 +51,29 @@ def beside_bulk(bench, name, row):
                                           'p99_over_alone': result['us_p99'] / alone['us_p99']})
 
 
+def delete_written(path):
+    with open(path, 'rb') as f:
+        os.fdatasync(f.fileno())  # or what is deleted would count without having been written
+    os.unlink(path)
+
+
 def plain_writes(directory, seconds):
-    """GB/s of buffered 1 MiB writes to one file after another, of which the oldest are deleted."""
-    block, paths, written = os.urandom(MIB), [], 0
+    """GB/s of buffered 1 MiB writes to one file after another. Another thread deletes the oldest, as retention does."""
+    block, paths, deletions, written = os.urandom(MIB), [], [], 0
     os.sync()
     begun = time.monotonic()
-    while time.monotonic() < begun + seconds:
-        paths.append(os.path.join(directory, f'plain-{written}'))
-        with open(paths[-1], 'wb', buffering=0) as f:
-            while f.tell() < PLAIN_FILE_BYTES and time.monotonic() < begun + seconds:
-                written += f.write(block)
-        if len(paths) > PLAIN_FILES_KEPT:
-            with open(paths[0], 'rb') as f:
-                os.fdatasync(f.fileno())  # or what is deleted would count without having been written
-            os.unlink(paths.pop(0))
-    os.sync()
-    took = time.monotonic() - begun
+    with concurrent.futures.ThreadPoolExecutor(1) as deleter:
+        while time.monotonic() < begun + seconds:
+            paths.append(os.path.join(directory, f'plain-{written}'))
+            with open(paths[-1], 'wb', buffering=0) as f:
+                while f.tell() < PLAIN_FILE_BYTES and time.monotonic() < begun + seconds:
+                    written += f.write(block)
+            if len(paths) > PLAIN_FILES_KEPT:
+                deletions.append(deleter.submit(delete_written, paths.pop(0)))
+            if len(deletions) > PLAIN_FILES_KEPT:
+                deletions.pop(0).result()
+        os.sync()
+        took = time.monotonic() - begun
     for path in paths:
         os.unlink(path)
     return written / took / 1e9

@@ -54,7 +54,8 @@ BUGS = [
     Bug('checkpoint-not-synced', 'storage/log/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('meta-properties-not-synced', 'storage/format/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('format-skips-names', 'storage/format/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
-    Bug('group-flush-not-synced', 'core/server/partition/replica_flush.c', 'plog_flush_run(&f, NULL)', '0', FLUSHES),
+    Bug('group-flush-not-synced', 'core/server/partition/replica_flush.c', 'log_dir_sync_all(f->dir, NULL)', '0', FLUSHES),
+    Bug('single-flush-not-synced', 'core/server/partition/replica_flush.c', 'plog_flush_run(&x->f, NULL)', '0', FLUSHES),
 
     # Syncs of the metadata log
     Bug('raft-log-not-synced', 'raft/metadata_log_disk.c', 'if (!err && dirty) err', 'if (false) err', RAFT_WILD),

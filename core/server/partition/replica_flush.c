@@ -3,8 +3,10 @@
 //
 // Group commit. A partition with waiting appends is queued once, and one flush serves all of them. Up to
 // FLUSH_LANES jobs work on the queue. Each first starts the writes of all queued partitions, so that the disk
-// sees them together and a journal commits them at once, and then syncs one log. Only the files of these logs
-// are synced, never the file system.
+// sees them together and a journal commits them at once, and then syncs one log's files.
+//
+// One sync of the file system is cheaper than many of files, but it writes everybody's dirty pages. A lane
+// uses it for a large group only while the kernel has hardly any others. The next group collects meanwhile.
 //
 // Sweep. One more job flushes the logs whose flush.ms has passed, and segments that were rolled.
 #include "core/base/mem.h"
@@ -14,7 +16,12 @@
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_write_back.h"
 
-#define FLUSH_LANES 8 // concurrent syncs share the disk's cache flushes
+#define FLUSH_LANES 8   // concurrent syncs share the disk's cache flushes
+#define SYNC_ALL_FROM 8 // logs
+#define SYNC_ALL_DIRTY_BYTES                                                                                 \
+    (2U << 20) // what the machine may have dirty for that, plus the next for each log
+#define SYNC_ALL_DIRTY_BYTES_PER_LOG (16U << 10)
+#define SYNC_ALL_RETRY_US 100000 // after it had more
 
 struct lane {
     struct node_job job;     // runs until both queues are empty
@@ -29,7 +36,10 @@ struct flusher {
     struct mutex lock;      // guards the queues and the lanes; taken last
     struct list wanted;     // partitions, one reference each
     struct list started;    // the same, after their writes were started
+    unsigned queued;        // in both
     struct lane lanes[FLUSH_LANES];
+    bool syncing_all;      // one lane has the queues to itself
+    mono_us sync_all_from; // not tried before
     struct node_job sweep;
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
 };
@@ -58,33 +68,59 @@ static bool begin_rolled(struct partition *p, struct plog_flush *f)
     return plog_flush_begin_closed(p->log, unwritten > WRITE_BEHIND_PIECE_BYTES ? unwritten : 0, f);
 }
 
-static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl)
-{
+// The three steps of a flush, with the I/O lock held from the first to the last.
+struct flushing {
+    struct partition *p;
     struct plog_flush f;
+    bool begun;      // there is something to sync
+    unsigned served; // of p->flushes_asked
+};
+
+static void begin(struct flushing *x, bool rolled_only)
+{
+    struct partition *p = x->p;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL)
         plog_prepare_flush(p->log, &p->lock);
-    bool begun = p->log != NULL && (rolled_only ? begin_rolled(p, &f) : plog_flush_begin(p->log, &f));
-    log_offset clean = p->log != NULL ? plog_recovery_point(p->log) : -1;
-    int err = !begun && is_offline(p) ? ERR_OFFLINE : 0;
+    x->begun = p->log != NULL && (rolled_only ? begin_rolled(p, &x->f) : plog_flush_begin(p->log, &x->f));
     mutex_unlock(&p->lock);
-    if (begun) {
-        mono_us began = disk_stats_sync_begin(p->manager->broker);
-        (void)plog_flush_run(&f, NULL);
-        disk_stats_sync_end(p->manager->broker, p->dir, began);
-        mutex_lock(&p->lock);
-        err = plog_flush_end(&f, NULL);
-        clean = p->log != NULL ? plog_recovery_point(p->log) : -1;
-        if (p->log != NULL && clean >= plog_end_offset(p->log))
-            p->behind.unwritten = 0;
-        mutex_unlock(&p->lock);
-    }
+}
+
+static void sync_files(struct flushing *x)
+{
+    if (!x->begun)
+        return;
+    struct broker *b = x->p->manager->broker;
+    mono_us began = disk_stats_sync_begin(b);
+    (void)plog_flush_run(&x->f, NULL);
+    disk_stats_sync_end(b, x->p->dir, began);
+}
+
+static int16_t end(struct flushing *x, struct wake_list *wl)
+{
+    struct partition *p = x->p;
+    mutex_lock(&p->lock);
+    int err = is_offline(p) ? ERR_OFFLINE : 0;
+    if (x->begun)
+        err = plog_flush_end(&x->f, NULL);
+    log_offset clean = p->log != NULL ? plog_recovery_point(p->log) : -1;
+    if (p->log != NULL && clean >= plog_end_offset(p->log))
+        p->behind.unwritten = 0;
+    mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     // A flush takes so many files and no more: those whose records are not among them go on waiting.
-    if (partition_flush_done(p, clean, flush_error(err), wl) && begun && err == 0)
+    if (partition_flush_done(p, clean, flush_error(err), wl) && x->begun && err == 0)
         replica_manager_want_flush(p->manager, p);
     return flush_error(err);
+}
+
+static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl)
+{
+    struct flushing x = {.p = p};
+    begin(&x, rolled_only);
+    sync_files(&x);
+    return end(&x, wl);
 }
 
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
@@ -94,20 +130,38 @@ int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 
 // ---- group commit -----------------------------------------------------------------------------------------
 
-// Takes over a reference.
-static void enqueue(struct partition *p)
+// Starts one more lane if there is work for it.
+static void unlock_and_start(struct flusher *f)
 {
-    struct flusher *f = replica_dir_of(p->manager, atomic_load(&p->dir))->flusher;
     struct lane *idle = NULL;
-    mutex_lock(&f->lock);
-    list_add_tail(&f->wanted, &p->flush_link);
-    for (unsigned i = 0; i < FLUSH_LANES && idle == NULL; i++)
+    for (unsigned i = 0; i < FLUSH_LANES && idle == NULL && f->queued > 0 && !f->syncing_all; i++)
         idle = f->lanes[i].busy ? NULL : &f->lanes[i];
     if (idle != NULL)
         idle->busy = true;
     mutex_unlock(&f->lock);
     if (idle != NULL)
         node_pool_run(f->pool, &idle->job);
+}
+
+// Takes over a reference.
+static void enqueue(struct partition *p)
+{
+    struct flusher *f = replica_dir_of(p->manager, atomic_load(&p->dir))->flusher;
+    mutex_lock(&f->lock);
+    list_add_tail(&f->wanted, &p->flush_link);
+    if (++f->queued == 1) // otherwise a lane is coming already, and it starts the next one
+        unlock_and_start(f);
+    else
+        mutex_unlock(&f->lock);
+}
+
+// Gives up the queue's reference, unless more flushes were asked for meanwhile.
+static void dequeue(struct partition *p, unsigned served)
+{
+    if (atomic_fetch_sub(&p->flushes_asked, served) > served)
+        enqueue(p);
+    else
+        partition_unref(p);
 }
 
 void replica_manager_want_flush(struct replica_manager *m, struct partition *p)
@@ -128,38 +182,110 @@ static void start_writing(struct partition *p)
     plog_range_release(&range);
 }
 
-// The next partition to sync, with its reference. NULL: the lane has ended.
-static struct partition *next_to_sync(struct lane *lane)
+// Under the flusher's lock.
+static bool may_sync_all(const struct flusher *f)
 {
-    struct flusher *f = lane->flusher;
+    return f->queued >= SYNC_ALL_FROM && node_clock(f->manager->broker->node) >= f->sync_all_from;
+}
+
+// Syncs one log, unless the group has grown large meanwhile. Called and returns with the flusher's lock held.
+static void sync_next(struct flusher *f)
+{
     struct list_node *n;
-    mutex_lock(&f->lock);
-    while ((n = list_pop(&f->wanted)) != NULL && !(list_is_empty(&f->wanted) && list_is_empty(&f->started))) {
+    while ((n = list_pop(&f->wanted)) != NULL && f->queued > 1) {
+        f->queued--;
         mutex_unlock(&f->lock);
         start_writing(LIST_ENTRY(n, struct partition, flush_link));
         mutex_lock(&f->lock);
         list_add_tail(&f->started, n);
+        f->queued++;
+        if (f->syncing_all || may_sync_all(f))
+            return;
     }
-    if (n == NULL)
-        n = list_pop(&f->started);
-    lane->busy = n != NULL;
+    struct partition *p = LIST_ENTRY(n != NULL ? n : list_pop(&f->started), struct partition, flush_link);
+    f->queued--;
+    unlock_and_start(f);
+    struct wake_list wl = {.count = 0};
+    unsigned served = atomic_load(&p->flushes_asked);
+    (void)flush(p, false, &wl);
+    wake_list_send(&wl);
+    dequeue(p, served);
+    mutex_lock(&f->lock);
+}
+
+// Returns the result of log_dir_sync_all. The logs are synced one by one if that fails.
+static int flush_together(struct flusher *f, struct list *group, unsigned count)
+{
+    struct broker *b = f->manager->broker;
+    struct flushing *all = mem_calloc(count, sizeof *all);
+    for (struct flushing *x = all; x < all + count; x++) {
+        x->p = LIST_ENTRY(list_pop(group), struct partition, flush_link);
+        x->served = atomic_load(&x->p->flushes_asked);
+        begin(x, false);
+    }
+    mono_us began = disk_stats_sync_begin(b);
+    int err = log_dir_is_offline(f->dir) ? ERR_OFFLINE : log_dir_sync_all(f->dir, NULL);
+    if (err == 0)
+        disk_stats_sync_end(b, f->dir, began);
+    struct wake_list wl = {.count = 0};
+    for (struct flushing *x = all; x < all + count; x++) {
+        if (err != 0 || atomic_load(&x->p->dir) != f->dir) // it may have moved while it was queued
+            sync_files(x);
+        (void)end(x, &wl);
+        dequeue(x->p, x->served);
+    }
+    wake_list_send(&wl);
+    mem_free(all);
+    return err;
+}
+
+static bool has_few_dirty_pages(struct vfs *fs, unsigned logs)
+{
+    uint64_t dirty;
+    return fs->ops->dirty_bytes != NULL && fs->ops->dirty_bytes(fs, &dirty) == 0 &&
+           dirty <= SYNC_ALL_DIRTY_BYTES + (uint64_t)logs * SYNC_ALL_DIRTY_BYTES_PER_LOG;
+}
+
+// Syncs all queued logs at once, or puts that off. Called and returns with the flusher's lock held.
+static void try_sync_all(struct flusher *f)
+{
+    struct broker *b = f->manager->broker;
+    unsigned count = f->queued;
+    f->syncing_all = true;
     mutex_unlock(&f->lock);
-    return n != NULL ? LIST_ENTRY(n, struct partition, flush_link) : NULL;
+    bool cheap = has_few_dirty_pages(b->vfs, count);
+    mutex_lock(&f->lock);
+    if (cheap) {
+        struct list group;
+        list_init(&group);
+        list_splice_tail(&group, &f->started);
+        list_splice_tail(&group, &f->wanted);
+        count = f->queued;
+        f->queued = 0;
+        mutex_unlock(&f->lock);
+        int err = flush_together(f, &group, count);
+        mutex_lock(&f->lock);
+        if (err == ERR_UNSUPPORTED)
+            f->sync_all_from = INT64_MAX;
+    } else {
+        f->sync_all_from = node_clock(b->node) + SYNC_ALL_RETRY_US;
+    }
+    f->syncing_all = false;
 }
 
 static void run_lane(struct node_job *j)
 {
     struct lane *lane = LIST_ENTRY(j, struct lane, job);
-    for (struct partition *p; (p = next_to_sync(lane)) != NULL;) {
-        struct wake_list wl = {.count = 0};
-        unsigned served = atomic_load(&p->flushes_asked);
-        (void)flush(p, false, &wl);
-        wake_list_send(&wl);
-        if (atomic_fetch_sub(&p->flushes_asked, served) > served)
-            enqueue(p);
+    struct flusher *f = lane->flusher;
+    mutex_lock(&f->lock);
+    while (f->queued > 0 && !f->syncing_all) {
+        if (may_sync_all(f))
+            try_sync_all(f);
         else
-            partition_unref(p);
+            sync_next(f);
     }
+    lane->busy = false;
+    mutex_unlock(&f->lock);
 }
 
 // ---- sweep ------------------------------------------------------------------------------------------------

@@ -155,6 +155,11 @@ bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned ind
     return m->dirs[index].dir != NULL && !log_dir_is_offline(m->dirs[index].dir);
 }
 
+uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned index)
+{
+    return m->dirs[index].write_behind != NULL ? write_behind_backlog(m->dirs[index].write_behind) : 0;
+}
+
 static void close_partition(struct partition *p, int *first_error, struct errmsg *msg)
 {
     struct wake_list wl = {.count = 0};

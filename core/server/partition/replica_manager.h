@@ -45,6 +45,8 @@ struct partition *replica_manager_find(struct replica_manager *m, const struct u
 void replica_manager_each(struct replica_manager *m, void (*each)(void *data, struct partition *p),
                           void *data);
 
+uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned index); // see write_behind.h
+
 // A partition has appends that wait for the disk: group commit of its directory. Any thread.
 void replica_manager_want_flush(struct replica_manager *m, struct partition *p);
 

@@ -90,7 +90,7 @@ static enum vfs_call syncs_of(const struct plan_event *e)
     return kinds[(uint64_t)e->b / 2 % 3];
 }
 
-// With `nth` 0 it takes the rule back. A running node syncs no file system, so write-behind fails with that.
+// With `nth` 0 it takes the rule back. Write-behind fails together with syncs of the file system.
 static void fail_syncs(struct vfs_faulty *disk, const struct plan_event *e, uint64_t nth)
 {
     vfs_faulty_fail(disk, syncs_of(e), nth, ERR_IO, e->b % 2 != 0, false);

@@ -29,3 +29,5 @@ test('server_stall_rules', executable('test_server_stall_rules', 'test_stall_rul
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
 test('server_follower_start', executable('test_server_follower_start', 'test_follower_start.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_follower_backlog', executable('test_server_follower_backlog', 'test_follower_backlog.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')

@@ -213,9 +213,11 @@ static void run_with(uint64_t seed)
     world_host_set_disk_us(f.host, slow / 4, slow);
     uint64_t lives = between(2, 8);
     for (uint64_t i = 0; i < lives; i++) {
+        world_host_set_dirty_bytes(f.host, between(0, 1) << 30); // decides how large groups are synced
         r->failing = between(0, 3) == 0;
         if (r->failing) {
-            enum vfs_call kind = between(0, 1) ? VFS_CALL_SYNC : VFS_CALL_WRITE_BACK;
+            static const enum vfs_call kinds[] = {VFS_CALL_SYNC, VFS_CALL_SYNC_FS, VFS_CALL_WRITE_BACK};
+            enum vfs_call kind = kinds[between(0, 2)];
             vfs_faulty_fail(world_host_disk(f.host), kind, between(1, 10), ERR_IO, false, false);
         }
         produce_until(r, world_now(f.world) + between(0, 60000));

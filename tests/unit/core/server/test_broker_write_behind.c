@@ -201,17 +201,32 @@ static void waiting_producers_are_refused_when_the_directory_fails(void **state)
     f.disk_failed = true;
 }
 
-static void a_group_commit_syncs_only_the_logs_that_wait(void **state)
+static void commit_a_large_group(void)
 {
-    produce("t", 0, 100 * KIB);
+    for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
+        produce("wide", i, 10);
+    world_disk_stick(f.host, true);
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
         client_send_produce(client, "wide", i, 1, batch_of(10));
+    world_run(f.world, 100);
+    world_disk_stick(f.host, false);
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++) {
         (void)client_receive(client, KP_API_PRODUCE, 9);
-        assert_int_equal(plog_recovery_point(partition("wide", i)->log), 1);
+        assert_int_equal(plog_recovery_point(partition("wide", i)->log), 2);
     }
+}
+
+static void a_group_commit_leaves_other_dirty_pages_alone(void **state)
+{
+    world_host_set_dirty_bytes(f.host, 4 * KIB * KIB);
+    commit_a_large_group();
     assert_int_equal(calls(VFS_CALL_SYNC_FS), 0);
-    assert_true(backlog(partition("t", 0)) >= 100 * KIB);
+}
+
+static void a_group_commit_takes_one_sync_when_nothing_else_is_dirty(void **state)
+{
+    commit_a_large_group();
+    assert_int_equal(calls(VFS_CALL_SYNC_FS), 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -229,7 +244,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_backlog_does_not_slow_another_directory, setup_two_dirs,
                                         teardown),
         TEST(waiting_producers_are_refused_when_the_directory_fails),
-        TEST(a_group_commit_syncs_only_the_logs_that_wait),
+        TEST(a_group_commit_leaves_other_dirty_pages_alone),
+        TEST(a_group_commit_takes_one_sync_when_nothing_else_is_dirty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

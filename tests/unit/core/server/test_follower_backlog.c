@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// A follower with a slow disk fetches no faster than that disk writes.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/create_topics_request.h"
+#include "core/protocol/gen/create_topics_response.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/record/builder.h"
+#include "core/server/partition/partition.h"
+#include "core/server/partition/replica_manager.h"
+#include "tests/unit/core/server/node_fixture.h"
+
+#define LONG_MS 30000
+#define MIB (1U << 20)
+#define BATCH_BYTES (MIB / 4)
+#define BATCHES 32
+
+static struct slice batch_of(struct nodes *n, size_t bytes)
+{
+    struct builder b;
+    struct builder_options opts = BUILDER_OPTIONS_DEFAULT;
+    struct slice out;
+    builder_init(&b, &opts);
+    builder_append(&b, -1, SLICE_NULL, slice_of(arena_zalloc(&n->arena, bytes), bytes), NULL, 0);
+    assert_int_equal(builder_finish(&b, &out, NULL), 0);
+    out = arena_dup_slice(&n->arena, out);
+    builder_fini(&b);
+    return out;
+}
+
+static void produce(struct sim_node *leader, int16_t acks, size_t bytes)
+{
+    struct kp_produce_request_partition_produce_data p = {.records.bytes = batch_of(leader->all, bytes)};
+    struct kp_produce_request_topic_produce_data t = {
+        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_count = 1};
+    struct kp_produce_request in = {
+        .acks = acks, .timeout_ms = LONG_MS, .topic_data = &t, .topic_data_count = 1};
+    const struct kp_produce_response *out = nodes_ask(leader->all, leader, KP_API_PRODUCE, 9, &in, LONG_MS);
+    assert_non_null(out);
+    assert_int_equal(out->responses[0].partition_responses[0].error_code, KE_NONE);
+}
+
+static void create_replicated_topic(struct sim_node *s)
+{
+    struct kp_create_topics_request_creatable_topic t = {
+        .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = 2};
+    struct kp_create_topics_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS};
+    const struct kp_create_topics_response *out = nodes_ask(s->all, s, KP_API_CREATE_TOPICS, 7, &in, LONG_MS);
+    assert_non_null(out);
+    assert_int_equal(out->topics[0].error_code, KE_NONE);
+}
+
+static bool leads(const struct sim_node *s)
+{
+    const struct image_topic *t = image_topic_named(s->server->broker.image, SLICE_LIT("t"));
+    return topic_partition(t, 0)->leader == s->id;
+}
+
+static void a_follower_stops_fetching_at_the_limit_and_catches_up_later(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "kraft.log.dir.backlog.bytes=1048576");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *a = nodes_get(&n, 11), *b = nodes_get(&n, 12);
+    create_replicated_topic(a);
+    world_run(n.world, 1000);
+    struct sim_node *leader = leads(a) ? a : b, *follower = leads(a) ? b : a;
+    produce(leader, -1, 10);
+
+    world_host_set_job_us(follower->host, 3000000, 3000000);
+    for (int i = 0; i < BATCHES; i++)
+        produce(leader, 1, BATCH_BYTES);
+    world_run(n.world, 200);
+    assert_in_range(replica_manager_dir_backlog(follower->server->broker.replicas, 0), MIB, 2 * MIB);
+
+    world_host_set_job_us(follower->host, 0, 0);
+    produce(leader, -1, 10);
+    const struct image_topic *t = image_topic_named(leader->server->broker.image, SLICE_LIT("t"));
+    assert_int_equal(topic_partition(t, 0)->isr_count, 2);
+    nodes_free(&n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
