@@ -9,19 +9,31 @@
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 
+static struct kp_describe_replicas_response_broker describe_broker(struct controller *c,
+                                                                   const struct image_broker *b)
+{
+    const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
+    const struct last_removal *last = &session->last_removal;
+    enum fence_reason fence = b->fenced ? (enum fence_reason)b->fence_reason : last->fence_reason;
+    return (struct kp_describe_replicas_response_broker){
+        .broker_id = b->id,
+        .rack = arena_dup_slice(c->arena, b->rack),
+        .fenced = b->fenced,
+        .stopping = b->in_controlled_shutdown,
+        .drained = drain__marked(c->image, b->id),
+        .accepts_replicas = !drain__why_closed(c->image, b->id),
+        .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
+        .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,
+        .removal_reason =
+            last->reason != FORCED_NONE ? slice_str(forced_removal_name(last->reason)) : SLICE_NULL,
+        .removal_age_ms = last->reason != FORCED_NONE ? (int64_t)(c->now - last->at) / 1000 : -1};
+}
+
 static void describe_brokers(struct controller *c, struct kp_describe_replicas_response *out)
 {
     out->brokers = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *out->brokers + 1);
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
-        out->brokers[out->brokers_count++] = (struct kp_describe_replicas_response_broker){
-            .broker_id = b->id,
-            .rack = arena_dup_slice(c->arena, b->rack),
-            .fenced = b->fenced,
-            .stopping = b->in_controlled_shutdown,
-            .drained = drain__marked(c->image, b->id),
-            .accepts_replicas = !drain__why_closed(c->image, b->id),
-            .heartbeat_age_ms =
-                (int64_t)(c->now - controller_session_of(c->sessions, b->id, b->epoch)->heard) / 1000};
+        out->brokers[out->brokers_count++] = describe_broker(c, b);
 }
 
 static void describe_partition(struct controller *c, const struct image_topic *t,

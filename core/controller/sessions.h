@@ -8,6 +8,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/types.h"
+#include "core/controller/forced_removal.h"
 #include "core/controller/log_survey.h"
 #include "core/controller/roll_call.h"
 
@@ -26,6 +27,7 @@ struct controller_session {
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
+    struct last_removal last_removal; // from an ISR, by this controller
 
     enum attendance attendance;           // at the last roll call
     broker_id missed[SESSION_MISSED_MAX]; // brokers that its last heartbeat named as silent

@@ -12,6 +12,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'health.c',
     'loop_watch.c',
     'metrics_damage.c',
+    'metrics_failover.c',
     'metrics_groups.c',
     'metrics_node.c',
     'metrics_quorum.c',

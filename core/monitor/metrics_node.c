@@ -194,6 +194,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         metrics_replicas(&e);
         write_key_sets(&e);
         metrics_damage(&e);
+        metrics_failover(&e);
     }
     if (m->server && m->server->opts.tls)
         write_certificates(&e, m->server->opts.tls);

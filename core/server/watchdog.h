@@ -4,7 +4,7 @@
 // Every tick it reads the ages of the calls on each directory and posts a probe to each loop.
 // - A hung log directory goes offline if the broker has another one and its metadata is elsewhere.
 // - Otherwise the node is stalled, and so it is while a loop is blocked. A broker that shares an ISR then
-//   asks to be fenced and refuses new connections. All this ends when the disk or loop responds again.
+//   asks to be fenced and turns its clients away. All this ends when the disk or loop responds again.
 // - An active controller whose metadata directory does not respond hands over to another voter.
 #ifndef KRAFT_SERVER_WATCHDOG_H
 #define KRAFT_SERVER_WATCHDOG_H

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import select
 import signal
 import subprocess
 import time
@@ -30,10 +31,10 @@ def prepare(node, library, settings=None):
     return monitoring.enable(node, {**TIMEOUT, **(settings or {})})
 
 
-def trio(cluster, library, combined):
+def trio(cluster, library, combined, settings=None):
     controllers, nodes = quorum.build(cluster, 3 if combined else 1, 3, combined, replicated.SETTINGS)
     for node in cluster.nodes:
-        prepare(node, library).start(wait=False)
+        prepare(node, library, settings).start(wait=False)
     for node in nodes:
         node.wait_answer()
     return replicated.Brokers(nodes, controllers)
@@ -121,6 +122,7 @@ def test_a_directory_that_hangs_in_the_background_goes_offline_alone(cluster, li
         monitoring.until('the partition offline', lambda: replicated.partitions(node, 'stalled')[0].leader == -1)
         brokers.produce('healthy', wire.batch())
         wait_probes(node, 200)
+        assert 'broker=1 reason=log_dir_offline partitions=1' in node.log_tail(1000)
     node.stop()
 
 
@@ -141,3 +143,20 @@ def test_a_pause_in_the_middle_of_a_write_is_no_alarm(cluster, library):
             time.sleep(0.5)
         assert blocked.produced() == (wire.NONE, 1)
     assert 'does not respond' not in node.log_tail(1000)
+
+
+@pytest.mark.slow
+def test_a_stalled_broker_closes_the_connections_of_loops_that_still_run(cluster, library):
+    brokers = trio(cluster, library, combined=False, settings={'kraft.network.loops': 2})
+    node = brokers[11]
+    brokers.create_topic('shared', [[12, 11, 13]])
+    brokers.create_topic('t', [[11]])  # no follower, whose fetch would block the other loop too
+    brokers.produce('t', wire.batch())
+    with contextlib.ExitStack() as stack:
+        blocked, *idle = (stack.enter_context(wire.Client(node.port)) for _ in range(9))
+        for client in idle:
+            client.end_offset('t')
+        with hung(node, f'{node.data}/t-0'):
+            blocked.send_produce('t', wire.batch())
+            closed = select.select([client.socket for client in idle], [], [], 20)[0]
+            assert closed and closed[0].recv(1) == b''

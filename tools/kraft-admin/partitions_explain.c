@@ -85,6 +85,28 @@ static const char *since_text(struct arena *arena, const struct inventory_broker
     return f ? "never caught up with this leader" : NULL;
 }
 
+// Adds why the replica left the ISR. The leader knows that of its own removals. The controller remembers only
+// its last removal of each broker, and a new controller only why a broker is fenced.
+static void add_removal(json_t *replica, bool left, const struct inventory_broker *b, const follower_info *f)
+{
+    struct slice reason = SLICE_NULL;
+    json_int_t age_ms = -1;
+    if (left && f && f->removal_reason.len > 0) {
+        reason = f->removal_reason;
+        age_ms = f->removal_age_ms;
+    } else if (left && b->info.removal_reason.len > 0) {
+        reason = b->info.removal_reason;
+        age_ms = b->info.removal_age_ms;
+    } else if (left && b->info.fence_reason.len > 0) {
+        reason =
+            slice_equal_str(b->info.fence_reason, "shutdown") ? SLICE_LIT("shutdown") : SLICE_LIT("fenced");
+    }
+    bool fenced = b->info.fenced || slice_equal_str(reason, "fenced");
+    json_object_set_new(replica, "removal_reason", admin_text(reason));
+    json_object_set_new(replica, "removal_age_ms", json_integer(age_ms));
+    json_object_set_new(replica, "fence_reason", admin_text(fenced ? b->info.fence_reason : SLICE_NULL));
+}
+
 static json_t *explain_replica(struct arena *arena, const partition_info *p, const struct inventory_broker *b,
                                const struct kp_describe_followers_response *leader)
 {
@@ -99,12 +121,16 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
     if (!in_sync && !found.cause)
         found = diagnose_follower(arena, p, f, lag);
     const char *move = broker_list_has(BROKER_LIST(p, removing), id) ? "removing" : NULL;
-    return json_pack("{s:i, s:b, s:b, s:s?, s:I, s:I, s:s?, s:s?, s:s?, s:s?}", "broker", id, "leader",
-                     id == p->leader, "in_sync", in_sync, "move",
-                     broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : move, "lag",
-                     id == p->leader ? 0 : lag, "caught_up_age_ms",
-                     (json_int_t)(f && !in_sync ? f->caught_up_age_ms : -1), "cause", found.cause, "reason",
-                     found.reason, "since", in_sync ? NULL : since_text(arena, b, f), "remedy", found.remedy);
+    json_t *replica = json_pack(
+        "{s:i, s:b, s:b, s:s?, s:I, s:I, s:s?, s:s?, s:s?, s:s?}", "broker", id, "leader", id == p->leader,
+        "in_sync", in_sync, "move", broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : move, "lag",
+        id == p->leader ? 0 : lag, "caught_up_age_ms", (json_int_t)(f && !in_sync ? f->caught_up_age_ms : -1),
+        "cause", found.cause, "reason", found.reason, "since", in_sync ? NULL : since_text(arena, b, f),
+        "remedy", found.remedy);
+    add_removal(replica,
+                !broker_list_has(BROKER_LIST(p, isr), id) && !broker_list_has(BROKER_LIST(p, adding), id), b,
+                f);
+    return replica;
 }
 
 static const char *offline_remedy(struct admin *a, const struct inventory_partition *partition)
@@ -154,13 +180,25 @@ static bool add_damage(struct admin *a, const struct inventory_partition *p, jso
     return any;
 }
 
+static void print_removal(json_t *replica)
+{
+    static const struct view removal = {.line = "  left the ISR: {removal_reason}"};
+    static const struct view fencing = {.line = "  broker fenced: {fence_reason}"};
+    if (json_is_string(json_object_get(replica, "removal_reason")))
+        view_print(&removal, replica, stdout);
+    if (json_is_string(json_object_get(replica, "fence_reason")))
+        view_print(&fencing, replica, stdout);
+}
+
 static void print_findings(json_t *replicas, const char *remedy)
 {
     static const struct view view = {.line = "\nreplica {broker}: {reason}\n  since: {since|not known}\n  to "
                                              "do: {remedy|nothing on this broker}"};
     for (size_t i = 0; i < json_array_size(replicas); i++)
-        if (json_is_false(json_object_get(json_array_get(replicas, i), "in_sync")))
+        if (json_is_false(json_object_get(json_array_get(replicas, i), "in_sync"))) {
             view_print(&view, json_array_get(replicas, i), stdout);
+            print_removal(json_array_get(replicas, i));
+        }
     static const struct view damage = {.line = "\nreplica {broker}: damaged at offsets {damage}"};
     for (size_t i = 0; i < json_array_size(replicas); i++)
         if (json_is_string(json_object_get(json_array_get(replicas, i), "damage")))

@@ -7,6 +7,7 @@
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/removal_log.h"
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -298,7 +299,8 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
 }
 
 // Replays the records on `latest`; a record of our own that does not replay must not reach the log.
-static void replay_own(struct controller_node *cn, const struct record_list *records, log_offset offset)
+static void replay_own(struct controller_node *cn, const struct controller_op *op,
+                       const struct record_list *records, log_offset offset)
 {
     struct image_builder *builder = image_builder_create(cn->latest);
     leader_epoch epoch = quorum_term(cn->quorum);
@@ -314,6 +316,7 @@ static void replay_own(struct controller_node *cn, const struct record_list *rec
     struct image *next = image_builder_finish(builder);
     controller_node_log_elections(cn, next, records);
     controller_node_log_fencings(cn, next, records);
+    controller_node_log_removals(cn, next, op, records);
     set_latest(cn, next);
 }
 
@@ -419,7 +422,7 @@ void controller_node_process(struct controller_node *cn)
             attach(cn, b, op);
             continue;
         }
-        replay_own(cn, &records, b->base_offset + b->count);
+        replay_own(cn, op, &records, b->base_offset + b->count);
         batch_add_values(b, &records);
         list_add_tail(&b->ops, &op->link);
         if (b->bytes >= CONTROLLER_BATCH_BYTES || b->count >= QUORUM_BATCH_RECORDS_MAX) {

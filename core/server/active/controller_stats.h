@@ -4,10 +4,13 @@
 #define KRAFT_SERVER_CONTROLLER_STATS_H
 
 #include "core/base/metrics.h"
+#include "core/controller/forced_removal.h"
 
 // Histograms are in microseconds.
 struct controller_stats {
     _Atomic uint64_t unclean_elections;
+    _Atomic uint64_t fencings[FENCE_REASON_COUNT];
+    _Atomic uint64_t isr_removals[FORCED_REMOVAL_COUNT];
     struct metric_histogram queue_time;    // of an operation, until it is decided
     struct metric_histogram decide_time;   // of an operation
     struct metric_histogram commit_time;   // of a batch, from its proposal

@@ -22,6 +22,8 @@ static struct leader_moves count_moves(const struct image *before, const struct 
 static void log_fencing(struct controller_node *cn, const struct image *after, const struct image_broker *b,
                         enum fence_reason reason)
 {
+    if (cn->stats)
+        metric_add_owned(&cn->stats->fencings[reason], 1);
     if (reason == FENCE_SHUTDOWN) {
         log_info(cn->opts.log, "controller", "fenced a stopping broker", "broker=%d epoch=%lld reason=%s",
                  b->id, (long long)b->epoch, fence_reason_name(reason));

@@ -10,4 +10,5 @@ server_sources += files(
   'election_log.c',
   'fencing_log.c',
   'quorum_change.c',
+  'removal_log.c',
 )

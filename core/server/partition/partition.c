@@ -3,6 +3,7 @@
 #include "core/server/partition/partition.h"
 
 #include "core/base/assert.h"
+#include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
@@ -310,6 +311,19 @@ void partition_watch_remove(struct partition *p, struct partition_watch *w)
 
 // ---- metadata -------------------------------------------------------------------------------------------
 
+// Counts the followers that this leader has proposed to remove and that `a` has out of the ISR.
+static void count_removals(const struct partition *p, const struct partition_assignment *a)
+{
+    const struct partition_state *s = &p->state;
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
+        if (o->removal_reason != ISR_REMOVAL_NONE && partition_state_in_isr(s, o->id) &&
+            !broker_list_has(broker_list_of(a->isr, a->isr_count), o->id)) {
+            traffic_add(p, o->removal_reason == ISR_REMOVAL_SILENT ? TRAFFIC_ISR_SILENT : TRAFFIC_ISR_LAGGING,
+                        1);
+        }
+    }
+}
+
 enum partition_change partition_apply(struct partition *p, const struct partition_assignment *a, time_ms now,
                                       struct wake_list *wl)
 {
@@ -318,6 +332,9 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     bool leads_on = p->state.role == REPLICA_LEADER && a->epoch - 1 == p->state.epoch;
     int32_t isr_before = p->state.isr_count;
     bool shrinking = p->state.isr_change == ISR_SHRINKING;
+    if (shrinking && a->partition_epoch > p->state.partition_epoch) {
+        count_removals(p, a);
+    }
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->others_in_elr = a->others_in_elr;
     if (p->state.role == REPLICA_LEADER && isr_before > 0) {

@@ -20,6 +20,8 @@ enum traffic_counter {
     TRAFFIC_REPLICATION_OUT,
     TRAFFIC_ISR_EXPANDS,
     TRAFFIC_ISR_SHRINKS,  // proposed by this leader
+    TRAFFIC_ISR_LAGGING,  // of them, for lag
+    TRAFFIC_ISR_SILENT,   // of them, for silence
     TRAFFIC_ISR_REMOVALS, // decided by the controller
     TRAFFIC_COUNTERS
 };

@@ -22,12 +22,15 @@ static void describe(struct request *rq, const struct partition_state *s,
     out->followers = arena_alloc(&rq->arena, (size_t)s->others_count * sizeof *out->followers + 1);
     for (int32_t i = 0; i < s->others_count; i++) {
         const struct replica_progress *f = &s->others[i];
+        bool removed = f->removal_reason != ISR_REMOVAL_NONE && !partition_state_in_isr(s, f->id);
         out->followers[out->followers_count++] = (struct kp_describe_followers_response_follower){
             .broker_id = f->id,
             .log_end_offset = f->log_end,
             .fetch_age_ms = age_ms(now, f->last_fetch_ms),
             .caught_up_age_ms = age_ms(now, f->caught_up_ms),
-            .stale_epoch = f->epoch >= 0 && f->epoch != f->registered_epoch};
+            .stale_epoch = f->epoch >= 0 && f->epoch != f->registered_epoch,
+            .removal_reason = removed ? slice_str(isr_removal_reason_name(f->removal_reason)) : SLICE_NULL,
+            .removal_age_ms = removed ? age_ms(now, f->removed_at) : -1};
     }
 }
 
