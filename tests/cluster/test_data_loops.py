@@ -126,3 +126,18 @@ def test_a_wide_fetch_keeps_its_deadline_while_another_loop_appends(cluster):
             return select.select([reader.socket], [], [], 0)[0]
         kraft.wait_for('response', answered, step=0.0002)
         assert [bool(records) for *_, records in reader.fetched()[2]] == [True] * 2000
+
+
+def test_the_thread_plan_follows_the_affinity_mask(cluster):
+    node = cluster.single()
+    node.stop()
+    node.start(prefix=['taskset', '--cpu-list', str(min(os.sched_getaffinity(0)))])
+    kraft.wait_for('thread plan', lambda: 'thread plan cores=1 data_loops=1 limited_by=cores' in node.log_tail(1000))
+
+
+def test_sixty_four_loops_serve_and_stop(cluster):
+    node = cluster.single(extra={'kraft.network.loops': 64})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[node.id]])
+    assert [brokers.produce('t', wire.batch()) for _ in range(64)] == list(range(64))
+    node.stop()

@@ -146,7 +146,7 @@ static struct uuid directory_id(const struct meta_dirs *d, const char *path)
 static void log_threads(struct program *p, const struct thread_plan *t)
 {
     log_info(&p->loggers.sink, "server", "thread plan",
-             "cores=%u data_loops=%u limited_by=%s fetchers_per_leader=%u read_threads=%u sync_threads=%u "
+             "cores=%u data_loops=%u limited_by=%s fetchers_per_leader=%u read_threads=%u short_threads=%u "
              "failover_threads=%u load_threads=%u",
              t->cores, t->data_loops, t->loops_reason, t->fetchers, t->read_threads, t->short_threads,
              t->failover_threads, t->load_threads);
