@@ -255,7 +255,7 @@ def verdicts(results):
         marks = ['' if mark is None else f'{than} {mark:.3g}' for mark in (vs_kafka, vs_null)]
         lines.append(f'| {name} | {show(a)} | {marks[0]} | {show(b)} | {marks[1]} | {word} |')
     for row, key, name, limit in LIMITS:
-        values = [r[key] for r in results.get(row, {}).get('kraft', [])]
+        values = [r[key] for r in results.get(row, {}).get('kraft', []) if key in r]
         if values:
             v = statistics.median(values)
             lines.append(f'| {name}: {v:.3g}, at most {limit} | {show(median_ratio(results, row, key, "kafka"))} | | | | {"yes" if v <= limit else "no"} |')

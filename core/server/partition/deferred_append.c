@@ -36,24 +36,35 @@ static void start(struct deferred_appends *q)
     node_pool_run(partition_files_pool(q->partition), &q->job);
 }
 
+static void finish_entries(struct append_entry *e, const struct append_entry *end)
+{
+    for (struct append_entry *next; e != end; e = next) {
+        next = e->next; // the operation may free its entries
+        if (--e->op->deferred_count == 0)
+            e->op->appended(e->op);
+    }
+}
+
+// What was queued meanwhile is appended here if it can be, or a busy partition would never leave the pool.
 static void append_done(struct node_job *j)
 {
     struct deferred_appends *q = LIST_ENTRY(j, struct deferred_appends, job);
-    struct append_entry *e = q->running;
-    if (q->err == ERR_NOSPACE)
+    struct append_entry *ran = q->running, *queued = q->queued;
+    struct wake_list wl = {.count = 0};
+    int err = queued ? partition_try_append(q->partition, &q->queued, data_plane_wall(q->plane), &wl) : 0;
+    wake_list_send(&wl);
+    if (q->err == ERR_NOSPACE || err == ERR_NOSPACE)
         data_plane_tell_full(q->plane, q->partition);
-    if (q->queued) {
+    const struct append_entry *rest = q->queued;
+    if (rest) {
         start(q);
     } else {
         (void)hmap_remove_u64(&q->plane->deferred, key_of(q->partition));
         partition_unref(q->partition);
         mem_free(q);
     }
-    for (struct append_entry *next; e; e = next) {
-        next = e->next; // the operation may free its entries
-        if (--e->op->deferred_count == 0)
-            e->op->appended(e->op);
-    }
+    finish_entries(ran, NULL);
+    finish_entries(queued, rest);
 }
 
 static struct deferred_appends *queue_new(struct data_plane *d, struct partition *p)

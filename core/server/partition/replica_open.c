@@ -89,16 +89,19 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
         m->dirs[i].files_pool = node_pool_create(m->broker->node, "files", FILES_THREADS);
     }
     struct dir_outcome *outcomes = mem_calloc(m->dirs_count, sizeof *outcomes);
+    // A directory that another process works on is never a reason to go on without it.
+    const struct dir_outcome *locked = NULL;
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        outcomes[i].err = open_dir(m, i, &outcomes[i].why);
-        if (outcomes[i].err ==
-            ERR_LOCKED) { // another process works on it: never a reason to go on without it
-            (void)err_set(msg, ERR_LOCKED, "%s", outcomes[i].why.text);
-            mem_free(outcomes);
-            return ERR_LOCKED;
-        }
+        outcomes[i].err = locked ? ERR_LOCKED : open_dir(m, i, &outcomes[i].why);
+        locked = !locked && outcomes[i].err == ERR_LOCKED ? &outcomes[i] : locked;
     }
-    replica_recover_all(m, outcomes);
+    replica_recover_all(m,
+                        outcomes); // even then: closing a directory writes the checkpoints of its open logs
+    if (locked) {
+        (void)err_set(msg, ERR_LOCKED, "%s", locked->why.text);
+        mem_free(outcomes);
+        return ERR_LOCKED;
+    }
     unsigned online = 0;
     int first_error = 0;
     for (unsigned i = 0; i < m->dirs_count; i++) {

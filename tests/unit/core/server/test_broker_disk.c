@@ -343,9 +343,42 @@ static void a_clean_start_reads_no_log_before_it_is_used(void **unused)
 
 #define BROKER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void open_beside_a_locked_directory(void *data)
+{
+    struct node *n = world_host_node(f.host);
+    struct broker b = {.node = n, .vfs = f.broker.vfs, .settings = f.broker.settings};
+    struct node_loop *loop = node_loop_create(n, "data-0");
+    struct vfs_file *lock;
+    struct errmsg why;
+    assert_int_equal(b.vfs->ops->lock(b.vfs, "/more/.lock", &lock), 0);
+    assert_int_equal(broker_init(&b, &loop, 1, &why), ERR_LOCKED);
+    vfs_file_unref(lock);
+}
+
+static void a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_others(void **unused)
+{
+    fixture_start_with(&f, 1, 2);
+    struct client *c = fixture_connect(&f, 0);
+    for (partition_id i = 0; i < 2; i++)
+        assert_int_equal(client_produce(c, "t", i, 1, fixture_batch(&f, 1, -1, -1), NULL), KE_NONE);
+    world_run(f.world, 6000);
+    struct vfs_faulty *disk = world_host_disk(f.host);
+    const char *path = "/data/replication-offset-checkpoint";
+    struct slice before = arena_dup_slice(&f.arena, vfs_faulty_peek(disk, path, true));
+    assert_true(before.len > 0);
+    world_crash(f.host, false);
+    world_run(f.world, 1000);
+    (void)world_boot(f.host);
+    (void)world_call(world_host_node(f.host), open_beside_a_locked_directory, NULL);
+    assert_true(slice_equal(vfs_faulty_peek(disk, path, true), before));
+    fixture_restart(&f, false);
+    fixture_stop(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_others),
         BROKER_TEST(a_topic_that_asks_for_a_flush_is_on_disk_before_the_answer),
         BROKER_TEST(a_flush_without_a_descriptor_leaves_the_outcome_open),
         BROKER_TEST(a_failed_flush_answers_all_that_wait_for_the_directory),

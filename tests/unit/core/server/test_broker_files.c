@@ -189,6 +189,19 @@ static void other_partitions_and_readers_go_on_while_a_roll_waits(void **state)
     expect_batches(3, 2);
 }
 
+static void batches_that_queued_behind_a_job_need_no_second_one(void **state)
+{
+    struct client *other = fixture_connect(&f, 1);
+    world_host_set_job_us(f.host, 500000, 500000);
+    send_batches(0, 1);
+    world_run(f.world, 100);
+    client_send_produce(other, "t", 0, 1, fixture_batch(&f, 1, -1, -1));
+    expect_batches(0, 1);
+    world_run(f.world, 100);
+    assert_true(client_has_reply(other));
+    assert_int_equal(plog_end_offset(watched->log), 2);
+}
+
 static void try_a_small_append(void)
 {
     struct slice batch = fixture_batch(&f, 1, -1, -1);
@@ -286,6 +299,7 @@ int main(void)
     const struct CMUnitTest tests[] = {TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),
                                        TEST(a_request_sees_the_records_that_waited_in_front_of_it),
                                        TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
+                                       TEST(batches_that_queued_behind_a_job_need_no_second_one),
                                        TEST(another_loop_does_not_append_during_a_roll),
                                        TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
                                        TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
