@@ -152,6 +152,8 @@ def run_row(bench, row, classes, network):
     ports, producers = itertools.count(9092, 2), {}  # new ports, so that no producer of an earlier trial finds the cluster
 
     def producer_of(trio, client):
+        if client == 'librdkafka' and client in producers:  # only a JVM is worth keeping
+            producers.pop(client).close()
         if client not in producers:
             producers[client] = start_producer(trio, client, classes)
         return producers[client]

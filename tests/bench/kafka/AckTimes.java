@@ -9,31 +9,48 @@ import java.util.HashMap;
 import java.util.Map;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.errors.InterruptException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 public class AckTimes {
     public static void main(String[] args) throws Exception {
-        Map<String, Object> config = Map.of("bootstrap.servers", args[0]);
-        var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
         var input = new BufferedReader(new InputStreamReader(System.in));
-        while (!System.out.checkError()) {
-            if (input.ready()) {
-                var changed = new HashMap<>(config);
-                for (String word : input.readLine().split(" "))
-                    if (!word.isEmpty())
-                        changed.put(word.split("=", 2)[0], word.split("=", 2)[1]);
-                producer.close(Duration.ZERO);
-                producer = new KafkaProducer<>(changed, new StringSerializer(), new StringSerializer());
-                System.out.println("renewed");
+        Thread sender = start(args, "");
+        for (String line; (line = input.readLine()) != null;) {
+            sender.interrupt(); // send() blocks for a minute once its cluster is gone
+            sender.join(5000);
+            sender = start(args, line);
+            System.out.println("renewed");
+        }
+    }
+
+    static Thread start(String[] args, String settings) {
+        var config = new HashMap<String, Object>(Map.of("bootstrap.servers", args[0]));
+        for (String word : settings.split(" "))
+            if (!word.isEmpty())
+                config.put(word.split("=", 2)[0], word.split("=", 2)[1]);
+        var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+        var sender = new Thread(() -> sendUntilInterrupted(producer, args));
+        sender.setDaemon(true);
+        sender.start();
+        return sender;
+    }
+
+    static void sendUntilInterrupted(KafkaProducer<String, String> producer, String[] args) {
+        try {
+            while (true) {
+                for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
+                    long sent = System.nanoTime();
+                    producer.send(new ProducerRecord<>(args[1], partition, null, "v"), (stored, error) -> {
+                        if (error == null)
+                            System.out.println(stored.partition() + " " + sent + " " + System.nanoTime());
+                    });
+                }
+                Thread.sleep(args.length > 3 ? Integer.parseInt(args[3]) : 5);
             }
-            for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
-                long sent = System.nanoTime();
-                producer.send(new ProducerRecord<>(args[1], partition, null, "v"), (stored, error) -> {
-                    if (error == null)
-                        System.out.println(stored.partition() + " " + sent + " " + System.nanoTime());
-                });
-            }
-            Thread.sleep(args.length > 3 ? Integer.parseInt(args[3]) : 5);
+        } catch (InterruptedException | InterruptException e) {
+            Thread.interrupted();
+            producer.close(Duration.ZERO);
         }
     }
 }
