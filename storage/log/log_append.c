@@ -56,7 +56,7 @@ static log_offset next_base(const struct partition_log *log, const uint8_t *batc
     return batch_last_offset(batch) - end > INT32_MAX ? batch_base_offset(batch) : end;
 }
 
-static int roll_at_end(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
+int plog__roll_at_end(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     struct segment *s = rc ? NULL : plog__active(log);
@@ -68,13 +68,13 @@ static int roll_at_end(struct partition_log *log, time_ms now, struct mutex *loc
 
 int plog_roll(struct partition_log *log, time_ms now, struct errmsg *msg)
 {
-    return roll_at_end(log, now, NULL, msg);
+    return plog__roll_at_end(log, now, NULL, msg);
 }
 
 int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
 {
     const struct segment *s = plog__active(log);
-    return s && is_old(log, s, now, now) ? roll_at_end(log, now, lock, msg) : 0;
+    return s && is_old(log, s, now, now) ? plog__roll_at_end(log, now, lock, msg) : 0;
 }
 
 int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)

@@ -154,24 +154,44 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
     mem_free(c.segments);
 }
 
-int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
+static int replace_or_remove(struct partition_log *log, struct slice text, struct mutex *lock,
+                             struct errmsg *msg)
+{
+    if (lock)
+        mutex_unlock(lock);
+    int rc = plog__replace_file(log, CHECKSUMS_NAME, text, false, msg);
+    // An outdated list of segments would make the next load miss those that were removed on purpose.
+    bool removed = rc && plog__remove_file(log, CHECKSUMS_NAME, NULL) == 0;
+    if (lock)
+        mutex_lock(lock);
+    if (removed)
+        log->loaded->checksums.written = CHECKSUM_UNKNOWN;
+    log->loaded->names_changed += rc == 0;
+    log->loaded->epochs_written += rc == 0;
+    return rc;
+}
+
+int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     if (log->no_producers || l->count == 0)
         return 0;
     struct strbuf text;
     plog__checksums_format(log, &text);
-    uint32_t crc = crc32c(text.data, text.len);
-    int rc = crc == l->checksums.written ? 0 : plog__save_file(log, CHECKSUMS_NAME, strbuf_slice(&text), msg);
+    uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
+    bool outdated = crc != l->checksums.written;
+    int rc = outdated ? replace_or_remove(log, strbuf_slice(&text), lock, msg) : 0;
     strbuf_fini(&text);
     if (rc == 0) {
         l->checksums.written = crc;
-        l->checksums.names = l->names_changed;
+        l->checksums.names = names + outdated; // with its own
     }
-    // An outdated list of segments would make the next load miss those that were removed on purpose.
-    if (rc && plog__remove_file(log, CHECKSUMS_NAME, NULL) == 0)
-        l->checksums.written = CHECKSUM_UNKNOWN;
     return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
+{
+    return plog__checksums_write_unlocking(log, NULL, msg);
 }
 
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)

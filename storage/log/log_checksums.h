@@ -11,6 +11,7 @@
 #include "storage/log/log.h"
 
 struct log_files;
+struct mutex;
 struct segment_place;
 
 struct log_checksums {
@@ -29,6 +30,8 @@ int plog__checksums_load(struct partition_log *log, const struct log_files *file
 int plog__checksums_settle(struct partition_log *log, bool untouched, struct errmsg *msg);
 // Writes the file if it is out of date. The next flush syncs it; a full disk is no error.
 int plog__checksums_write(struct partition_log *log, struct errmsg *msg);
+// The same with a `lock` as in log_prepare.h, or NULL. Appends go on meanwhile.
+int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Syncs the file and its name now. No lock; slow.
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg);
 // For log_dir_open: removes the files of all partitions that the checkpoints name, durably.

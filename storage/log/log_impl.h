@@ -158,6 +158,7 @@ int plog__renew_index(struct partition_log *log, unsigned i, struct mutex *lock,
 // Returns ERR_AGAIN with *lack filled in, or the error of the last attempt to load it.
 int plog__lack(struct segment *s, enum plog_lack_kind kind, struct plog_lack *lack, struct errmsg *msg);
 time_ms plog__segment_time(struct partition_log *log, unsigned i); // largest timestamp; -1 none
+time_ms plog__segment_time_unlocking(struct partition_log *log, unsigned i, struct mutex *lock);
 
 void plog__hint(struct partition_log *log, log_offset offset, log_offset base, uint64_t pos);
 bool plog__hint_find(const struct partition_log *log, log_offset offset, log_offset base, uint64_t *pos);
@@ -182,6 +183,7 @@ int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, s
 // Closes the active segment and begins one at `base`. After an error the old one is still active.
 int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct mutex *lock,
                struct errmsg *msg);
+int plog__roll_at_end(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg);
 static inline bool plog__names_are_unproven(const struct log_loaded *l)
 {
     return l->recovered_unsynced && l->names_synced == 0;

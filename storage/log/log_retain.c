@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Retention: which segments go, how they leave the log, and the removal of their files.
 //
-// A segment leaves the log at once; its files are renamed to *.deleted, so that readers that hold them go on,
-// and unlinked after file.delete.delay.ms. A crash in between leaves *.deleted files, which the next load
-// removes.
+// The log start moves past a segment first, so that no new read uses it. Then its files are renamed to
+// *.deleted, so that readers that hold them go on, and unlinked after file.delete.delay.ms. A crash in
+// between leaves *.deleted files, which the next load removes.
 #include "storage/log/log_retain.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -17,6 +17,7 @@ struct retention {
     struct partition_log *log;
     time_ms now;
     log_offset high_watermark;
+    struct mutex *lock; // released to read a time index; NULL: kept
 };
 
 // May segment i go at all: all of it is below the high watermark, and it is not an empty active one.
@@ -47,7 +48,7 @@ static unsigned count_as_follower(const struct retention *r)
 
 static time_ms newest_of(const struct retention *r, unsigned i)
 {
-    time_ms newest = plog__segment_time(r->log, i);
+    time_ms newest = plog__segment_time_unlocking(r->log, i, r->lock);
     return newest < 0 ? r->log->loaded->segments[i]->created : newest; // its records have no timestamps
 }
 
@@ -108,48 +109,82 @@ static int rename_files(const struct segment_place *at, log_offset base, bool *g
 }
 _Static_assert(LAYOUT_LOG == 0, "a segment goes with its .log");
 
-static int take_out(struct partition_log *log, unsigned count, struct plog_doomed *out, struct errmsg *msg)
+static void move_start_past(struct partition_log *log, unsigned count)
 {
     struct log_loaded *l = log->loaded;
     MUST(count < l->count);
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
     log_offset first = l->segments[count]->base;
     if (first > plog__load(&log->start)) {
         plog__store(&log->start, first);
         epoch_cache_truncate_start(&l->epochs, first);
     }
+    plog__holes_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
-    *out = (struct plog_doomed){
-        .fs = at.fs, .dir_path = mem_strdup(dir), .delay_ms = log->config->file_delete_delay_ms};
-    out->bases = mem_calloc(count, sizeof(*out->bases));
+}
+
+// Oldest first; lists those that are gone in `out`. Their descriptors are closed here, so that freeing the
+// segments does not use the disk. No lock.
+static int rename_segments(struct segment *const *segments, unsigned count, const struct segment_place *at,
+                           struct plog_doomed *out, struct errmsg *msg)
+{
     int rc = 0;
-    unsigned done = 0;
-    for (; done < count && rc == 0; done++) {
-        struct segment *s = l->segments[done];
+    for (unsigned i = 0; i < count && rc == 0; i++) {
         bool gone;
-        rc = rename_files(&at, s->base, &gone, msg);
+        rc = rename_files(at, segments[i]->base, &gone, msg);
         if (!gone)
             break;
+        file_cache_close(at->files, &segments[i]->file);
+        out->bases[out->count++] = segments[i]->base;
+    }
+    return rc;
+}
+
+static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
+{
+    struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < gone->count; i++) {
+        struct segment *s = l->segments[i];
         plog__snapshot_forget(log, s->base);
         if (s->index_unsynced) // with it goes the one that would sync the producer snapshot at its end
-            l->segments[done + 1]->index_unsynced = true;
-        out->bases[out->count++] = s->base;
-        out->bytes += s->size;
+            l->segments[i + 1]->index_unsynced = true;
+        gone->bytes += s->size;
         log->size -= s->size;
-        segment_free(s, at.files);
+        segment_free(s, log_dir__files(log->dir));
     }
-    memmove(l->segments, l->segments + done, (l->count - done) * sizeof(struct segment *));
-    l->count -= done;
+    l->count -= gone->count;
+    memmove(l->segments, l->segments + gone->count, l->count * sizeof(struct segment *));
     plog__holes_changed(log);
     plog__store(&log->first_base, -1); // until its name is on the disk: a crash may bring the others back
     l->compaction_canceled = true;
     l->generation++;
     l->names_changed++;
+}
+
+// The segments stay in the list during the renames, and remain there if one fails. Only holders of the I/O
+// lock change that list or need the files of a segment below the log start; write-behind skips missing ones.
+int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock, struct plog_doomed *out,
+                       struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    MUST(count < l->count && l->segments[count]->base <= plog__load(&log->start));
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    *out = (struct plog_doomed){
+        .fs = at.fs, .dir_path = mem_strdup(dir), .delay_ms = log->config->file_delete_delay_ms};
+    out->bases = mem_calloc(count, sizeof(*out->bases));
+    struct segment **leaving = mem_calloc(count, sizeof(struct segment *));
+    memcpy(leaving, l->segments, count * sizeof(struct segment *));
+    if (lock)
+        mutex_unlock(lock);
+    int rc = rename_segments(leaving, count, &at, out, msg);
+    mem_free(leaving);
+    if (lock)
+        mutex_lock(lock);
+    forget_segments(log, out);
     if (rc == 0) // segments that it still lists would count as lost
-        rc = plog__checksums_write(log, msg);
+        rc = plog__checksums_write_unlocking(log, lock, msg);
     if (rc) {
         plog_doomed_fini(out);
         return plog__failed(log, rc, msg, "retention failed");
@@ -168,6 +203,27 @@ int plog_retain_by(struct partition_log *log, const struct plog_retention *rules
                    struct errmsg *msg)
 {
     *out = (struct plog_doomed){.count = 0};
+    unsigned count;
+    int rc = plog_retain_begin(log, rules, NULL, &count, msg);
+    return count ? plog_retain_finish(log, count, NULL, out, msg) : rc;
+}
+
+// Appends are held throughout: one would land in a segment that has been chosen to go.
+static int replace_active(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
+{
+    int rc = plog__roll_at_end(log, now, lock, msg);
+    if (rc != ERR_NOSPACE)
+        return rc;
+    plog__release(log, lock);
+    bool given = log_dir__give_reserve(log->dir); // for what makes room
+    plog__reacquire(log, lock);
+    return given ? plog__roll_at_end(log, now, lock, msg) : rc;
+}
+
+int plog_retain_begin(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
+                      unsigned *chosen, struct errmsg *msg)
+{
+    *chosen = 0;
     if (!log->on_disk) // nothing was written yet
         return plog__need_online(log, msg);
     if (!log->loaded && (rules->only_below_start ? log->rests_until == RESTS_AS_FOLLOWER
@@ -181,6 +237,7 @@ int plog_retain_by(struct partition_log *log, const struct plog_retention *rules
     if (rc)
         return rc;
     struct retention r = {.log = log, .now = rules->expiry_time, .high_watermark = rules->high_watermark};
+    r.lock = idle ? NULL : lock; // nobody may begin to use a log that is unloaded again below
     unsigned count = 0;
     if (log->loaded->count)
         count = rules->only_below_start ? count_as_follower(&r)
@@ -197,9 +254,7 @@ int plog_retain_by(struct partition_log *log, const struct plog_retention *rules
     if (count == 0)
         return 0;
     if (count == log->loaded->count) { // the active one as well: an empty one takes its place
-        rc = plog_roll(log, rules->now, msg);
-        if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir)) // for what makes room
-            rc = plog_roll(log, rules->now, msg);
+        rc = replace_active(log, rules->now, lock, msg);
         if (rc == ERR_NOSPACE && count > 1) { // the others make room for it
             rc = 0;
             count--;
@@ -207,7 +262,9 @@ int plog_retain_by(struct partition_log *log, const struct plog_retention *rules
         if (rc)
             return rc;
     }
-    return take_out(log, count, out, msg);
+    move_start_past(log, count);
+    *chosen = count;
+    return 0;
 }
 
 int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, struct errmsg *msg)
@@ -218,7 +275,10 @@ int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, st
         return rc;
     struct retention r = {.log = log, .high_watermark = INT64_MAX};
     unsigned count = count_by_start(&r);
-    return count ? take_out(log, count, out, msg) : 0;
+    if (count == 0)
+        return 0;
+    move_start_past(log, count);
+    return plog_retain_finish(log, count, NULL, out, msg);
 }
 
 void plog_doomed_remove(struct plog_doomed *d)

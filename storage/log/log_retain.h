@@ -3,6 +3,7 @@
 #ifndef KRAFT_STORAGE_LOG_RETAIN_H
 #define KRAFT_STORAGE_LOG_RETAIN_H
 
+#include "core/base/mutex.h"
 #include "storage/log/log.h"
 
 struct plog_retention {
@@ -14,5 +15,16 @@ struct plog_retention {
 // As plog_retain.
 int plog_retain_by(struct partition_log *log, const struct plog_retention *rules, struct plog_doomed *out,
                    struct errmsg *msg);
+
+// The same in two steps that release `lock` for the disk, as in log_prepare.h. The caller holds the I/O lock
+// over both, and adopts the new log start between them.
+//
+// Picks the `*chosen` oldest segments, rolls if the active one is among them, and moves the log start past
+// them. Appends are held during the roll only. A log that is not loaded is loaded and examined under `lock`.
+int plog_retain_begin(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
+                      unsigned *chosen, struct errmsg *msg);
+// Renames their files and takes them out of the log. Appends go on meanwhile. `count` is above 0.
+int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock, struct plog_doomed *out,
+                       struct errmsg *msg);
 
 #endif

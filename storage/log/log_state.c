@@ -146,7 +146,7 @@ log_offset plog__segment_end(const struct partition_log *log, unsigned i)
     return i + 1 < l->count ? l->segments[i + 1]->base : plog__load(&log->end);
 }
 
-time_ms plog__segment_time(struct partition_log *log, unsigned i)
+time_ms plog__segment_time_unlocking(struct partition_log *log, unsigned i, struct mutex *lock)
 {
     struct log_loaded *l = log->loaded;
     struct segment *s = l->segments[i];
@@ -154,14 +154,19 @@ time_ms plog__segment_time(struct partition_log *log, unsigned i)
         return s->index->max_timestamp;
     if (s->max_timestamp == SEGMENT_TIME_UNKNOWN) {
         struct errmsg msg;
-        if (plog__index(log, i, true, &msg))
+        if (plog__index_unlocking(log, i, true, lock, &msg))
             return -1;
         s->max_timestamp = s->index->times_count ? s->index->times[s->index->times_count - 1].timestamp : -1;
     }
     // The newest records may have been in a hole, and retention must not take their copies too early.
     bool ends_in_hole = s->holes_count && s->holes[s->holes_count - 1].end == s->size;
-    time_ms later = ends_in_hole ? plog__segment_time(log, i + 1) : -1;
+    time_ms later = ends_in_hole ? plog__segment_time_unlocking(log, i + 1, lock) : -1;
     return later > s->max_timestamp ? later : s->max_timestamp;
+}
+
+time_ms plog__segment_time(struct partition_log *log, unsigned i)
+{
+    return plog__segment_time_unlocking(log, i, NULL);
 }
 
 // ---- remembered positions ---------------------------------------------------------------------------------

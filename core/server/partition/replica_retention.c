@@ -72,7 +72,8 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     return agreed;
 }
 
-int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out)
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
+                                  struct wake_list *wl)
 {
     time_ms now = node_wall(m->broker->node);
     struct plog_retention rules = {.now = now,
@@ -81,5 +82,14 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                    .only_below_start = p->state.role != REPLICA_LEADER || p->resigned};
     if (!rules.only_below_start && p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
         rules.expiry_time = agreed_time(m, p->rules->log->retention_ms);
-    return plog_retain_by(p->log, &rules, out, NULL);
+    unsigned count;
+    int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
+    if (count == 0)
+        return err;
+    // Requests that are served during the renames must see the same start as the log.
+    if (partition_state_log_start(&p->state, plog_start_offset(p->log)))
+        partition_high_watermark_moved_locked(p, 0, wl);
+    err = plog_retain_finish(p->log, count, &p->lock, out, NULL);
+    partition_wake_watches_locked(p, 0, true, wl);
+    return err;
 }

@@ -8,6 +8,7 @@
 struct partition;
 struct plog_doomed;
 struct replica_manager;
+struct wake_list;
 
 struct replica_retention *replica_retention_create(struct replica_manager *m);
 void replica_retention_destroy(struct replica_retention *r);
@@ -17,7 +18,9 @@ void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wa
 // How far this node's clock is ahead of the latest clock of any other node; 0 if they agree or none is known.
 int64_t replica_retention_clock_lead_ms(struct replica_manager *m);
 
-// One step of retention, with the errors of plog_retain. With both of the partition's locks held.
-int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out);
+// One step of retention, with the errors of plog_retain; moves the partition's log start. With both of the
+// partition's locks held; `lock` is released for the disk.
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
+                                  struct wake_list *wl);
 
 #endif

@@ -107,12 +107,8 @@ void replica_retain(struct replica_manager *m, struct partition *p)
         (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
         plog_drop_idle_indexes(p->log);
         partition_note_damage_locked(p); // an earlier step may have loaded the log
-        if (p->rules->log->cleanup_delete && replica_retention_step_locked(m, p, &files) == 0 &&
-            files.count > 0) {
-            if (partition_state_log_start(&p->state, plog_start_offset(p->log))) {
-                partition_high_watermark_moved_locked(p, 0, &wl);
-            }
-            partition_wake_watches_locked(p, 0, true, &wl);
+        if (p->rules->log->cleanup_delete) {
+            (void)replica_retention_step_locked(m, p, &files, &wl);
         }
     }
     mutex_unlock(&p->lock);

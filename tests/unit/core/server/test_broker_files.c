@@ -14,6 +14,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
@@ -28,6 +29,7 @@ static struct {
     unsigned all, on_loop, under_lock;
 } slow_calls;
 static void (*during_create)(void); // called once, inside the next creation of a file
+static void (*during_rename)(void); // called inside every rename
 
 static void note_slow_call(const char *path)
 {
@@ -62,6 +64,8 @@ static int watch_mkdir(struct vfs *fs, const char *path)
 static int watch_rename(struct vfs *fs, const char *from, const char *to)
 {
     note_slow_call(from);
+    if (during_rename && slow_calls.under_lock == 0)
+        during_rename();
     return disk_ops->rename(fs, from, to);
 }
 
@@ -107,13 +111,18 @@ static void assert_slow_calls_were_harmless(void)
     slow_calls.all = 0;
 }
 
-static void small_segments(struct record_list *l)
+static void set_config(struct record_list *l, const char *name, const char *value)
 {
     struct kp_config_record *r = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
     r->resource_type = 2;
     r->resource_name = SLICE_LIT("t");
-    r->name = SLICE_LIT("internal.segment.bytes");
-    r->value = SLICE_LIT("250"); // three batches
+    r->name = slice_str(name);
+    r->value = slice_str(value);
+}
+
+static void small_segments(struct record_list *l)
+{
+    set_config(l, "internal.segment.bytes", "250"); // three batches
 }
 
 static int setup(void **state)
@@ -293,6 +302,106 @@ static void a_move_between_directories_ends_without_the_lock(void **state)
     expect_batches(BATCHES, 1);
 }
 
+static void restart(bool clean)
+{
+    unwatch();
+    fixture_restart(&f, clean);
+    client = fixture_connect(&f, 0);
+    watch();
+    assert_int_equal(partition_load(watched), KE_NONE);
+    memset(&slow_calls, 0, sizeof slow_calls);
+}
+
+static void short_retention(struct record_list *l)
+{
+    set_config(l, "retention.ms", "1");
+}
+
+// After a restart the segments' times are only in their indexes. The active segment has expired too.
+static void retention_reads_indexes_rolls_and_renames_without_the_lock(void **state)
+{
+    fill();
+    restart(true);
+    fixture_change(&f, short_retention);
+    world_run(f.world, 100);
+    during_create = try_a_small_append;
+    replica_retain(f.broker.replicas, watched);
+    assert_null(during_create);
+    assert_slow_calls_were_harmless();
+    assert_int_equal(plog_segments(watched->log), 1);
+    assert_int_equal(client_fetch_of(client, "t", 0, BATCHES)->log_start_offset, BATCHES);
+}
+
+static void append_and_read(void)
+{
+    struct slice batch = fixture_batch(&f, 1, -1, -1);
+    struct append_entry e = {.batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len}, *rest = &e;
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_try_append(watched, &rest, batch_max_timestamp(batch.data), &wl), 0);
+    assert_null(rest);
+    struct partition_read_args args = {.replica = -1,
+                                       .current_epoch = -1,
+                                       .last_epoch = -1,
+                                       .offset = watched->state.log_start,
+                                       .max_bytes = 1 << 20};
+    struct partition_read out;
+    partition_read(watched, &args, batch_max_timestamp(batch.data), &out, &wl);
+    assert_int_equal(out.error, KE_NONE);
+    assert_int_equal(out.log_start, plog_start_offset(watched->log));
+    assert_true(out.range.len > 0);
+    plog_range_release(&out.range);
+    wake_list_send(&wl);
+}
+
+static void append_and_read_once_rolled(void)
+{
+    if (plog_active_base(watched->log) == BATCHES)
+        append_and_read();
+}
+
+static void appends_and_reads_go_on_while_retention_renames(void **state)
+{
+    fill();
+    restart(true); // with large segments
+    fixture_change(&f, short_retention);
+    world_run(f.world, 100);
+    during_rename = append_and_read_once_rolled;
+    replica_retain(f.broker.replicas, watched);
+    during_rename = NULL;
+    log_offset end = plog_end_offset(watched->log);
+    assert_true(end > BATCHES);
+    restart(false);
+    assert_false(plog_is_damaged(watched->log));
+    assert_int_equal(plog_start_offset(watched->log), BATCHES);
+    assert_int_equal(plog_end_offset(watched->log), end);
+}
+
+static void unlimited_retention(struct record_list *l)
+{
+    set_config(l, "retention.ms", "-1");
+}
+
+static void segments_of_deleted_records_go_without_the_lock_and_stay_gone(void **state)
+{
+    fixture_change(&f, unlimited_retention);
+    fill();
+    world_run(f.world, 20000);
+    log_offset target, low;
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_delete_records(watched, 10, &target, &low, &wl), KE_NONE);
+    assert_int_equal(partition_persist_log_start(watched), KE_NONE);
+    slow_calls.all = 0;
+    replica_retain(f.broker.replicas, watched);
+    assert_slow_calls_were_harmless();
+    log_offset first;
+    (void)plog_segment_bases(watched->log, &first, 1);
+    assert_int_equal(first, 9);
+    world_run(f.world, 70000); // file.delete.delay.ms
+    restart(false);
+    assert_false(plog_is_damaged(watched->log));
+    assert_int_equal(plog_start_offset(watched->log), 10);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -305,6 +414,9 @@ int main(void)
                                        TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
                                        TEST(a_fetch_has_its_index_read_or_rebuilt_on_the_pool),
                                        TEST(a_search_by_time_reads_indexes_without_the_lock),
-                                       TEST(a_move_between_directories_ends_without_the_lock)};
+                                       TEST(a_move_between_directories_ends_without_the_lock),
+                                       TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
+                                       TEST(appends_and_reads_go_on_while_retention_renames),
+                                       TEST(segments_of_deleted_records_go_without_the_lock_and_stay_gone)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
