@@ -18,7 +18,9 @@ static void note_suspect(struct server *s, broker_id id, enum peer_state state)
 static void peers_changed(void *data, broker_id id, enum peer_state state)
 {
     struct server *s = data;
-    if (s->lifecycle) // this broker is the controller's witness
+    // This broker is the controller's witness. Its verdicts also change when it learns that it was fenced
+    // itself, and then the heartbeat unfences it.
+    if (s->lifecycle)
         broker_lifecycle_hurry(s->lifecycle);
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);

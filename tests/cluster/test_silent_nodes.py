@@ -74,6 +74,28 @@ def test_a_frozen_broker_is_fenced_and_returns(cluster):
     brokers.wait_isr('t', [11, 12, 13])
 
 
+def test_a_broker_that_was_fenced_during_a_pause_returns_at_once_and_accuses_nobody(cluster):
+    brokers = replicated.start(cluster, extra=QUICK_ONLY | {'broker.heartbeat.interval.ms': 100000})
+    for node in brokers.nodes:
+        wait_watched(brokers, node)
+    before = len(logs([brokers[11]]))
+    with frozen(brokers[11]):
+        wait_line(brokers.controllers, 'fenced a broker broker=11 .*reason=silent')
+    wait_line(brokers.controllers, 'unfenced a broker that has returned broker=11 ')
+    assert 'no sign of life' not in logs([brokers[11]])[before:]
+
+
+@pytest.mark.slow
+def test_a_broker_that_has_registered_anew_is_probed_again(cluster):
+    brokers = replicated.start(cluster, brokers=2, extra={'broker.session.timeout.ms': 2000})
+    wait_watched(brokers, brokers[11])
+    with frozen(brokers[11]):
+        kraft.wait_for('unregistration', lambda: kraft.admin(brokers[12].address, 'brokers', 'unregister', '--broker', '11', check=False).returncode == 0,
+                       step=0.3)
+        before = len(logs([brokers[12]]))
+    kraft.wait_for('probes of the new registration', lambda: 'answers probes broker=11' in logs([brokers[12]])[before:])
+
+
 def test_a_frozen_active_controller_loses_its_partitions_except_those_that_only_it_has(cluster):
     brokers = start_combined(cluster, QUICK_ONLY)
     active = brokers[quorum.leader_of(brokers[1])]

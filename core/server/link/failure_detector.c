@@ -31,7 +31,7 @@ struct peer {
 
     // Under the owner's lock.
     broker_epoch epoch;            // of its registration; -1: gone, and freed once nothing points to it
-    bool unfenced;                 // only then is it judged
+    bool judged;                   // both it and this broker are unfenced
     bool neighbor;                 // always watched closely
     bool visiting;                 // `visit` is posted
     struct liveness liveness;      // the verdict
@@ -52,6 +52,7 @@ struct failure_detector {
     struct node_timer tick;            // runs while there are peers
     struct node_task report;           // to the broker loop
     bool stopped;                      // of the broker loop
+    broker_epoch own_epoch;            // that the lines send; of the broker loop
     struct mutex lock;                 // guards the rest; only the broker loop adds and removes peers
     struct list peers;                 // struct peer
     struct hmap by_id;                 // the same
@@ -71,12 +72,12 @@ static mono_us clock_of(const struct failure_detector *d)
 
 static enum peer_state state_of(const struct peer *p)
 {
-    return p->unfenced ? p->liveness.state : PEER_UNKNOWN;
+    return p->judged ? p->liveness.state : PEER_UNKNOWN;
 }
 
 static bool is_watched_closely(const struct peer *p, mono_us now)
 {
-    return p->unfenced && (p->neighbor || now < p->owner->alert_until);
+    return p->judged && (p->neighbor || now < p->owner->alert_until);
 }
 
 // Returns the peer with the lock held, or NULL without it.
@@ -320,7 +321,7 @@ static void report_cb(struct node_task *t)
 static void post_visit(struct peer *p, mono_us now)
 {
     const struct liveness *l = &p->liveness;
-    bool owes_reply = l->asked && p->unfenced && (l->trusted || l->connected);
+    bool owes_reply = l->asked && p->judged && (l->trusted || l->connected);
     if (p->visiting || !(owes_reply || liveness_probe_is_due(l, now, is_watched_closely(p, now))))
         return;
     if (!l->connected)
@@ -398,34 +399,41 @@ static void add_peer(struct failure_detector *d, broker_id id)
     mutex_unlock(&d->lock);
 }
 
-// `b` is NULL if the peer no longer takes part.
-static void update_peer(struct peer *p, const struct image_broker *b, broker_epoch own_epoch)
+static void close_line(struct peer *p)
+{
+    probe_line_close(p->line);
+    p->line = NULL;
+}
+
+// `b` is NULL if the peer no longer takes part. Peers close their lines to a fenced broker, so it is not
+// `judging`.
+static void update_peer(struct peer *p, const struct image_broker *b, bool judging)
 {
     struct failure_detector *d = p->owner;
     broker_epoch epoch = b ? b->epoch : -1;
-    bool unfenced = b && !b->fenced;
+    bool unfenced = b && !b->fenced, judged = unfenced && judging;
     mutex_lock(&d->lock);
     bool replaced = p->epoch != epoch;
     if (replaced) {
         drop_parked(p);
         liveness_init(&p->liveness, d->opts.period_ms);
         p->backoff = (struct rejoin_backoff){.removals = 0};
-    } else if (unfenced && !p->unfenced) {
+    } else if (judged && !p->judged) {
         liveness_forget(&p->liveness);
     }
     p->epoch = epoch;
-    p->unfenced = unfenced;
+    p->judged = judged;
     mutex_unlock(&d->lock);
-    if (replaced || !unfenced) {
-        probe_line_close(p->line);
-        p->line = NULL;
-    }
+    if (replaced)
+        p->announced = false;
+    if (replaced || !unfenced)
+        close_line(p);
     if (unfenced && !p->line)
         p->line = probe_line_open(&(struct probe_line_opts){.loop = d->opts.loop,
                                                             .security = d->opts.security,
                                                             .cluster_id = d->opts.cluster_id,
                                                             .self = d->opts.self,
-                                                            .epoch = own_epoch,
+                                                            .epoch = d->own_epoch,
                                                             .event = line_cb,
                                                             .data = p},
                                   b);
@@ -442,7 +450,7 @@ static void choose_neighbors(struct failure_detector *d)
         {
             const struct peer *p = LIST_ENTRY(n, struct peer, link);
             uint32_t distance = (uint32_t)p->id - (uint32_t)d->opts.self;
-            if (p->unfenced && distance > reach && distance < next)
+            if (p->judged && distance > reach && distance < next)
                 next = distance;
         }
         reach = next;
@@ -458,8 +466,11 @@ static void choose_neighbors(struct failure_detector *d)
 void failure_detector_update(struct failure_detector *d, const struct image *image)
 {
     const struct image_broker *self = image_broker(image, d->opts.self);
-    if (d->stopped || !self)
+    if (d->stopped)
         return;
+    broker_epoch own_epoch = self ? self->epoch : -1;
+    bool registered_anew = d->own_epoch != own_epoch; // the peers refuse the old epoch
+    d->own_epoch = own_epoch;
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
         if (takes_part(d, b) && !hmap_get_u64(&d->by_id, (uint64_t)b->id))
             add_peer(d, b->id);
@@ -467,7 +478,9 @@ void failure_detector_update(struct failure_detector *d, const struct image *ima
     {
         struct peer *p = LIST_ENTRY(n, struct peer, link);
         const struct image_broker *b = image_broker(image, p->id);
-        update_peer(p, takes_part(d, b) ? b : NULL, self->epoch);
+        if (registered_anew)
+            close_line(p);
+        update_peer(p, self && takes_part(d, b) ? b : NULL, self && !self->fenced);
     }
     choose_neighbors(d);
     report_all(d);
@@ -492,7 +505,7 @@ void failure_detector_stop(struct failure_detector *d)
     node_timer_stop(d->opts.loop, &d->tick);
     LIST_FOR_EACH(n, &d->peers)
     {
-        update_peer(LIST_ENTRY(n, struct peer, link), NULL, -1);
+        update_peer(LIST_ENTRY(n, struct peer, link), NULL, false);
     }
 }
 

@@ -21,7 +21,7 @@ struct failure_detector;
 struct request;
 
 struct peer_view {
-    enum peer_state state; // PEER_UNKNOWN for a fenced broker
+    enum peer_state state; // PEER_UNKNOWN while it or this broker is fenced
     mono_us heard;         // its last sign of life; 0 never
 };
 
