@@ -135,15 +135,25 @@ void lm_check_flushed(struct lm_life *f, int k)
                  (long long)bases[i]);
 }
 
+// A segment that this process removes may return under the same name, and that name need not be durable yet.
+void lm_note_segments(struct lm_life *f, int k)
+{
+    log_offset bases[256];
+    unsigned count = f->recovered_count[k];
+    if (count &&
+        (lm_bases(f, k, bases, 256) != count || memcmp(bases, f->recovered[k], count * sizeof *bases) != 0))
+        f->recovered_count[k] = 0;
+}
+
 // At the first append after a start that read the log: what a process before it has removed must not come
 // back behind what is appended now. Segments that this process has added or removed need not be durable yet.
 void lm_check_recovered(struct lm_life *f, int k)
 {
-    log_offset bases[256];
+    lm_note_segments(f, k);
+    const log_offset *bases = f->recovered[k];
     unsigned count = f->recovered_count[k];
     f->recovered_count[k] = 0;
-    if (count == 0 || lm_bases(f, k, bases, 256) != count ||
-        memcmp(bases, f->recovered[k], count * sizeof *bases) != 0)
+    if (count == 0)
         return;
     char dir[LM_LINE_BYTES];
     struct names n = {.wanted = NULL};

@@ -162,6 +162,7 @@ static int one_operation(struct lm_life *f, int k, bool *stopped, struct errmsg 
     case 2:
         return lm_op_truncate(f, k, msg);
     case 3:
+        f->recovered_count[k] = 0; // its new segment may have the old name
         return lm_op_empty(f, k, msg);
     case 4:
         return lm_op_start(f, k, msg);
@@ -231,6 +232,7 @@ void lm_life_step(struct lm_life *f)
         lm_life_stop(f, draw_end(f));
         return;
     }
+    lm_note_segments(f, k);
     lm_check_offsets(f, k);
     if (lm_one_in(r, 3))
         lm_look(f, k);

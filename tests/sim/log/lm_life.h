@@ -119,6 +119,7 @@ int lm_first_mismatch(struct producer_states *all, const struct lm_producer *p);
 // ---- the disk (lm_disk.c)
 void lm_check_flushed(struct lm_life *f, int k);   // all was flushed, and no sync has failed
 void lm_check_recovered(struct lm_life *f, int k); // an append has succeeded
+void lm_note_segments(struct lm_life *f, int k);   // an operation may have added or removed some
 void lm_check_closed(struct lm_life *f, int k);    // after a clean stop
 void lm_check_deleted(struct lm_life *f, int k);
 
