@@ -107,7 +107,8 @@ static bool is_untouched(const struct partition_log *log, uint32_t names)
 }
 
 // What an unfinished truncation removed must not come back between this log's end and what is appended to it.
-// Unless recovery has changed the directory itself, the sync can wait for that append.
+// Unless recovery has changed the directory itself, the sync can wait for that append or a flush. A log
+// without segments is never flushed.
 static int sync_or_postpone(struct partition_log *log, const char *dir, bool untouched, struct errmsg *msg)
 {
     log->loaded->recovered_unsynced = untouched;
@@ -163,7 +164,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__recover(log, intact_below, report, msg);
     }
     if (rc == 0 && !clean)
-        rc = sync_or_postpone(log, dir, plain && is_untouched(log, names), msg);
+        rc = sync_or_postpone(log, dir, plain && l->count && is_untouched(log, names), msg);
     if (rc)
         return rc;
     log->size = 0;
