@@ -10,7 +10,8 @@
 
 #define WHOLE_WAIT_MS 4000 // that a fault which takes promises waits for the other voters to be whole
 #define WHOLE_LOOK_MS 25   // between two looks
-#define MOVE_WAIT_MS 3000  // that a fault waits for a reassignment to run
+#define CLOCK_BEHIND_MS_MAX 3000000 // jumps are never undone, and message.timestamp.after.max.ms is an hour
+#define MOVE_WAIT_MS 3000           // that a fault waits for a reassignment to run
 
 static const char *name_of(const struct sim_node *n)
 {
@@ -276,6 +277,7 @@ static void disk_fault(struct run *r, const struct plan_event *e, struct sim_nod
 static void clock_fault(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     if (e->kind == PLAN_CLOCK_JUMP) {
+        run_node_of(r, n)->jumped_ms += e->a;
         world_clock_jump(n->host, e->a);
         return;
     }
@@ -548,6 +550,10 @@ static void run_fault(struct run *r, const struct plan_event *e)
     // Nodes remember each other's time, so two wrong clocks can confirm each other even one after the other.
     if (e->kind == PLAN_CLOCK_WRONG && (r->wrong_clock || (r->bad_clock && r->bad_clock != n))) {
         skip(r, e, "another clock is wrong");
+        return;
+    }
+    if (e->kind == PLAN_CLOCK_JUMP && run_node_of(r, n)->jumped_ms + e->a < -CLOCK_BEHIND_MS_MAX) {
+        skip(r, e, "the broker would refuse its clients' timestamps for good");
         return;
     }
     if (e->kind == PLAN_POWER && !n->booted && run_node_of(r, n)->down_to_end) {

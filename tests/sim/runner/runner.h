@@ -41,6 +41,7 @@ struct run_node {
     uint64_t restart;         // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;    // how long it stays down when it dies at a call
     uint64_t stop_down_ms;    // how long after an orderly stop
+    int64_t jumped_ms;        // sum of its clock jumps
     bool lost;                // PLAN_BREAK: its disk was hit and is not whole again
     bool wiped;               // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
     bool rots;                // wrong bytes are read now
