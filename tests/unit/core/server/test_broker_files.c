@@ -302,13 +302,29 @@ static void a_move_between_directories_ends_without_the_lock(void **state)
     expect_batches(BATCHES, 1);
 }
 
+// A crash frees only the memory that was allocated in the node's context.
+static void in_node(void (*step)(void *data))
+{
+    assert_true(world_call_bare(world_host_node(f.host), step, NULL));
+}
+
+static void load_watched(void *data)
+{
+    assert_int_equal(partition_load(watched), KE_NONE);
+}
+
+static void retain_watched(void *data)
+{
+    replica_retain(f.broker.replicas, watched);
+}
+
 static void restart(bool clean)
 {
     unwatch();
     fixture_restart(&f, clean);
     client = fixture_connect(&f, 0);
     watch();
-    assert_int_equal(partition_load(watched), KE_NONE);
+    in_node(load_watched);
     memset(&slow_calls, 0, sizeof slow_calls);
 }
 
@@ -325,14 +341,14 @@ static void retention_reads_indexes_rolls_and_renames_without_the_lock(void **st
     fixture_change(&f, short_retention);
     world_run(f.world, 100);
     during_create = try_a_small_append;
-    replica_retain(f.broker.replicas, watched);
+    in_node(retain_watched);
     assert_null(during_create);
     assert_slow_calls_were_harmless();
     assert_int_equal(plog_segments(watched->log), 1);
     assert_int_equal(client_fetch_of(client, "t", 0, BATCHES)->log_start_offset, BATCHES);
 }
 
-static void append_and_read(void)
+static void append_and_read(void *data)
 {
     struct slice batch = fixture_batch(&f, 1, -1, -1);
     struct append_entry e = {.batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len}, *rest = &e;
@@ -356,7 +372,7 @@ static void append_and_read(void)
 static void append_and_read_once_rolled(void)
 {
     if (plog_active_base(watched->log) == BATCHES)
-        append_and_read();
+        in_node(append_and_read);
 }
 
 static void appends_and_reads_go_on_while_retention_renames(void **state)
@@ -366,7 +382,7 @@ static void appends_and_reads_go_on_while_retention_renames(void **state)
     fixture_change(&f, short_retention);
     world_run(f.world, 100);
     during_rename = append_and_read_once_rolled;
-    replica_retain(f.broker.replicas, watched);
+    in_node(retain_watched);
     during_rename = NULL;
     log_offset end = plog_end_offset(watched->log);
     assert_true(end > BATCHES);
@@ -391,7 +407,7 @@ static void segments_of_deleted_records_go_without_the_lock_and_stay_gone(void *
     assert_int_equal(partition_delete_records(watched, 10, &target, &low, &wl), KE_NONE);
     assert_int_equal(partition_persist_log_start(watched), KE_NONE);
     slow_calls.all = 0;
-    replica_retain(f.broker.replicas, watched);
+    in_node(retain_watched);
     assert_slow_calls_were_harmless();
     log_offset first;
     (void)plog_segment_bases(watched->log, &first, 1);
