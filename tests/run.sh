@@ -72,7 +72,7 @@ build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && 
 build_fuzzers() { CC=clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers "$sim"; }
 
 build_tsan() { # only the server and the programs of the suite "threads"
-    configure_sanitized build-tsan -Db_sanitize=thread || return
+    configure_sanitized build-tsan -Db_sanitize=thread && ninja -C build-tsan build.ninja || return
     meson introspect build-tsan --tests | "$python" -c 'import json, os, sys
 for t in json.load(sys.stdin):
     if "kraft:threads" in t["suite"]: print(os.path.relpath(t["cmd"][0], "build-tsan"))' | xargs ninja -C build-tsan tools/kraft-server
