@@ -220,9 +220,9 @@ static void retire_predecessor(struct controller *c, const struct kp_broker_regi
         controller__staged(c, &stage, records);
         controller__lose_unassigned(c, in->broker_id, records);
     }
-    if (old && !clean) {
+    if (!clean) { // also after an unregistration, which leaves a last ISR member in its place
         controller__staged(c, &stage, records);
-        controller__mark_returned_logs(c, in, old->epoch, records);
+        controller__mark_returned_logs(c, in, old ? old->epoch : -1, records);
     }
     controller__stage_end(c, &stage);
 }

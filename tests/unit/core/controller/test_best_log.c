@@ -14,6 +14,8 @@
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"
+#include "core/protocol/gen/unregister_broker_request.h"
+#include "core/protocol/gen/unregister_broker_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
 
@@ -212,6 +214,22 @@ static void a_replica_that_stopped_cleanly_leads_without_a_question(void **state
     assert_int_equal(wanted_from(1), 0);
     join(new_process(3, image_broker(k->img, 3)->epoch));
     assert_int_equal(leader(), 3);
+}
+
+static void a_last_leader_that_was_unregistered_is_compared_too(void **state)
+{
+    struct kp_unregister_broker_response out;
+    all_die();
+    controller_unregister_broker(cluster_op(k), &(struct kp_unregister_broker_request){.broker_id = 3}, &out,
+                                 &k->records);
+    cluster_commit(k);
+    assert_int_equal(out.error_code, KE_NONE);
+    restart(1, 3);
+    for (broker_id id = 1; id <= 3; id++) {
+        assert_int_equal(leader(), LEADER_NONE);
+        answer(id, (struct log){.end = id == 2 ? 100 : 99});
+    }
+    assert_int_equal(leader(), 2);
 }
 
 // ---- waiting --------------------------------------------------------------------------------------------
@@ -414,6 +432,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
+        T(a_last_leader_that_was_unregistered_is_compared_too),
         T(the_wait_for_an_absent_replica_is_bounded),
         T(a_replica_known_to_be_behind_does_not_lead),
         T(an_unreadable_log_counts_as_absent_and_is_asked_for_again),
