@@ -45,7 +45,7 @@ def consume(settings, protocol, stop, done):
             done[protocol] += sum(not m.error() for m in consumer.consume(100, 0.1))
 
 
-def transact(settings, stop, done):
+def transact(settings, stop, done, failures_begin):
     """Commits and aborts in turn. After an error it starts over with a new producer."""
     group = Consumer({**settings, 'group.id': 'copier'})
     with contextlib.closing(group):
@@ -57,13 +57,14 @@ def transact(settings, stop, done):
                     producer.begin_transaction()
                     for key in range(4):
                         producer.produce('compacted', b'v' * 1000, b'%d' % key)
-                    producer.send_offsets_to_transaction([TopicPartition('events', 0, number)], group.consumer_group_metadata(), 10)
+                    if not failures_begin.is_set():  # librdkafka can stay in this call, past its timeout (its issue 5511)
+                        producer.send_offsets_to_transaction([TopicPartition('events', 0, number)], group.consumer_group_metadata(), 10)
                     (producer.abort_transaction if number % 3 == 2 else producer.commit_transaction)(10)
                     done['transactions'] += 1
 
 
 @contextlib.contextmanager
-def coordinator_clients(brokers):
+def coordinator_clients(brokers, failures_begin):
     """Yields a function that waits until each of them has made progress."""
     settings, stop = {'bootstrap.servers': brokers.bootstrap, 'log_level': 0}, threading.Event()
     done = {'classic': 0, 'consumer': 0, 'transactions': 0}
@@ -74,7 +75,7 @@ def coordinator_clients(brokers):
 
     with ThreadPoolExecutor(len(done)) as pool:
         clients = [pool.submit(consume, settings, protocol, stop, done) for protocol in ('classic', 'consumer')]
-        clients.append(pool.submit(transact, settings, stop, done))
+        clients.append(pool.submit(transact, settings, stop, done, failures_begin))
         try:
             yield wait_for_more
         finally:
@@ -89,7 +90,10 @@ def run_load(brokers):
     brokers.create_topic('events', assignment, {'min.insync.replicas': 2, 'segment.ms': 1000})
     brokers.create_topic('compacted', assignment[:3], {'cleanup.policy': 'compact', 'segment.ms': 500, 'min.cleanable.dirty.ratio': 0.01})
     brokers.create_topic('scratch', assignment, {'flush.messages': 1})
-    with scratch_clients(brokers), Load(brokers) as load, coordinator_clients(brokers) as wait_for_coordinators:
+    failures_begin = threading.Event()
+    with scratch_clients(brokers), Load(brokers) as load, coordinator_clients(brokers, failures_begin) as wait_for_coordinators:
+        wait_for_coordinators()
+        failures_begin.set()
         wait_for_coordinators()
         for node in brokers.nodes:
             move_to_disk(node, disks(node)[1])
