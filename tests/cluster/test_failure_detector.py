@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers notice a silent peer: it leaves the ISR, a stranded leader hands over, and an isolated one lets its clients go."""
-import contextlib
 import itertools
 import json
 import re
-import signal
 import struct
 import time
 
@@ -43,17 +41,6 @@ def start(cluster, topics, extra=None):
     return brokers
 
 
-@contextlib.contextmanager
-def frozen(*nodes):
-    for node in nodes:
-        node.signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.signal(signal.SIGCONT)
-
-
 def produce(node, topic, timeout=15_000):
     with wire.Client(node.port) as client:
         return client.produce(topic, wire.batch(), timeout=timeout)[0]
@@ -67,7 +54,7 @@ def test_a_frozen_follower_leaves_only_the_isrs_that_wait_for_it_and_can_spare_i
     everybody = [11, 12, 13]
     brokers = start(cluster, {'busy': (everybody, 2), 'idle': (everybody, 2), 'strict': (everybody, 3), 'pair': ([11, 13], 1)}, NO_QUICK_FENCING)
     leader = brokers[11]
-    with frozen(brokers[13]):
+    with kraft.frozen(brokers[13]):
         assert produce(leader, 'busy') == wire.NONE
         assert [produce(leader, topic, 300) for topic in ('strict', 'pair')] == [REQUEST_TIMED_OUT] * 2
         assert [isr(leader, topic) for topic in ('busy', 'idle', 'strict', 'pair')] == [[11, 12], everybody, everybody, [11, 13]]
@@ -82,7 +69,7 @@ def test_a_flapping_follower_waits_longer_each_time(cluster):
     brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING)
     for wait_ms in 250, 500, 1000:
         wait_probing(brokers.nodes)
-        with frozen(brokers[13]):
+        with kraft.frozen(brokers[13]):
             assert produce(brokers[11], 't') == wire.NONE
             resumed = time.monotonic()
         brokers.wait_isr('t', [11, 12, 13])
@@ -99,7 +86,7 @@ def test_probes_work_over_sasl_ssl_with_acls_and_expiring_sessions(cluster):
     follower = next(node for node in nodes[1:] if node.id != leader_id)
     wait_probing(nodes)
     time.sleep(0.5)  # the first sessions expire
-    with frozen(follower):
+    with kraft.frozen(follower):
         secured.admin('produce', '--topic', 'events', input='x\n')
         kraft.wait_for('quick removal', lambda: logged(secured.brokers[leader_id], f'removed={follower.id} reason=silent'))
 
@@ -119,7 +106,7 @@ def test_a_request_of_the_wrong_broker_or_cluster_is_refused(cluster):
 def test_an_isolated_leader_closes_its_connections_and_then_serves_again(cluster):
     brokers = start(cluster, {'shared': ([11, 12, 13], 2), 'own': ([11], 1)})
     leader = brokers[11]
-    with wire.Client(leader.port) as client, frozen(*brokers.controllers, brokers[12], brokers[13]):
+    with wire.Client(leader.port) as client, kraft.frozen(*brokers.controllers, brokers[12], brokers[13]):
         with pytest.raises(OSError, match='closed|reset'):
             client.produce('shared', wire.batch(), timeout=15_000)
         kraft.wait_for('end of the refusals', lambda: logged(leader, ACCEPTING))
@@ -136,7 +123,7 @@ def test_a_leader_that_is_not_isolated_keeps_its_clients_and_its_partition(clust
     brokers = start(cluster, {'t': (replicas, len(replicas))}, NO_QUICK_FENCING if case == 'turned off' else None)
     leader, followers = brokers[11], brokers.nodes[1:]
     silent = {'only the quorum': brokers.controllers, 'dead peers': brokers.controllers, 'only the followers': followers}
-    with wire.Client(leader.port) as client, frozen(*silent.get(case, brokers.controllers + followers)):
+    with wire.Client(leader.port) as client, kraft.frozen(*silent.get(case, brokers.controllers + followers)):
         for node in followers if case == 'dead peers' else []:
             node.kill()
         client.fetch('t', 1, max_wait=VERDICT_MS)
@@ -147,7 +134,7 @@ def test_a_leader_that_is_not_isolated_keeps_its_clients_and_its_partition(clust
 @pytest.mark.slow
 def test_a_raised_lag_limit_turns_the_quick_removal_off(cluster):
     brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'replica.lag.time.max.ms': 60_000})
-    with frozen(brokers[13]):
+    with kraft.frozen(brokers[13]):
         kraft.wait_for('verdict', lambda: logged(brokers[11], 'no sign of life broker=13'))
         assert produce(brokers[11], 't', 1000) == REQUEST_TIMED_OUT
 
@@ -156,10 +143,10 @@ def test_a_raised_lag_limit_turns_the_quick_removal_off(cluster):
 def test_a_paused_leader_accuses_nobody(cluster):
     brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'kraft.failover.silence.ms': 1000})
     with wire.Client(brokers[11].port) as client:
-        with frozen(brokers[13]):
+        with kraft.frozen(brokers[13]):
             client.send_produce('t', wire.batch())
             time.sleep(0.3)  # a probe is on its way
-            with frozen(brokers[11], brokers[12], *brokers.controllers):
+            with kraft.frozen(brokers[11], brokers[12], *brokers.controllers):
                 time.sleep(2)
         assert client.produced()[0] == wire.NONE
     assert not logged(brokers[11], 'no sign of life') and not logged(brokers[11], 'shrank the ISR')

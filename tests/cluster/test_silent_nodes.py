@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The controllers' side of silent failures: early elections, quick fencing, and a voter that was removed."""
 import re
-import signal
 import time
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -15,17 +13,6 @@ import wire
 
 # Whatever happens within a test is not the doing of a session or of a channel's timeout.
 QUICK_ONLY = {'broker.session.timeout.ms': 600000, 'controller.quorum.fetch.timeout.ms': 600000, 'kraft.failover.silence.ms': 250}
-
-
-@contextmanager
-def frozen(*nodes):
-    for node in nodes:
-        node.signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.signal(signal.SIGCONT)
 
 
 def logs(nodes):
@@ -56,7 +43,7 @@ def test_brokers_follow_the_successor_of_a_frozen_controller(cluster):
     brokers = replicated.start(cluster, brokers=1, controllers=3, extra=QUICK_ONLY | {'broker.heartbeat.interval.ms': 100000})
     brokers.create_topic('before', [[11]])
     active = brokers.controllers[quorum.leader_of(brokers[11]) - 1]
-    with frozen(active):
+    with kraft.frozen(active):
         wait_line(brokers.controllers, f'the leader is silent.* leader={active.id} ')
         wait_line(brokers.nodes, rf'found the active controller.* channel=metadata controller=(?!{active.id})')
         brokers.create_topic('after', [[11]])
@@ -67,7 +54,7 @@ def test_a_frozen_broker_is_fenced_and_returns(cluster):
     brokers.create_topic('t', [[11, 12, 13]])
     brokers.produce('t', wire.batch())
     wait_watched(brokers, brokers[11])
-    with frozen(brokers[11]):
+    with kraft.frozen(brokers[11]):
         wait_line(brokers.controllers, r'WARN .*fenced a broker broker=11 .*reason=silent last_heartbeat_ms=\d+ leaders_moved=1 partitions_offline=0')
         assert replicated.Brokers(brokers.nodes[1:]).produce('t', wire.batch()) == 1
     wait_line(brokers.controllers, 'unfenced a broker that has returned broker=11 .*fenced_for=silent')
@@ -79,7 +66,7 @@ def test_a_broker_that_was_fenced_during_a_pause_returns_at_once_and_accuses_nob
     for node in brokers.nodes:
         wait_watched(brokers, node)
     before = len(logs([brokers[11]]))
-    with frozen(brokers[11]):
+    with kraft.frozen(brokers[11]):
         wait_line(brokers.controllers, 'fenced a broker broker=11 .*reason=silent')
     wait_line(brokers.controllers, 'unfenced a broker that has returned broker=11 ')
     assert 'no sign of life' not in logs([brokers[11]])[before:]
@@ -89,7 +76,7 @@ def test_a_broker_that_was_fenced_during_a_pause_returns_at_once_and_accuses_nob
 def test_a_broker_that_has_registered_anew_is_probed_again(cluster):
     brokers = replicated.start(cluster, brokers=2, extra={'broker.session.timeout.ms': 2000})
     wait_watched(brokers, brokers[11])
-    with frozen(brokers[11]):
+    with kraft.frozen(brokers[11]):
         kraft.wait_for('unregistration', lambda: kraft.admin(brokers[12].address, 'brokers', 'unregister', '--broker', '11', check=False).returncode == 0,
                        step=0.3)
         before = len(logs([brokers[12]]))
@@ -104,7 +91,7 @@ def test_a_frozen_active_controller_loses_its_partitions_except_those_that_only_
     brokers.create_topic('alone', [[active.id]])
     brokers.produce('shared', wire.batch())
     wait_watched(brokers, active)
-    with frozen(active):
+    with kraft.frozen(active):
         wait_line(others.nodes, f'took a silent broker out of the ISRs.* broker={active.id} .*partitions=1 partitions_waiting=1')
         assert others.produce('shared', wire.batch()) == 1
         assert replicated.partitions(others.nodes[0], 'alone')[0].leader == active.id
@@ -118,7 +105,7 @@ def test_nodes_that_are_frozen_together_accuse_nobody(cluster):
     for node in brokers.nodes:
         wait_watched(brokers, node)
     before = [len(logs([n])) for n in brokers.nodes]
-    with frozen(*brokers.nodes):
+    with kraft.frozen(*brokers.nodes):
         time.sleep(5)  # longer than the session and any election timeout
     assert brokers.produce('t', wire.batch()) == 1
     time.sleep(1)  # for a wrong verdict to show

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real Kraft processes for tests: format, start, stop, kill, and what to ask them."""
+import contextlib
 import itertools
 import os
 import random
@@ -247,6 +248,17 @@ class Cluster:
         node = self.add(options.pop('node_id', 1), **options)
         node.format(self.cluster_id, '--standalone')
         return node.start()
+
+
+@contextlib.contextmanager
+def frozen(*nodes):
+    for node in nodes:
+        node.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for node in nodes:
+            node.signal(signal.SIGCONT)
 
 
 def admin(address, *args, check=True, **options):
