@@ -91,7 +91,8 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
     assert len(replicas()) == 36
     assert consume('after-kill', len(values)) == values
 
-    compose.up('kafka-2', 'kafka-4')
+    compose.up('kafka-2')  # first, or broker 4 could get the third replicas of __consumer_offsets and need no others
+    compose.up('kafka-4')
     compose.admin('kafka-1', 'rebalance', '--execute', '--wait')
     assert 4 in replicas()
     compose.admin('kafka-1', 'brokers', 'drain', '--broker', '4', '--wait')
