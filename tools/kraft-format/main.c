@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "core/base/uuid.h"
-#include "tools/cli/args.h"
-#include "tools/kraft-format/format.h"
+#include "tools/kraft-format/command.h"
 
 static const struct args_option format_options[] = {
     {"config,c", "FILE", "the node's server.properties (required)"},
@@ -30,66 +29,106 @@ static const struct args_option info_options[] = {
     {0},
 };
 
-static const struct args_command format = {
-    .name = "format",
-    .purpose = "format the node's directories",
-    .options = format_options,
-    .example =
-        "kraft-format --config server.properties --cluster-id $(kraft-format random-uuid) --standalone"};
-static const struct args_command info = {.name = "info",
-                                         .purpose = "show the ids stored in the node's directories",
-                                         .options = info_options,
-                                         .unlisted = format_options};
-static const struct args_command random_uuid = {.name = "random-uuid",
-                                                .purpose = "print a new cluster or directory id"};
-static const struct args_command *const commands[] = {&format, &info, &random_uuid, NULL};
-static const struct args_program program = {
-    .name = "kraft-format",
-    .purpose = "prepare a node's directories before its first start",
-    .commands = commands,
-    .implied = &format,
-    .footer = "Exit status: 0 success, 1 refused, 2 bad command line, 3 I/O error.",
-};
-
-// Copies the values of a repeatable option. Returns false if there are too many.
-static bool collect(const struct args *args, const char *name, const char **list, unsigned *count)
+// Copies the values of a repeatable option. Returns FORMAT_USAGE if there are too many.
+static int collect(const struct args *args, const char *name, const char **list, unsigned *count)
 {
     int next = 0;
     for (const char *value; (value = args_each(args, name, &next));) {
         if (*count == FORMAT_LIST_MAX)
-            return false;
+            return args_usage(args, "an option can be repeated at most %d times", FORMAT_LIST_MAX);
         list[(*count)++] = value;
     }
-    return true;
+    return FORMAT_OK;
 }
+
+int format_config_options(const struct args *args, struct format_options *o)
+{
+    o->config_path = args_value(args, "config");
+    if (!o->config_path)
+        return args_usage(args, "--config FILE is missing: name the node's server.properties");
+    return collect(args, "override", o->overrides, &o->overrides_count);
+}
+
+static int read_options(const struct args *args, struct format_options *o)
+{
+    *o = (struct format_options){
+        .cluster_id = args_value(args, "cluster-id"),
+        .initial_controllers = args_value(args, "initial-controllers"),
+        .release_version = args_value(args, "release-version"),
+        .standalone = args_flag(args, "standalone"),
+        .no_initial_controllers = args_flag(args, "no-initial-controllers"),
+        .ignore_formatted = args_flag(args, "ignore-formatted"),
+        .dry_run = args_flag(args, "dry-run"),
+    };
+    int status = collect(args, "add-scram", o->scram, &o->scram_count);
+    status = status ? status : collect(args, "feature", o->features, &o->features_count);
+    return status ? status : format_config_options(args, o);
+}
+
+static int run_format(struct args *args)
+{
+    struct format_options o;
+    int status = read_options(args, &o);
+    return status ? status : (int)format_run(&o);
+}
+
+static int run_info(struct args *args)
+{
+    struct format_options o;
+    int status = read_options(args, &o);
+    return status ? status : (int)format_info(&o);
+}
+
+static int run_random_uuid(struct args *args)
+{
+    char text[UUID_TEXT_BYTES];
+    uuid_format(format_random_uuid(NULL), text);
+    puts(text);
+    return FORMAT_OK;
+}
+
+static const struct format_command format = {
+    .args = {.name = "format",
+             .purpose = "format the node's directories",
+             .options = format_options,
+             .example = "kraft-format --config server.properties --cluster-id $(kraft-format random-uuid) "
+                        "--standalone"},
+    .run = run_format};
+static const struct format_command info = {
+    .args = {.name = "info",
+             .purpose = "show the ids stored in the node's directories",
+             .options = info_options,
+             .unlisted = format_options},
+    .run = run_info};
+static const struct format_command random_uuid = {
+    .args = {.name = "random-uuid", .purpose = "print a new cluster or directory id"},
+    .run = run_random_uuid};
+
+// In the order of --help.
+static const struct format_command *const commands[] = {
+    &format,
+    &info,
+    &random_uuid,
+};
+#define COMMANDS_COUNT (sizeof commands / sizeof commands[0])
 
 int main(int argc, char **argv)
 {
+    const struct args_command *listed[COMMANDS_COUNT + 1] = {NULL};
+    for (size_t i = 0; i < COMMANDS_COUNT; i++)
+        listed[i] = &commands[i]->args;
+    const struct args_program program = {
+        .name = "kraft-format",
+        .purpose = "prepare a node's directories before its first start",
+        .commands = listed,
+        .implied = &format.args,
+        .footer = "Exit status: 0 success, 1 refused, 2 bad command line, 3 I/O error.",
+    };
     struct args args;
     int status = args_parse(&args, &program, argc, argv);
-    if (status != ARGS_RUN)
-        return status;
-    if (args.command == &random_uuid) {
-        char text[UUID_TEXT_BYTES];
-        uuid_format(format_random_uuid(NULL), text);
-        puts(text);
-        return FORMAT_OK;
+    for (size_t i = 0; status == ARGS_RUN && i < COMMANDS_COUNT; i++) {
+        if (args.command == listed[i])
+            return commands[i]->run(&args);
     }
-    struct format_options o = {
-        .config_path = args_value(&args, "config"),
-        .cluster_id = args_value(&args, "cluster-id"),
-        .initial_controllers = args_value(&args, "initial-controllers"),
-        .release_version = args_value(&args, "release-version"),
-        .standalone = args_flag(&args, "standalone"),
-        .no_initial_controllers = args_flag(&args, "no-initial-controllers"),
-        .ignore_formatted = args_flag(&args, "ignore-formatted"),
-        .dry_run = args_flag(&args, "dry-run"),
-    };
-    if (!collect(&args, "add-scram", o.scram, &o.scram_count) ||
-        !collect(&args, "feature", o.features, &o.features_count) ||
-        !collect(&args, "override", o.overrides, &o.overrides_count))
-        return args_usage(&args, "an option can be repeated at most %d times", FORMAT_LIST_MAX);
-    if (!o.config_path)
-        return args_usage(&args, "--config FILE is missing: name the node's server.properties");
-    return (int)(args.command == &format ? format_run(&o) : format_info(&o));
+    return status;
 }

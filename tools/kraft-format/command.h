@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// The subcommands of kraft-format. Each defines one struct format_command, which main.c lists.
+#ifndef KRAFT_TOOLS_FORMAT_COMMAND_H
+#define KRAFT_TOOLS_FORMAT_COMMAND_H
+
+#include "tools/cli/args.h"
+#include "tools/kraft-format/format.h"
+
+struct format_command {
+    struct args_command args;      // name, options and help
+    int (*run)(struct args *args); // returns an enum format_exit
+};
+
+// Reads --config, which is required, and --override into `o`. Returns FORMAT_OK, or FORMAT_USAGE after
+// printing the error.
+int format_config_options(const struct args *args, struct format_options *o);
+
+#endif
