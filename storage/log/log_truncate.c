@@ -197,6 +197,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
                          struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
+    if (rc == 0 && offset > 0 && !log->on_disk) // a log without files starts at 0 after a restart
+        rc = plog_materialize(log, 0, msg);
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;

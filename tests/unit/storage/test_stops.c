@@ -170,6 +170,23 @@ static void an_emptied_log_that_is_new_begins_where_it_was_told_to(void **state)
     store_fini(&s);
 }
 
+// A follower that starts at the leader's log start is in sync without a record, and may lead after a restart.
+static void a_log_without_files_keeps_its_new_start(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    struct partition_log *log = store_create(&s, "t");
+    assert_int_equal(plog_truncate_fully(log, 90, NULL), 0);
+    stop(&s, log);
+    vfs_faulty_crash_hard(s.disk);
+    store_open_dir(&s);
+    log = store_reopen(&s, "t", false, NULL);
+    assert_int_equal(plog_start_offset(log), 90);
+    assert_int_equal(plog_end_offset(log), 90);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 // A rename that fails behind that of the .log: the segment is out, and later flushes must not look for it.
 static void retention_that_fails_half_way_leaves_a_log_that_can_be_flushed(void **state)
 {
@@ -863,6 +880,7 @@ int main(void)
         cmocka_unit_test(a_roll_that_failed_leaves_no_half_index_behind_a_clean_stop),
         cmocka_unit_test(a_second_recovery_still_fences_an_old_producer_epoch),
         cmocka_unit_test(an_emptied_log_that_is_new_begins_where_it_was_told_to),
+        cmocka_unit_test(a_log_without_files_keeps_its_new_start),
         cmocka_unit_test(retention_that_fails_half_way_leaves_a_log_that_can_be_flushed),
         cmocka_unit_test(an_index_entry_with_a_wrong_offset_hides_nothing),
         cmocka_unit_test(a_log_that_rotted_after_its_clean_stop_is_never_silently_another_one),
