@@ -11,6 +11,7 @@
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_indexes.h"
+#include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
@@ -80,6 +81,7 @@ struct partition_log {
     int64_t recovery_pending;         // the one being written to it (checkpoint writer only)
     uint64_t size;                    // bytes of all segments
     struct log_loaded *loaded;        // NULL while idle
+    struct log_loan *loan;            // while idle and a thread works on a copy; else NULL
     struct list_node link;            // in the directory's list
     leader_epoch last_epoch;          // while not loaded: of the manifest
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
@@ -93,6 +95,24 @@ struct partition_log {
     bool metadata_written;            // partition.metadata is there
     bool metadata_unsynced;           // and need not be on disk
 };
+
+// ---- log_loan.c -------------------------------------------------------------------------------------------
+struct log_loan {
+    struct partition_log copy; // the borrower's; not in the directory's list
+    struct mutex in_use;       // held by the borrower
+    struct mutex *lock;        // the owner's, or NULL
+    log_offset watermark;      // when the copy was made
+    struct plog_idle idle;     // the original's state when the copy replaced it
+};
+// Releases `lock` and returns a copy of the idle log, which the caller may load and read.
+struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, struct log_loan *loan);
+// Takes `lock` again; the log now holds what the copy held. False: the log was used or configured meanwhile.
+bool plog__give_back(struct partition_log *log, struct log_loan *loan);
+// If the log is lent, waits for the borrower and takes over its result.
+void plog__recall(struct partition_log *log);
+// Unloads a log that was only looked at.
+void plog__rest(struct partition_log *log, struct plog_idle idle);
+void plog__begin_epoch_due(struct partition_log *log);
 
 // ---- shared -----------------------------------------------------------------------------------------------
 static inline log_offset plog__load(const _Atomic int64_t *a)

@@ -207,7 +207,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
 }
 
 // Nothing was appended since the epoch began: it begins at the end.
-static void begin_epoch_due(struct partition_log *log)
+void plog__begin_epoch_due(struct partition_log *log)
 {
     if (epoch_cache_assign(&log->loaded->epochs, log->epoch_due, plog__load(&log->end)))
         log->changed = true;
@@ -216,11 +216,12 @@ static void begin_epoch_due(struct partition_log *log)
 
 int plog_load(struct partition_log *log, struct errmsg *msg)
 {
+    plog__recall(log);
     if (log->loaded)
         return 0;
     log->loaded = loaded_new();
     if (!log->on_disk) {
-        begin_epoch_due(log);
+        plog__begin_epoch_due(log);
         return 0;
     }
     struct plog_recovery report = {.scanned = false};
@@ -235,7 +236,7 @@ int plog_load(struct partition_log *log, struct errmsg *msg)
         plog__store(&log->end, end);
         plog__store(&log->recovery, recovery);
     } else {
-        begin_epoch_due(log);
+        plog__begin_epoch_due(log);
     }
     return rc;
 }
@@ -250,7 +251,7 @@ int plog_load_damaged(struct partition_log *log, struct plog_recovery *report, s
     if (rc)
         plog__unload(log);
     else
-        begin_epoch_due(log);
+        plog__begin_epoch_due(log);
     report->end_offset = plog__load(&log->end);
     return rc;
 }

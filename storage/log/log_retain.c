@@ -220,6 +220,29 @@ static int replace_active(struct partition_log *log, time_ms now, struct mutex *
     return given ? plog__roll_at_end(log, now, lock, msg) : rc;
 }
 
+static unsigned count_expired(const struct retention *r, const struct plog_retention *rules)
+{
+    if (r->log->loaded->count == 0)
+        return 0;
+    return rules->only_below_start ? count_as_follower(r) : count_by_size(r, count_by_time(r, count_by_start(r)));
+}
+
+// Leaves the log idle if retention has nothing to take from it, and loaded otherwise.
+static int examine_idle(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
+                        struct errmsg *msg)
+{
+    struct log_loan loan;
+    struct retention r = {plog__lend(log, lock, &loan), rules->expiry_time, rules->high_watermark, NULL};
+    int rc = plog__need(r.log, msg);
+    bool rests = rc == 0 && count_expired(&r, rules) == 0;
+    time_ms until = !rests ? 0 : rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
+    if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log)) {
+        plog__rest(log, loan.idle);
+        log->rests_until = until;
+    }
+    return rc;
+}
+
 int plog_retain_begin(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
                       unsigned *chosen, struct errmsg *msg)
 {
@@ -231,26 +254,11 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
         return plog__need_online(log, msg);
     if (log->loaded && log->loaded->compaction) // else a long pass might never complete
         return 0;
-    bool idle = !log->loaded, changed = log->changed;
-    leader_epoch due = log->epoch_due;
-    int rc = plog__need(log, msg);
-    if (rc)
+    int rc = log->loaded ? plog__need_online(log, msg) : examine_idle(log, rules, lock, msg);
+    if (rc || !log->loaded)
         return rc;
-    struct retention r = {.log = log, .now = rules->expiry_time, .high_watermark = rules->high_watermark};
-    r.lock = idle ? NULL : lock; // nobody may begin to use a log that is unloaded again below
-    unsigned count = 0;
-    if (log->loaded->count)
-        count = rules->only_below_start ? count_as_follower(&r)
-                                        : count_by_size(&r, count_by_time(&r, count_by_start(&r)));
-    if (count == 0 && idle && !plog_is_damaged(log)) { // it was only looked at
-        if (due < 0)
-            log->last_epoch = epoch_cache_last(&log->loaded->epochs);
-        log->epoch_due = due;
-        log->changed = changed;
-        time_ms rest = rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
-        plog__unload(log);
-        log->rests_until = rest;
-    }
+    struct retention r = {log, rules->expiry_time, rules->high_watermark, lock};
+    unsigned count = count_expired(&r, rules);
     if (count == 0)
         return 0;
     if (count == log->loaded->count) { // the active one as well: an empty one takes its place

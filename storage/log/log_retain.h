@@ -20,7 +20,7 @@ int plog_retain_by(struct partition_log *log, const struct plog_retention *rules
 // over both, and adopts the new log start between them.
 //
 // Picks the `*chosen` oldest segments, rolls if the active one is among them, and moves the log start past
-// them. Appends are held during the roll only. A log that is not loaded is loaded and examined under `lock`.
+// them. Appends are held during the roll only.
 int plog_retain_begin(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
                       unsigned *chosen, struct errmsg *msg);
 // Renames their files and takes them out of the log. Appends go on meanwhile. `count` is above 0.

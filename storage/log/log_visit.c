@@ -2,22 +2,18 @@
 // Temporary loading of idle logs.
 #include "storage/log/log_visit.h"
 
-#include "core/base/assert.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_impl.h"
 
-int plog_visit_begin(struct partition_log *log, struct plog_visit *visit, struct errmsg *msg)
+int plog_visit_begin(struct partition_log *log, struct mutex *lock, struct plog_visit *visit, struct errmsg *msg)
 {
-    MUST(!log->loaded);
-    struct plog_visit before = {.log = log,
-                                .start = plog_start_offset(log),
-                                .end = plog_end_offset(log),
-                                .epoch_due = log->epoch_due,
-                                .changed = log->changed};
-    int rc = plog__need(log, msg);
-    if (rc)
-        return rc;
-    *visit = before;
+    *visit = (struct plog_visit){.start = plog_start_offset(log), .end = plog_end_offset(log)};
+    struct log_loan loan;
+    int rc = plog__need(plog__lend(log, lock, &loan), msg);
+    if (!plog__give_back(log, &loan) || rc)
+        return log->loaded ? 0 : rc;
+    visit->log = log;
+    visit->idle = loan.idle;
     visit->last_epoch = epoch_cache_last(&log->loaded->epochs);
     visit->generation = log->loaded->generation;
     return 0;
@@ -35,11 +31,7 @@ bool plog_visit_end(struct partition_log *log, const struct plog_visit *visit)
 {
     if (log != visit->log || !log->loaded || !is_unchanged(log, visit))
         return false;
-    if (visit->epoch_due < 0)
-        log->last_epoch = visit->last_epoch;
-    log->epoch_due = visit->epoch_due;
-    log->changed = visit->changed;
-    plog__unload(log);
+    plog__rest(log, visit->idle);
     return true;
 }
 

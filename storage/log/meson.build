@@ -22,6 +22,7 @@ storage_sources += files(
   'log_indexes.c',
   'log_keep.c',
   'log_load.c',
+  'log_loan.c',
   'log_open.c',
   'log_patch.c',
   'log_prepare.c',

@@ -12,6 +12,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/traffic.h"
+#include "storage/log/log_loan.h"
 
 struct partition *partition_new(struct replica_manager *m, struct uuid topic_id, partition_id index,
                                 broker_id self, struct partition_log *log, struct topic_rules *rules)
@@ -223,22 +224,21 @@ static void adopt_log_start(struct partition *p)
     }
 }
 
-static int16_t load(struct partition *p)
+// `err`: the result of plog_load.
+static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
 {
-    struct errmsg why = {.text = ""};
-    int err = plog_load(p->log, &why);
     if (err == ERR_CORRUPT) { // it may have been the read alone
-        err = plog_load(p->log, &why);
+        err = plog_load(p->log, why);
     }
     if (err == ERR_CORRUPT) {
-        err = load_damaged(p, &why);
+        err = load_damaged(p, why);
     }
     if (err == 0 && partition_needs_load(p)) {
         adopt_log_start(p);
     }
     if (err != 0 && p->load_error == KE_NONE && p->manager != NULL) {
         log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
-                  plog_topic(p->log), p->index, why.text);
+                  plog_topic(p->log), p->index, why->text);
     }
     if (partition_needs_load(p)) {
         partition_note_damage_locked(p);
@@ -250,7 +250,11 @@ static int16_t load(struct partition *p)
 
 int16_t partition_load_locked(struct partition *p)
 {
-    return p->load_error != KE_NONE && !plog_is_loaded(p->log) ? p->load_error : load(p);
+    if (p->load_error != KE_NONE && !plog_is_loaded(p->log)) {
+        return p->load_error;
+    }
+    struct errmsg why = {.text = ""};
+    return finish_load(p, plog_load(p->log, &why), &why);
 }
 
 int16_t partition_load(struct partition *p)
@@ -259,7 +263,8 @@ int16_t partition_load(struct partition *p)
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, false);
     if (error == KE_NONE) {
-        error = load(p);
+        struct errmsg why = {.text = ""};
+        error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);

@@ -17,7 +17,7 @@ static int load(struct replica_check *c, struct errmsg *msg)
         err = err_set(msg, ERR_OFFLINE, "its log directory is offline");
     } else if (!plog_is_loaded(p->log)) {
         c->cost += REPLICA_CHECK_LOAD_BYTES;
-        err = plog_visit_begin(p->log, &c->visit, msg);
+        err = plog_visit_begin(p->log, &p->lock, &c->visit, msg);
         // Whatever is wrong with the log is handled as at any other load.
         if (err != 0 || plog_is_damaged(p->log) || plog_start_offset(p->log) != c->visit.start) {
             if (err != ERR_OFFLINE)

@@ -17,6 +17,7 @@
 #include "core/record/batch.h"
 #include "tests/unit/storage/fixture.h"
 #include "storage/file_cache.h"
+#include "storage/log/log_impl.h"
 #include "storage/vfs.h"
 
 #define APPENDS 3000 // batches
@@ -140,6 +141,32 @@ static void *trim(void *data)
     return NULL;
 }
 
+static void *need_log(void *data)
+{
+    struct shared *s = data;
+    mutex_lock(&s->lock);
+    CHECK(plog_segments(s->log) > 0);
+    mutex_unlock(&s->lock);
+    return NULL;
+}
+
+// The second thread gets the lock as soon as the load releases it.
+static void two_threads_load_the_idle_log(struct shared *s)
+{
+    assert_int_equal(plog_flush_all(s->log, NULL), 0);
+    unsigned segments = plog_segments(s->log);
+    for (int i = 0; i < 50; i++) {
+        pthread_t other;
+        mutex_lock(&s->lock);
+        plog__unload(s->log);
+        assert_int_equal(pthread_create(&other, NULL, need_log, s), 0);
+        assert_int_equal(plog_load_unlocking(s->log, &s->lock, NULL), 0);
+        assert_int_equal(plog_segments(s->log), segments);
+        mutex_unlock(&s->lock);
+        assert_int_equal(pthread_join(other, NULL), 0);
+    }
+}
+
 static void four_threads_share_a_log(void **state)
 {
     (void)state;
@@ -172,6 +199,7 @@ static void four_threads_share_a_log(void **state)
     }
     assert_int_equal(plog_end_offset(s.log), (log_offset)APPENDS * RECORDS);
     assert_true(atomic_load(&s.rounds) > 2);
+    two_threads_load_the_idle_log(&s);
 
     assert_int_equal(plog_close(s.log, NULL), 0);
     log_dir_loaded(dir);

@@ -29,6 +29,7 @@ static struct {
     unsigned all, on_loop, under_lock;
 } slow_calls;
 static void (*during_create)(void); // called once, inside the next creation of a file
+static void (*during_open)(void);   // called once, inside the next opening of a file
 static void (*during_rename)(void); // called inside every rename
 
 static void note_slow_call(const char *path)
@@ -45,9 +46,10 @@ static void note_slow_call(const char *path)
 
 static int watch_open(struct vfs *fs, const char *path, int flags, struct vfs_file **out, struct errmsg *msg)
 {
-    void (*hook)(void) = flags & VFS_CREATE ? during_create : NULL;
+    void (**due)(void) = flags & VFS_CREATE && during_create ? &during_create : &during_open;
+    void (*hook)(void) = *due;
     if (hook) {
-        during_create = NULL;
+        *due = NULL;
         hook();
     }
     if (flags & VFS_CREATE || (strstr(path, "index") && !(flags & VFS_WRITE)))
@@ -318,14 +320,66 @@ static void retain_watched(void *data)
     replica_retain(f.broker.replicas, watched);
 }
 
-static void restart(bool clean)
+static void restart_idle(bool clean)
 {
     unwatch();
     fixture_restart(&f, clean);
     client = fixture_connect(&f, 0);
     watch();
+}
+
+static void restart(bool clean)
+{
+    restart_idle(clean);
     in_node(load_watched);
     memset(&slow_calls, 0, sizeof slow_calls);
+}
+
+static void an_idle_log_is_loaded_without_the_lock(void **state)
+{
+    fill();
+    restart_idle(true);
+    assert_false(plog_is_loaded(watched->log));
+    send_batches(BATCHES, 1);
+    expect_batches(BATCHES, 1);
+    assert_slow_calls_were_harmless();
+}
+
+static void long_retention(struct record_list *l)
+{
+    set_config(l, "retention.ms", "9000000000000");
+}
+
+static void retention_examines_an_idle_log_without_the_lock(void **state)
+{
+    fill();
+    restart_idle(true);
+    fixture_change(&f, long_retention);
+    leader_epoch epoch = plog_last_epoch(watched->log);
+    in_node(retain_watched);
+    assert_slow_calls_were_harmless();
+    assert_false(plog_is_loaded(watched->log));
+    assert_int_equal(plog_last_epoch(watched->log), epoch);
+}
+
+static void begin_epoch(void)
+{
+    assert_false(plog_is_loaded(watched->log));
+    assert_int_equal(plog_assign_epoch(watched->log, 77, BATCHES, NULL), 0);
+}
+
+static void an_epoch_that_begins_during_a_load_is_kept(void **state)
+{
+    fill();
+    restart_idle(true);
+    fixture_change(&f, long_retention);
+    during_open = begin_epoch;
+    in_node(retain_watched);
+    assert_null(during_open);
+    assert_int_equal(plog_last_epoch(watched->log), 77);
+    in_node(load_watched);
+    assert_int_equal(plog_last_epoch(watched->log), 77);
+    assert_int_equal(plog_start_after_epoch(watched->log, 76), BATCHES);
 }
 
 static void short_retention(struct record_list *l)
@@ -431,7 +485,10 @@ int main(void)
                                        TEST(a_fetch_has_its_index_read_or_rebuilt_on_the_pool),
                                        TEST(a_search_by_time_reads_indexes_without_the_lock),
                                        TEST(a_move_between_directories_ends_without_the_lock),
-                                       TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
+                                       TEST(an_idle_log_is_loaded_without_the_lock),
+TEST(retention_examines_an_idle_log_without_the_lock),
+TEST(an_epoch_that_begins_during_a_load_is_kept),
+TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
                                        TEST(appends_and_reads_go_on_while_retention_renames),
                                        TEST(segments_of_deleted_records_go_without_the_lock_and_stay_gone)};
     return cmocka_run_group_tests(tests, NULL, NULL);

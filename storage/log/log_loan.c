@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lends an idle log to one thread, which works on a private copy while the others still see the idle original.
+#include "storage/log/log_loan.h"
+
+#include "core/base/assert.h"
+#include "storage/log/log_impl.h"
+
+// The fields that a load can change and that nobody else writes while the log is idle.
+static void copy_contents(struct partition_log *to, const struct partition_log *from)
+{
+    plog__store(&to->start, plog__load(&from->start));
+    plog__store(&to->end, plog__load(&from->end));
+    plog__store(&to->recovery, plog__load(&from->recovery));
+    plog__store(&to->clean_offset, plog__load(&from->clean_offset));
+    plog__store(&to->first_base, plog__load(&from->first_base));
+    to->size = from->size;
+    to->loaded = from->loaded;
+    to->damaged = from->damaged;
+    to->metadata_written = from->metadata_written;
+    to->metadata_unsynced = from->metadata_unsynced;
+}
+
+struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, struct log_loan *loan)
+{
+    MUST(!log->loaded && !log->loan);
+    *loan = (struct log_loan){.copy = {.magic = log->magic,
+                                       .partition = log->partition,
+                                       .topic = log->topic,
+                                       .topic_id = log->topic_id,
+                                       .dir = log->dir,
+                                       .config = log_config_ref(log->config),
+                                       .watermark = plog__load(&log->watermark),
+                                       .recovery_on_disk = plog__load(&log->recovery_on_disk),
+                                       .last_epoch = log->last_epoch,
+                                       .epoch_due = -1,
+                                       .on_disk = log->on_disk,
+                                       .future = log->future,
+                                       .no_producers = log->no_producers},
+                              .lock = lock};
+    copy_contents(&loan->copy, log);
+    loan->watermark = plog__load(&log->watermark);
+    mutex_init(&loan->in_use);
+    mutex_lock(&loan->in_use);
+    log->loan = loan;
+    if (lock)
+        mutex_unlock(lock);
+    return &loan->copy;
+}
+
+void plog__recall(struct partition_log *log)
+{
+    struct log_loan *loan = log->loan;
+    if (!loan)
+        return;
+    mutex_lock(&loan->in_use); // waits for the borrower
+    mutex_unlock(&loan->in_use);
+    log->loan = NULL;
+    loan->idle = (struct plog_idle){.epoch_due = log->epoch_due, .changed = log->changed};
+    const struct partition_log *copy = &loan->copy;
+    // A checkpoint may have been written from the original since the copy asked for one.
+    bool moved = plog__load(&copy->start) != plog__load(&log->start) ||
+                 plog__load(&copy->recovery) != plog__load(&log->recovery) ||
+                 plog__load(&copy->clean_offset) != plog__load(&log->clean_offset);
+    copy_contents(log, copy);
+    log->changed |= copy->changed;
+    if (plog__load(&copy->watermark) != loan->watermark)
+        plog_set_high_watermark(log, plog__load(&copy->watermark));
+    if (moved)
+        log_dir__touch(log->dir, false);
+    if (log->loaded)
+        plog__begin_epoch_due(log);
+}
+
+bool plog__give_back(struct partition_log *log, struct log_loan *loan)
+{
+    mutex_unlock(&loan->in_use);
+    if (loan->lock)
+        mutex_lock(loan->lock);
+    bool undisturbed = log->loan == loan && log->config == loan->copy.config;
+    plog__recall(log);
+    mutex_fini(&loan->in_use);
+    log_config_unref(loan->copy.config);
+    return undisturbed;
+}
+
+void plog__rest(struct partition_log *log, struct plog_idle idle)
+{
+    if (idle.epoch_due < 0)
+        log->last_epoch = epoch_cache_last(&log->loaded->epochs);
+    log->epoch_due = idle.epoch_due;
+    log->changed = idle.changed;
+    plog__unload(log);
+}
+
+int plog_load_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    if (log->loaded || !log->on_disk)
+        return plog_load(log, msg);
+    struct log_loan loan;
+    int rc = plog_load(plog__lend(log, lock, &loan), msg);
+    (void)plog__give_back(log, &loan);
+    return log->loaded ? 0 : rc; // a thread that waited may have tried again
+}
