@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lends an idle log to one thread, which works on a private copy while the others still see the idle original.
+// Lends an idle log to one thread, which works on a private copy while the others still see the idle
+// original.
 #include "storage/log/log_loan.h"
 
 #include "core/base/assert.h"

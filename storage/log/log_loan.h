@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Loads an idle log without its owner's lock, so that requests which need only its offsets do not wait for the disk.
+// Loads an idle log without its owner's lock, so that requests which need only its offsets do not wait for
+// the disk.
 #ifndef KRAFT_STORAGE_LOG_LOAN_H
 #define KRAFT_STORAGE_LOG_LOAN_H
 
@@ -13,7 +14,8 @@ struct plog_idle {
 };
 
 // Like plog_load, but releases `lock` meanwhile. The caller also holds a lock that excludes other loans and
-// keeps the log from being closed, moved or deleted. A thread that needs the loaded log under `lock` waits for the result.
+// keeps the log from being closed, moved or deleted. A thread that needs the loaded log under `lock` waits
+// for the result.
 int plog_load_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 
 #endif

@@ -224,7 +224,8 @@ static unsigned count_expired(const struct retention *r, const struct plog_reten
 {
     if (r->log->loaded->count == 0)
         return 0;
-    return rules->only_below_start ? count_as_follower(r) : count_by_size(r, count_by_time(r, count_by_start(r)));
+    return rules->only_below_start ? count_as_follower(r)
+                                   : count_by_size(r, count_by_time(r, count_by_start(r)));
 }
 
 // Leaves the log idle if retention has nothing to take from it, and loaded otherwise.

@@ -5,7 +5,8 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_impl.h"
 
-int plog_visit_begin(struct partition_log *log, struct mutex *lock, struct plog_visit *visit, struct errmsg *msg)
+int plog_visit_begin(struct partition_log *log, struct mutex *lock, struct plog_visit *visit,
+                     struct errmsg *msg)
 {
     *visit = (struct plog_visit){.start = plog_start_offset(log), .end = plog_end_offset(log)};
     struct log_loan loan;

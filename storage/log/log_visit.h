@@ -14,7 +14,8 @@ struct plog_visit {
 };
 
 // Both are called under the owner's locks. Loads an idle log as plog_load_unlocking does. Slow.
-int plog_visit_begin(struct partition_log *log, struct mutex *lock, struct plog_visit *visit, struct errmsg *msg);
+int plog_visit_begin(struct partition_log *log, struct mutex *lock, struct plog_visit *visit,
+                     struct errmsg *msg);
 // False: the log has changed or is damaged, and stays loaded.
 bool plog_visit_end(struct partition_log *log, const struct plog_visit *visit);
 

@@ -75,7 +75,7 @@ void fetcher_advance(struct fetcher *f)
     else if (f->line.state == PEER_LINE_CLOSED)
         fetcher__back_off(f, "it does not advertise the listener named by inter.broker.listener.name, or "
                              "with another security protocol");
-    else if (f->line.state != PEER_LINE_READY)
+    else if (f->line.state != PEER_LINE_READY || node_timer_running(&f->disk_wait))
         return;
     else if (!f->pending.active && asks)
         fetcher__send_list_offsets(f);
@@ -88,6 +88,11 @@ void fetcher_advance(struct fetcher *f)
 static void backoff_cb(struct node_timer *t)
 {
     fetcher_advance(LIST_ENTRY(t, struct fetcher, backoff));
+}
+
+static void disk_wait_cb(struct node_timer *t)
+{
+    fetcher_advance(LIST_ENTRY(t, struct fetcher, disk_wait));
 }
 
 static void disconnect(struct fetcher *f)
@@ -160,7 +165,8 @@ struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsig
                           .loop = home->requests.loop,
                           .leader = leader,
                           .leader_registration = -1,
-                          .backoff.fire = backoff_cb};
+                          .backoff.fire = backoff_cb,
+                          .disk_wait.fire = disk_wait_cb};
     (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-fetcher-%u", f->broker->settings.id, lane);
     // The first batch is returned whole even if it exceeds the limit of the response.
     const struct server_config *c = f->broker->config;
@@ -190,6 +196,7 @@ void fetcher_destroy(struct fetcher *f)
     disconnect(f);
     node_timer_stop(f->loop, &f->backoff);
     node_timer_stop(f->loop, &f->throttle_timer);
+    node_timer_stop(f->loop, &f->disk_wait);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&f->partitions, &at)) != NULL;)
         followed__free(slot->value);

@@ -76,6 +76,8 @@ struct fetcher {
     struct node_timer throttle_timer;      // ends THROTTLED
     int32_t throttled_bytes_max;           // for each of them in the next fetch
     size_t copied_bytes;                   // of records that disk tasks hold
+    size_t disk_tasks;                     // that its partitions wait for
+    struct node_timer disk_wait;           // the next fetch waits for them while it runs
     int32_t session_id;                    // 0 none
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
     struct {

@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
+#define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
 struct disk_task {
@@ -20,8 +21,24 @@ struct disk_task {
     uint8_t records[];             // a copy, since the response is gone after the turn
 };
 
+// A Kafka leader does not end a long poll early. A fetch sent without this partition would delay it until
+// the poll ends, so the fetch waits for the task instead.
+static void count_task(struct fetcher *f)
+{
+    f->disk_tasks++;
+    if (f->stock_leader && !node_timer_running(&f->disk_wait))
+        node_timer_start(f->loop, &f->disk_wait, DISK_WAIT_MS);
+}
+
+static void uncount_task(struct fetcher *f)
+{
+    if (--f->disk_tasks == 0)
+        node_timer_stop(f->loop, &f->disk_wait);
+}
+
 static struct disk_task *task_new(struct followed *e, size_t records_bytes)
 {
+    count_task(e->fetcher);
     struct disk_task *t = mem_alloc(sizeof *t + records_bytes);
     *t = (struct disk_task){.owner = e, .partition = partition_ref(e->partition)};
     return t;
@@ -30,6 +47,7 @@ static struct disk_task *task_new(struct followed *e, size_t records_bytes)
 static void disown(struct disk_task *t)
 {
     t->owner->fetcher->copied_bytes -= t->action.records.len;
+    uncount_task(t->owner->fetcher);
     t->owner->task = NULL;
     t->owner = NULL;
 }
@@ -125,15 +143,18 @@ static void checkpoint_done(struct node_job *j)
             followed__retry(e, t->failure.text);
         else
             followed__resume(e);
-        fetcher_advance(e->fetcher);
     }
+    if (e)
+        fetcher_advance(e->fetcher);
     task_free(t);
 }
 
 void followed__abandon_saving(struct followed *e)
 {
-    if (e->saving)
-        e->saving->owner = NULL;
+    if (!e->saving)
+        return;
+    uncount_task(e->fetcher);
+    e->saving->owner = NULL;
     e->saving = NULL;
 }
 

@@ -486,9 +486,9 @@ int main(void)
                                        TEST(a_search_by_time_reads_indexes_without_the_lock),
                                        TEST(a_move_between_directories_ends_without_the_lock),
                                        TEST(an_idle_log_is_loaded_without_the_lock),
-TEST(retention_examines_an_idle_log_without_the_lock),
-TEST(an_epoch_that_begins_during_a_load_is_kept),
-TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
+                                       TEST(retention_examines_an_idle_log_without_the_lock),
+                                       TEST(an_epoch_that_begins_during_a_load_is_kept),
+                                       TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
                                        TEST(appends_and_reads_go_on_while_retention_renames),
                                        TEST(segments_of_deleted_records_go_without_the_lock_and_stay_gone)};
     return cmocka_run_group_tests(tests, NULL, NULL);
