@@ -2,7 +2,9 @@
 # The programs, each in its folder; declared here so that they lie side by side in the build folder.
 subdir('lint')
 
-cli_lib = static_library('cli', files('cli/args.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c', 'cli/load_config.c', 'cli/man_page.c'),
+cli_lib = static_library('cli',
+  files('cli/args.c', 'cli/client_properties.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c',
+        'cli/load_config.c', 'cli/man_page.c', 'cli/operands.c', 'cli/quantity.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [config_dep, base_dep])
@@ -72,11 +74,13 @@ kraft_admin = executable('kraft-admin',
     'kraft-admin/partitions_verify.c',
     'kraft-admin/produce.c',
     'kraft-admin/producer.c',
+    'kraft-admin/profile.c',
     'kraft-admin/progress.c',
     'kraft-admin/quorum.c',
     'kraft-admin/quorum_transfer.c',
     'kraft-admin/quotas.c',
     'kraft-admin/replay.c',
+    'kraft-admin/session.c',
     'kraft-admin/table.c',
     'kraft-admin/time_text.c',
     'kraft-admin/topics.c',

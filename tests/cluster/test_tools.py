@@ -60,7 +60,7 @@ def test_refusals_say_why_and_exit_1(shared_node):
 
 def test_a_bad_command_line_exits_2_and_sends_nothing(shared_node):
     for args in (['topics', 'create'], ['topics', 'create', '--colour', 'red'], ['topics', 'create', '--topic', 't', '--partitions', 'many'],
-                 ['paint'], ['topics'], ['topics', 'describe', 't'], ['topics', 'delete', 't'], ['consume', '--topic', 't', '--offset', '5'], ['topics', 'list', '--output', 'xml']):
+                 ['paint'], ['topics'], ['topics', 'list', 't'], ['topics', 'offsets', 't', 'u'], ['consume', '--topic', 't', '--offset', '5'], ['topics', 'list', '--output', 'xml']):
         admin(shared_node, *args, status=2)
 
 

@@ -2,6 +2,7 @@
 // Parses a command line with getopt_long: a first pass finds the command, a second reads its options.
 #include "tools/cli/args.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
 #include <stdarg.h>
@@ -11,6 +12,8 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "tools/cli/help.h"
+#include "tools/cli/operands.h"
+#include "tools/cli/quantity.h"
 
 #define KNOWN_MAX 64  // options that one command accepts
 #define NAME_BYTES 48 // longest option name, with its NUL
@@ -22,23 +25,25 @@ struct grammar {
     const struct args_option *rows[KNOWN_MAX]; // parallel to `longs`
     char names[KNOWN_MAX][NAME_BYTES];         // without the letter
     struct option longs[KNOWN_MAX + 1];        // ends with zeros
-    char letters[2 * KNOWN_MAX + 3];           // the optstring
+    char letters[3 * KNOWN_MAX + 3];           // the optstring
     int count;                                 // of options
+    const char *doubtful; // an option whose value is spelled like a short option; NULL if none
 };
 
-static void grammar_add(struct grammar *g, const struct args_option *table)
+char args_letter(const struct args_program *program, const struct args_option *o)
 {
-    for (const struct args_option *o = table; o && o->name; o++) {
-        MUST(g->count < KNOWN_MAX);
-        int i = g->count++;
-        size_t len = strcspn(o->name, ","), used = strlen(g->letters);
-        int code = o->name[len] ? (unsigned char)o->name[len + 1] : LONG_ONLY + i;
-        snprintf(g->names[i], NAME_BYTES, "%.*s", (int)len, o->name);
-        g->rows[i] = o;
-        g->longs[i] = (struct option){g->names[i], o->value ? required_argument : no_argument, NULL, code};
-        if (code < LONG_ONLY)
-            snprintf(g->letters + used, sizeof g->letters - used, "%c%s", code, o->value ? ":" : "");
-    }
+    size_t len = strcspn(o->name, ",");
+    if (o->name[len])
+        return o->name[len + 1];
+    for (const char *const *shared = program->letters; shared && *shared; shared++)
+        if (strncmp(*shared, o->name, len) == 0 && (*shared)[len] == ',')
+            return (*shared)[len + 1];
+    return 0;
+}
+
+static bool has_optional_value(const struct args_option *o)
+{
+    return o->value && o->value[0] == '[';
 }
 
 static const struct args_option *grammar_find(const struct grammar *g, int code)
@@ -47,6 +52,24 @@ static const struct args_option *grammar_find(const struct grammar *g, int code)
         if (g->longs[i].val == code)
             return g->rows[i];
     return NULL;
+}
+
+static void grammar_add(struct grammar *g, const struct args_program *p, const struct args_option *table)
+{
+    for (const struct args_option *o = table; o && o->name; o++) {
+        MUST(g->count < KNOWN_MAX);
+        int letter = (unsigned char)args_letter(p, o);
+        int code = letter && !grammar_find(g, letter) ? letter : LONG_ONLY + g->count;
+        int i = g->count++, has_arg = has_optional_value(o) ? optional_argument
+                                      : o->value            ? required_argument
+                                                            : no_argument;
+        size_t len = strcspn(o->name, ","), used = strlen(g->letters);
+        snprintf(g->names[i], NAME_BYTES, "%.*s", (int)len, o->name);
+        g->rows[i] = o;
+        g->longs[i] = (struct option){g->names[i], has_arg, NULL, code};
+        if (code < LONG_ONLY)
+            snprintf(g->letters + used, sizeof g->letters - used, "%c%.*s", code, has_arg, "::");
+    }
 }
 
 static bool grammar_has(const struct grammar *g, const char *argument)
@@ -76,7 +99,16 @@ static bool is_allowed(const char *choices, const char *value)
     return false;
 }
 
-static bool add_option(struct args *a, const struct grammar *g, int code, const char *argument)
+// The value of the option that getopt_long has just returned.
+static const char *take_value(const struct args_option *o, const char *argument, char **argv)
+{
+    if (has_optional_value(o) && !optarg && argv[optind] && isdigit((unsigned char)argv[optind][0]))
+        return argv[optind++];
+    bool short_with_equals = optarg == argument + 2 && *optarg == '='; // -o=json
+    return short_with_equals ? optarg + 1 : o->value ? optarg : NULL;
+}
+
+static bool add_option(struct args *a, struct grammar *g, int code, const char *argument, char **argv)
 {
     const struct args_option *o = grammar_find(g, code == ':' || code == '?' ? optopt : code);
     // Abbreviations are refused: `--all` must not silently mean `--all-brokers`.
@@ -85,48 +117,63 @@ static bool add_option(struct args *a, const struct grammar *g, int code, const 
     if (code == ':' || code == '?')
         return reject(a, o->value ? "option needs a value" : "option takes no value", argument);
     // `--topic $unset --dry-run` must not take the second option as a name; `--topic=--dry-run` does.
-    if (o->value && !strchr(argument, '=') && grammar_has(g, optarg))
+    const char *value = take_value(o, argument, argv);
+    bool separate = value && !strchr(argument, '=');
+    bool like_short =
+        separate && value[0] == '-' && value[1] && !value[2] && grammar_find(g, (unsigned char)value[1]);
+    if ((separate && grammar_has(g, value)) || (like_short && argument[1] != '-'))
         return reject(a, "option needs a value", argument);
-    if (o->value && !is_allowed(o->value, optarg)) {
+    if (like_short)
+        g->doubtful = argument;
+    if (value && !is_allowed(o->value, value)) {
         snprintf(a->error, sizeof a->error, "%.*s must be one of %s", (int)strcspn(argument, "="), argument,
                  o->value);
         return false;
     }
     if (a->options_count == ARGS_OPTIONS_MAX)
         return reject(a, "too many options", argument);
-    a->options[a->options_count++] = (struct args_given){o, o->value ? optarg : NULL};
+    a->options[a->options_count++] = (struct args_given){o, value};
     return true;
 }
 
 // Collects options and words up to the first error. Without a->command it knows only the common options.
-static bool scan(struct args *a, int argc, char **argv)
+static bool scan(struct args *a, int name_words, int argc, char **argv)
 {
     struct grammar g = {.letters = "-:"};
     if (a->command) {
-        grammar_add(&g, a->command->options);
-        grammar_add(&g, a->command->unlisted);
+        grammar_add(&g, a->program, a->command->options);
+        grammar_add(&g, a->program, a->command->unlisted);
     }
-    grammar_add(&g, a->program->options);
-    grammar_add(&g, help_options);
+    grammar_add(&g, a->program, a->program->options);
+    grammar_add(&g, a->program, help_options);
     a->options_count = a->words_count = 0;
     optind = 0; // restarts getopt_long
     for (int at = 1, code; (code = getopt_long(argc, argv, g.letters, g.longs, NULL)) != -1; at = optind) {
         if (code == OPERAND)
             a->words[a->words_count++] = optarg;
-        else if (!add_option(a, &g, code, argv[at]))
+        else if (!add_option(a, &g, code, argv[at], argv))
             return false;
     }
     for (int i = optind; i < argc; i++) // after "--"
         a->words[a->words_count++] = argv[i];
+    // `--topic -p` names a topic, but `--topic $unset -p 3` must not name the topics "-p" and "3".
+    if (g.doubtful && a->command && a->command->positional && a->words_count > name_words)
+        return reject(a, "option needs a value", g.doubtful);
     return true;
+}
+
+// Whether a word is the first `len` characters of a command's name, or their singular.
+static bool spells(const char *word, const char *name, size_t len)
+{
+    size_t given = strlen(word);
+    return (given == len || (given + 1 == len && name[given] == 's')) && strncmp(word, name, given) == 0;
 }
 
 // The number of leading words that spell the command's name, or 0.
 static int match(const struct args_command *c, const struct args *a)
 {
     size_t first = strcspn(c->name, " ");
-    if (first == 0 || a->words_count < 1 || strlen(a->words[0]) != first ||
-        strncmp(a->words[0], c->name, first) != 0)
+    if (first == 0 || a->words_count < 1 || !spells(a->words[0], c->name, first))
         return 0;
     if (!c->name[first])
         return 1;
@@ -184,7 +231,7 @@ static int parse(struct args *a, int argc, char **argv)
         help_print_completion(stdout, program);
         return 0;
     }
-    bool scanned = scan(a, argc, argv), has_commands = program->commands[0] != NULL;
+    bool scanned = scan(a, 0, argc, argv), has_commands = program->commands[0] != NULL;
     bool help = has_commands && a->words_count > 0 && strcmp(a->words[0], "help") == 0;
     drop_words(a, help);
     a->command = longest_match(a);
@@ -195,7 +242,7 @@ static int parse(struct args *a, int argc, char **argv)
         help |= args_flag(a, "help") || (a->words_count == 2 && strcmp(a->words[1], "help") == 0);
         return without_command(a, scanned, help);
     }
-    scanned = scan(a, argc, argv);
+    scanned = scan(a, name_words, argc, argv);
     if (help || args_flag(a, "help")) {
         help_print_command(stdout, program, a->command);
         return 0;
@@ -205,6 +252,8 @@ static int parse(struct args *a, int argc, char **argv)
     if (!scanned)
         return args_usage(a, "%s", a->error);
     drop_words(a, name_words);
+    if (!operands_assign(a))
+        return args_usage(a, "%s", a->error);
     if (a->words_count > 0 && !a->command->operands)
         return args_usage(a, "unexpected argument %s: values follow an option, as in --option VALUE",
                           a->words[0]);
@@ -275,21 +324,50 @@ const char *args_each(const struct args *a, const char *name, int *next)
     return NULL;
 }
 
+static const char *placeholder_of(const struct args *a, const char *name)
+{
+    for (int i = 0; i < a->options_count; i++)
+        if (is_named(&a->options[i], name))
+            return a->options[i].option->value + has_optional_value(a->options[i].option);
+    return "";
+}
+
+static bool is_unit(const char *placeholder, const char *unit)
+{
+    size_t len = strcspn(placeholder, "]");
+    return strlen(unit) == len && strncmp(placeholder, unit, len) == 0;
+}
+
+static bool read_number(const char *text, const char *placeholder, int64_t *out)
+{
+    char *end;
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    if (errno == 0 && *text && !*end)
+        return true;
+    if (is_unit(placeholder, "BYTES"))
+        return quantity_bytes(text, "", out);
+    int64_t ms = 0, unit_ms = is_unit(placeholder, "SECONDS") ? 1000 : 1;
+    if ((unit_ms == 1 && !is_unit(placeholder, "MS")) || !quantity_duration(text, &ms))
+        return false;
+    *out = ms / unit_ms;
+    return ms % unit_ms == 0;
+}
+
 bool args_number(struct args *a, const char *name, int64_t low, int64_t high, int64_t otherwise, int64_t *out)
 {
     const char *text = args_value(a, name);
-    char *end;
-    if (!text) {
-        *out = otherwise;
+    int64_t value = otherwise;
+    const char *placeholder = text ? placeholder_of(a, name) : "";
+    if (!text || (read_number(text, placeholder, &value) && value >= low && value <= high)) {
+        *out = value;
         return true;
     }
-    errno = 0;
-    long long value = strtoll(text, &end, 10);
-    if (errno || *text == 0 || *end || value < low || value > high) {
-        snprintf(a->error, sizeof(a->error), "--%s must be a whole number from %lld to %lld", name,
-                 (long long)low, (long long)high);
-        return false;
-    }
-    *out = value;
-    return true;
+    const char *units = is_unit(placeholder, "BYTES")     ? " (bytes, or a size such as 64KiB)"
+                        : is_unit(placeholder, "SECONDS") ? " (seconds, or a duration such as 2m)"
+                        : is_unit(placeholder, "MS")      ? " (milliseconds, or a duration such as 2s)"
+                                                          : "";
+    snprintf(a->error, sizeof(a->error), "--%s must be a whole number from %lld to %lld%s", name,
+             (long long)low, (long long)high, units);
+    return false;
 }

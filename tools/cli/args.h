@@ -10,7 +10,8 @@
 #define ARGS_RUN (-1)        // result of args_parse: run the command
 #define ARGS_USAGE 2         // exit status for a bad command line
 
-// A table of options ends with {0}.
+// A table of options ends with {0}. The placeholders SECONDS, MS and BYTES let args_number take units. One in
+// brackets, as in "[SECONDS]", marks a number that may be left out.
 struct args_option {
     const char *name;  // without dashes; "config,c" also accepts -c
     const char *value; // placeholder such as "FILE", or the allowed values as "a|b"; NULL for a flag
@@ -25,6 +26,10 @@ struct args_command {
     const char *details;                // text printed after the options; may be NULL
     const char *operands;               // for the usage line, such as "FILE..."; NULL if none are accepted
     const struct args_option *unlisted; // accepted for compatibility but not in --help; may be NULL
+    // Options that may be given as operands, in upper case as the usage line shows them: "TOPIC PARTITION",
+    // "[GROUP]", "TOPIC...". Only one with dots takes several values. May be NULL.
+    const char *positional;
+    unsigned flags; // for the program's own use
 };
 
 struct args_program {
@@ -34,11 +39,14 @@ struct args_program {
     const struct args_command *implied;         // runs when no command is named; may be NULL
     const struct args_option *options;          // accepted before and after any command; may be NULL
     const char *footer;                         // ends every help page
+    const char *const
+        *letters;              // "topic,t": -t in every command that has --topic; ends with NULL; may be NULL
+    const char *const *single; // options that no command takes with two values; ends with NULL; may be NULL
 };
 
 struct args_given {
     const struct args_option *option; // its row in the table
-    const char *value;                // NULL for a flag
+    const char *value;                // NULL for a flag, or if it was left out
 };
 
 struct args {
@@ -56,11 +64,15 @@ int args_parse(struct args *a, const struct args_program *program, int argc, cha
 // Prints a usage error with a pointer to --help and returns ARGS_USAGE.
 int args_usage(const struct args *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+// The short form of an option; 0 if it has none.
+char args_letter(const struct args_program *program, const struct args_option *o);
+
 bool args_flag(const struct args *a, const char *name);
 const char *args_value(const struct args *a, const char *name);           // the last one; NULL if absent
 bool args_is(const struct args *a, const char *name, const char *value);  // compares args_value
 const char *args_each(const struct args *a, const char *name, int *next); // all, in order; *next starts at 0
-// Reads an integer option, or `otherwise` if it is absent. Sets `error` and returns false for a bad value.
+// Reads an integer option in the unit of its placeholder, or `otherwise` if it is absent. Sets `error` and
+// returns false for a bad value.
 bool args_number(struct args *a, const char *name, int64_t low, int64_t high, int64_t otherwise,
                  int64_t *out);
 

@@ -2,13 +2,15 @@
 // Prints a program's bash completion from its option tables.
 //
 // The script has two tables, keyed by "." and the command's words so far: `words` has the words that may
-// follow, and `options` has --flag, --name= or --name=a|b. Where neither matches, bash completes file names.
+// follow, and `options` has --flag, --name= or --name=a|b, and the same for letters. Where neither matches,
+// bash completes file names.
 #include "tools/cli/help.h"
 
 #include <string.h>
 
 static const char lookup[] =
     "    for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
+    "        [[ -z ${words[$command ${word}s]+known} ]] || word+=s\n"
     "        [[ -z ${words[$command $word]+known} ]] || command+=\" $word\"\n"
     "    done\n"
     "    [[ $previous != = ]] || previous=${COMP_WORDS[COMP_CWORD-2]}\n"
@@ -28,23 +30,25 @@ static const char lookup[] =
     "    done\n"
     "}\n";
 
-static void print_options(FILE *out, const struct args_option *table)
+static void print_options(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
         fprintf(out, " --%.*s", (int)strcspn(o->name, ","), o->name);
-        if (o->value)
+        if (o->value && o->value[0] != '[')
             fprintf(out, "=%s", strchr(o->value, '|') ? o->value : "");
+        if (o->value && o->value[0] != '[' && args_letter(p, o))
+            fprintf(out, " -%c=%s", args_letter(p, o), strchr(o->value, '|') ? o->value : "");
     }
 }
 
-static void print_command(FILE *out, const struct args_command *c)
+static void print_command(FILE *out, const struct args_program *p, const struct args_command *c)
 {
     int first = (int)strcspn(c->name, " ");
     fprintf(out, "    words[.]+=' %.*s' words['. %s']+=''", first, c->name, c->name);
     if (c->name[first])
         fprintf(out, " words['. %.*s']+='%s'", first, c->name, c->name + first);
     fprintf(out, "\n    options['. %s']='", c->name);
-    print_options(out, c->options);
+    print_options(out, p, c->options);
     fputs("'\n", out);
 }
 
@@ -55,12 +59,12 @@ void help_print_completion(FILE *out, const struct args_program *p)
     fputs("    local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
           "    local IFS=' ' command=. word choices common='",
           out);
-    print_options(out, p->options);
-    print_options(out, help_options);
+    print_options(out, p, p->options);
+    print_options(out, p, help_options);
     fputs("'\n    local -A words=([.]='') options=([.]='", out);
-    print_options(out, p->implied ? p->implied->options : NULL);
+    print_options(out, p, p->implied ? p->implied->options : NULL);
     fputs("')\n", out);
     for (const struct args_command *const *c = p->commands; *c; c++)
-        print_command(out, *c);
+        print_command(out, p, *c);
     fprintf(out, "%scomplete -o default -F _kraft_%s %s\n", lookup, suffix, p->name);
 }

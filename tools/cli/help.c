@@ -42,11 +42,12 @@ static void print_description(FILE *out, int column, const char *text)
     print_wrapped(out, column, TEXT_COLUMN, text);
 }
 
-static void print_options(FILE *out, const struct args_option *table)
+static void print_options(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
         int len = (int)strcspn(o->name, ",");
-        int column = o->name[len] ? fprintf(out, "  -%c, ", o->name[len + 1]) : fprintf(out, "  ");
+        char letter = args_letter(p, o);
+        int column = letter ? fprintf(out, "  -%c, ", letter) : fprintf(out, "  ");
         column += fprintf(out, "--%.*s", len, o->name);
         if (o->value)
             column += fprintf(out, " %s", o->value);
@@ -57,8 +58,8 @@ static void print_options(FILE *out, const struct args_option *table)
 static void print_common(FILE *out, const struct args_program *p)
 {
     fputs("\nCommon options:\n", out);
-    print_options(out, p->options);
-    print_options(out, help_options);
+    print_options(out, p, p->options);
+    print_options(out, p, help_options);
     fputc('\n', out);
     print_wrapped(out, 0, 0, p->footer);
 }
@@ -81,7 +82,7 @@ bool help_print_commands(FILE *out, const struct args_program *p, const char *pr
         return found;
     if (p->implied) {
         fprintf(out, "\nOptions of %s, the default command:\n", p->implied->name);
-        print_options(out, p->implied->options);
+        print_options(out, p, p->implied->options);
     }
     print_common(out, p);
     return found;
@@ -91,11 +92,14 @@ void help_print_command(FILE *out, const struct args_program *p, const struct ar
 {
     const char *space = *c->name ? " " : "";
     fprintf(out, "%s%s%s: %s\n\n", p->name, space, c->name, c->purpose);
-    fprintf(out, "Usage: %s%s%s [OPTION]...%s%s\n", p->name, space, c->name, c->operands ? " " : "",
-            c->operands ? c->operands : "");
+    const char *operands = c->positional ? c->positional : c->operands;
+    fprintf(out, "Usage: %s%s%s [OPTION]...%s%s\n", p->name, space, c->name, operands ? " " : "",
+            operands ? operands : "");
+    if (c->positional)
+        fputs("An operand stands for the option of the same name.\n", out);
     if (c->options)
         fputs("\nOptions:\n", out);
-    print_options(out, c->options);
+    print_options(out, p, c->options);
     if (c->details) {
         fputc('\n', out);
         print_wrapped(out, 0, 0, c->details);

@@ -42,13 +42,12 @@ static void print_paragraphs(FILE *out, const char *text)
     }
 }
 
-static void print_options(FILE *out, const struct args_option *table)
+static void print_options(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
         size_t len = strcspn(o->name, ",");
         fputs(".TP\n", out);
-        if (o->name[len])
-            print_marked(out, "\\fB\\-", o->name + len + 1, "\\fR, ");
+        print_marked(out, "\\fB\\-", (char[]){args_letter(p, o), 0}, "\\fR, ");
         fputs("\\fB\\-\\-", out);
         print_escaped(out, o->name, len);
         print_marked(out, " \\fI", o->value, "");
@@ -60,13 +59,13 @@ static void print_command(FILE *out, const struct args_program *p, const struct 
 {
     print_marked(out, ".SS \"", c->name, "");
     if (*c->name) {
-        print_marked(out, " ", c->operands, "");
+        print_marked(out, " ", c->positional ? c->positional : c->operands, "");
         fputs(c == p->implied ? " (default)\"\n" : "\"\n", out);
     }
     fputc(toupper((unsigned char)c->purpose[0]), out);
     print_marked(out, "", c->purpose + 1, ".\n");
     print_paragraphs(out, c->details);
-    print_options(out, c->options);
+    print_options(out, p, c->options);
     print_marked(out, ".PP\nExample:\n.RS 4\n.EX\n", c->example, "\n.EE\n.RE\n");
 }
 
@@ -88,8 +87,8 @@ void help_print_man_page(FILE *out, const struct args_program *p)
     for (const struct args_command *const *c = p->commands; *c; c++)
         print_command(out, p, *c);
     fputs(".SH \"COMMON OPTIONS\"\n", out);
-    print_options(out, p->options);
-    print_options(out, help_options);
+    print_options(out, p, p->options);
+    print_options(out, p, help_options);
     print_paragraphs(out, p->footer);
     fputs(".SH \"SEE ALSO\"\n", out);
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++)

@@ -8,6 +8,16 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/client/kclient.h"
 
+#define DEFAULT_PORT 9092
+#define FIRST_TRY_MS 1000  // for each address of a list, before the next one gets its turn
+#define SECOND_TRY_MS 4000 // the third try gets the rest of the timeout
+
+struct address {
+    char host[KCLIENT_HOST_BYTES];
+    uint16_t port;
+    bool failed; // otherwise than by silence, so another try is pointless
+};
+
 bool kclient_parse_address(const char *text, size_t len, char host[KCLIENT_HOST_BYTES], uint16_t *port)
 {
     size_t colon = len, from = 0;
@@ -34,25 +44,77 @@ bool kclient_parse_address(const char *text, size_t len, char host[KCLIENT_HOST_
     return true;
 }
 
-// Dials the addresses in turn until one answers.
-static int dial_bootstrap(struct kclient *c, struct errmsg *err)
+// Like kclient_parse_address, but the port may be missing.
+static bool parse_server(const char *text, size_t len, struct address *out)
 {
-    int rc = err_set(err, ERR_INVALID, "the list of servers is empty");
+    if (len == 0 || (memchr(text, ':', len) && text[len - 1] != ']'))
+        return kclient_parse_address(text, len, out->host, &out->port);
+    char whole[KCLIENT_HOST_BYTES + 8];
+    int whole_len = snprintf(whole, sizeof whole, "%.*s:%d", (int)len, text, DEFAULT_PORT);
+    // The resolver would take a lone port for an IPv4 address.
+    return strspn(text, "0123456789") < len && (size_t)whole_len < sizeof whole &&
+           kclient_parse_address(whole, (size_t)whole_len, out->host, &out->port);
+}
+
+// Fills `list` with the bootstrap addresses, then with the known brokers.
+static int list_addresses(const struct kclient *c, struct address *list, size_t *count, struct errmsg *err)
+{
     for (const char *at = c->bootstrap; *(at += strspn(at, ", "));) {
-        char host[KCLIENT_HOST_BYTES];
-        uint16_t port;
         size_t scheme = strcspn(at, ":, "); // Kafka's clients also ignore a listener name: PLAINTEXT://
         if (strncmp(at + scheme, "://", 3) == 0)
             at += scheme + 3;
         size_t len = strcspn(at, ", ");
-        if (!kclient_parse_address(at, len, host, &port))
+        if (parse_server(at, len, &list[*count]))
+            ++*count;
+        else if (*count == 0) // later ones are skipped, like those that do not resolve
             return err_set(err, ERR_INVALID, "%.*s is not an address; HOST:PORT is wanted", (int)len, at);
-        if ((rc = kclient_dial(&c->first, host, port, &c->opts, err)) == 0 || rc == ERR_LOGIN)
-            return rc;
         at += len;
+    }
+    for (size_t i = 0; i < c->brokers_count; i++) {
+        memcpy(list[*count].host, c->brokers[i].host, KCLIENT_HOST_BYTES);
+        list[(*count)++].port = c->brokers[i].port;
+    }
+    return *count > 0 ? 0 : err_set(err, ERR_INVALID, "the list of servers is empty");
+}
+
+static int dial_within(const struct kclient *c, const char *host, uint16_t port, int ms,
+                       struct kclient_conn **out, struct errmsg *err)
+{
+    struct kclient_options brief = c->opts;
+    brief.timeout_ms = ms;
+    int rc = kclient_dial(out, host, port, &brief, err);
+    if (rc == 0)
+        (*out)->opts = c->opts;
+    return rc;
+}
+
+// Tries the addresses in rounds of growing patience, until each has had the whole timeout.
+static int dial_any(struct kclient *c, struct address *list, size_t count, struct errmsg *err)
+{
+    int rc = ERR_TIMEOUT;
+    for (int round = 0, left = c->opts.timeout_ms, ms; left > 0; round++, left -= ms) {
+        ms = count == 1 || round == 2 ? left : round == 0 ? FIRST_TRY_MS : SECOND_TRY_MS;
+        ms = ms < left ? ms : left;
+        for (struct address *a = list; a < list + count; a++) {
+            if (a->failed)
+                continue;
+            if ((rc = dial_within(c, a->host, a->port, ms, &c->first, err)) == 0 || rc == ERR_LOGIN)
+                return rc;
+            a->failed = rc != ERR_TIMEOUT;
+        }
     }
     if (strchr(c->bootstrap, ','))
         err_prefix(err, "none of %s answers; the last", c->bootstrap);
+    return rc;
+}
+
+static int dial_bootstrap(struct kclient *c, struct errmsg *err)
+{
+    size_t count = 0;
+    struct address *list = mem_calloc(strlen(c->bootstrap) / 2 + 1 + c->brokers_count, sizeof *list);
+    int rc = list_addresses(c, list, &count, err);
+    rc = rc ? rc : dial_any(c, list, count, err);
+    mem_free(list);
     return rc;
 }
 
@@ -97,8 +159,6 @@ int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err
         kclient_hangup(c->first);
         c->first = NULL;
         int rc = dial_bootstrap(c, err);
-        for (size_t i = 0; rc && i < c->brokers_count; i++)
-            rc = kclient_dial(&c->first, c->brokers[i].host, c->brokers[i].port, &c->opts, err);
         if (rc)
             return rc;
     }
@@ -166,7 +226,11 @@ int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struc
         kclient_hangup(b->conn);
         b->conn = NULL;
     }
-    if (!b->conn && (rc = kclient_dial(&b->conn, b->host, b->port, &c->opts, err))) {
+    if (!b->conn && c->dial_ms && b->silent)
+        return err_set(err, ERR_TIMEOUT, "broker %d does not answer", id);
+    int dial_ms = c->dial_ms ? c->dial_ms : c->opts.timeout_ms;
+    if (!b->conn && (rc = dial_within(c, b->host, b->port, dial_ms, &b->conn, err))) {
+        b->silent = rc == ERR_TIMEOUT;
         err_prefix(err, "broker %d advertises %s:%u", id, b->host, b->port);
         return rc;
     }

@@ -107,6 +107,7 @@ struct kclient_broker {
     char host[KCLIENT_HOST_BYTES]; // as the cluster advertises it
     uint16_t port;                 // as the cluster advertises it
     struct kclient_conn *conn;     // connection, or NULL
+    bool silent;                   // did not answer within dial_ms since the last refresh
 };
 
 struct kclient {
@@ -116,9 +117,13 @@ struct kclient {
     struct kclient_broker *brokers; // as of the last refresh
     size_t brokers_count;           // of them
     node_id controller;             // as of the last refresh; -1: none
+    // If not 0, kclient_node gives up on a broker that does not answer a new connection within this time, and
+    // does not try it again before the next refresh. For requests whose answer is optional.
+    int dial_ms;
 };
 
-// Connects to the first address of "host:port,host:port" that answers. ERR_INVALID: the list cannot be read;
+// Connects to the first address of "host:port,host" that answers; the default port is 9092. An address that
+// is silent for a second is put off until the others were tried. ERR_INVALID: the list cannot be read;
 // else the error of the last address, with all of them in the message.
 int kclient_open(struct kclient **out, const char *bootstrap, const struct kclient_options *opts,
                  struct errmsg *err);

@@ -4,19 +4,43 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <strings.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/metadata_request.h"
 
 #define RETRY_PAUSE_MS 100
 
-static void say(const struct admin *a, const char *fmt, va_list args)
+static void __attribute__((format(printf, 2, 0))) say(struct admin *a, const char *fmt, va_list args)
 {
-    fflush(stdout);
-    fprintf(stderr, "kraft-admin %s: ", a->verb);
-    vfprintf(stderr, fmt, args);
-    fputc('\n', stderr);
+    struct errmsg said; // an argument may point into a->said
+    va_list copy;
+    va_copy(copy, args);
+    (void)vsnprintf(said.text, sizeof said.text, fmt, copy);
+    va_end(copy);
+    if (!a->muted) {
+        fflush(stdout);
+        fprintf(stderr, "kraft-admin %s: ", a->verb);
+        vfprintf(stderr, fmt, args);
+        fputc('\n', stderr);
+    }
+    a->said = said;
+}
+
+bool admin_confirm(struct admin *a, const char *fmt, ...)
+{
+    if (args_flag(&a->args, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return true;
+    va_list args;
+    va_start(args, fmt);
+    say(a, fmt, args);
+    va_end(args);
+    fputs("Continue? [y/N] ", stderr);
+    char answer[80];
+    return fgets(answer, sizeof answer, stdin) &&
+           (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
 }
 
 int admin_usage(struct admin *a, const char *fmt, ...)
@@ -25,7 +49,8 @@ int admin_usage(struct admin *a, const char *fmt, ...)
     va_start(args, fmt);
     say(a, fmt, args);
     va_end(args);
-    fprintf(stderr, "Run 'kraft-admin %s --help' for usage.\n", a->verb);
+    if (!a->muted)
+        fprintf(stderr, "Run 'kraft-admin %s --help' for usage.\n", a->verb);
     return ADMIN_USAGE;
 }
 

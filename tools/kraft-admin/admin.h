@@ -16,6 +16,9 @@
 #define ADMIN_USAGE 2       // the command line cannot be understood; nothing was sent
 #define ADMIN_UNREACHABLE 3 // no server answers
 
+#define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
+#define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient.dial_ms
+
 struct admin {
     struct args args;       // command line after the verb
     struct kclient *client; // the cluster
@@ -23,6 +26,10 @@ struct admin {
     struct arena arena;     // responses; freed at the end
     struct errmsg err;      // message of the last failure
     const char *verb;       // for messages
+    int timeout_ms;         // --timeout; admin_connect gives it to the client
+    bool muted;             // messages are not printed; for commands that poll, and for optional requests
+    struct errmsg said;     // the last message, printed or not
+    struct admin_session *session; // private to session.c
 };
 
 // A verb: name of one or two words, options, help text, and what it does with the open cluster.
@@ -35,6 +42,7 @@ extern const struct admin_verb acls_verbs[];
 extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
 extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
+extern const struct admin_verb profiles_verbs[];
 extern const struct admin_verb quotas_verbs[];
 extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[], cluster_verbs[],
     features_verbs[], groups_verbs[], quorum_verbs[], produce_verbs[],
@@ -42,6 +50,16 @@ extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs
 extern const struct admin_verb txn_verbs[];
 extern const struct admin_verb users_verbs[];
 extern const struct admin_verb verify_verbs[];
+
+// session.c: runs the parsed command and returns its exit status.
+int admin_run(const struct args *args);
+// Opens a->client unless it is open. ADMIN_OK, or an exit code after printing the error.
+int admin_connect(struct admin *a);
+void admin_disconnect(struct admin *a);
+
+// At a terminal, prints the warning and asks whether to go on. Returns true at once for a script, or if the
+// command has --yes.
+bool admin_confirm(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 // Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
 int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -265,14 +265,16 @@ static const struct args_option alter_options[] = {
 
 const struct admin_verb configs_verbs[] = {
     {{.name = "configs describe",
+      .positional = "[TOPIC]",
       .purpose = "show configs and their sources",
       .options = describe_options,
       .example = "kraft-admin configs describe --broker 1 --all"},
      configs_describe},
     {{.name = "configs alter",
+      .positional = "[TOPIC]",
       .purpose = "set or delete configs",
       .options = alter_options,
-      .example = "kraft-admin configs alter --topic orders --set retention.ms=3600000"},
+      .example = "kraft-admin configs alter orders --set retention.ms=3600000"},
      configs_alter},
     {.run = NULL},
 };

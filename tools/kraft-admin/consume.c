@@ -596,9 +596,10 @@ static const struct args_option consume_options[] = {
 
 const struct admin_verb consume_verbs[] = {
     {{.name = "consume",
+      .positional = "TOPIC",
       .purpose = "print the records of a topic",
       .options = consume_options,
-      .example = "kraft-admin consume --topic orders --from-beginning --exit-eof --format json"},
+      .example = "kraft-admin consume orders --from-beginning --exit-eof --format json"},
      consume},
     {.run = NULL},
 };

@@ -80,9 +80,10 @@ static const struct args_option options[] = {
 
 const struct admin_verb log_dirs_retry_verbs[] = {
     {{.name = "log-dirs retry",
+      .positional = "BROKER",
       .purpose = "bring repaired log directories back; the broker restarts in place",
       .options = options,
-      .example = "kraft-admin log-dirs retry --broker 2"},
+      .example = "kraft-admin log-dirs retry 2"},
      log_dirs_retry},
     {.run = NULL},
 };

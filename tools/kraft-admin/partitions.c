@@ -257,14 +257,16 @@ static const struct args_option log_dirs_options[] = {
 
 const struct admin_verb partitions_verbs[] = {
     {{.name = "topics elect",
+      .positional = "[TOPIC]",
       .purpose = "elect the preferred leaders of partitions",
       .options = elect_options,
-      .example = "kraft-admin topics elect --topic orders"},
+      .example = "kraft-admin topics elect orders"},
      topics_elect},
     {{.name = "topics trim",
+      .positional = "TOPIC",
       .purpose = "delete the oldest records of a partition",
       .options = trim_options,
-      .example = "kraft-admin topics trim --topic orders --partition 0 --before 120000"},
+      .example = "kraft-admin topics trim orders --partition 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
       .purpose = "show the brokers' log directories and what is set aside in them",

@@ -263,9 +263,10 @@ static const struct args_option explain_options[] = {
 
 const struct admin_verb explain_verbs[] = {
     {{.name = "partitions explain",
+      .positional = "TOPIC PARTITION",
       .purpose = "show why replicas are out of sync and what brings them back",
       .options = explain_options,
-      .example = "kraft-admin partitions explain --topic orders --partition 3"},
+      .example = "kraft-admin partitions explain orders 3"},
      explain},
     {.run = NULL},
 };

@@ -219,9 +219,10 @@ static const struct args_option options[] = {
 
 const struct admin_verb verify_verbs[] = {
     {{.name = "partitions verify",
+      .positional = "[TOPIC] [PARTITION]",
       .purpose = "check every replica for damage now, and compare the replicas",
       .options = options,
-      .example = "kraft-admin partitions verify --topic orders",
+      .example = "kraft-admin partitions verify orders",
       .details =
           "Each broker reads its replicas whole and repairs the damage it finds. Replicas are compared\n"
           "over the offsets that are committed on all of them. Compacted partitions are checked but not\n"

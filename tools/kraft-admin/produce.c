@@ -169,7 +169,7 @@ static const struct args_option produce_options[] = {
     {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"},
     {"acks", "ACKS", "0, 1 or all (default)"},
     {"idempotent", NULL, "do not store a record twice when it is retried"},
-    {"batch-bytes", "N", "maximum batch size before compression (default: 500000)"},
+    {"batch-bytes", "BYTES", "maximum batch size before compression (default: 500000)"},
     {"keep-cr", NULL, "keep the CR of a CRLF line ending"},
     {"skip-blank", NULL, "omit blank lines instead of sending empty records"},
     {"binary", NULL, "split at LF and send all other bytes unchanged"},
@@ -179,9 +179,10 @@ static const struct args_option produce_options[] = {
 
 const struct admin_verb produce_verbs[] = {
     {{.name = "produce",
+      .positional = "TOPIC",
       .purpose = "send each input line as a record",
       .options = produce_options,
-      .example = "seq 1000 | kraft-admin produce --topic numbers --compression lz4"},
+      .example = "seq 1000 | kraft-admin produce numbers --compression lz4"},
      produce},
     {.run = NULL},
 };

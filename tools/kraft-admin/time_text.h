@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Points in time and durations as people type them.
+// Points in time as people type them.
 #ifndef KRAFT_TOOLS_ADMIN_TIME_TEXT_H
 #define KRAFT_TOOLS_ADMIN_TIME_TEXT_H
 
@@ -8,7 +8,5 @@
 
 // ISO 8601 from 1970 on, YYYY-MM-DD[Thh:mm[:ss[.fff]][Z|+hh[:mm]]], in UTC unless it names a zone.
 bool time_text_datetime(const char *text, int64_t *epoch_ms);
-// "1d2h30m15s" with any of the parts, or the same in ISO 8601: "P1DT2H30M15S".
-bool time_text_duration(const char *text, int64_t *ms);
 
 #endif

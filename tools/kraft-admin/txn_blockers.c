@@ -3,7 +3,7 @@
 //
 // Leaders name the open transactions, and coordinators say which of them they will end. The leader is asked
 // again about the rest, because a transaction may simply have ended in between.
-#include "tools/kraft-admin/time_text.h"
+#include "tools/cli/quantity.h"
 #include "tools/kraft-admin/topics.h"
 #include "tools/kraft-admin/txn.h"
 
@@ -159,7 +159,7 @@ int txn_blockers(struct group_client *g)
 {
     const char *older = args_value(&g->a->args, "older-than");
     int64_t min_ms = -1;
-    if (older && !time_text_duration(older, &min_ms))
+    if (older && !quantity_duration(older, &min_ms))
         return admin_usage(g->a, "--older-than is a duration such as 30s, 5m or 1h");
     json_t *blockers, *shown = json_array(), *row;
     int status = find_blockers(g, &blockers);

@@ -2,11 +2,10 @@
 // Prints and parses sizes and durations.
 #include "tools/kraft-admin/units.h"
 
-#include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <time.h>
+
+#include "tools/cli/quantity.h"
 
 struct units_text units_bytes(int64_t bytes)
 {
@@ -36,22 +35,7 @@ struct units_text units_duration(int64_t ms)
 
 bool units_parse_rate(const char *text, int64_t *bytes_per_second)
 {
-    static const char prefixes[] = "KMG";
-    char *rest;
-    double value = strtod(text, &rest);
-    const char *prefix = *rest ? strchr(prefixes, toupper((unsigned char)*rest)) : NULL;
-    if (prefix) {
-        bool binary = rest[1] == 'i';
-        for (const char *p = prefixes; p <= prefix; p++)
-            value *= binary ? 1024 : 1000;
-        rest += 1 + binary;
-    }
-    rest += *rest == 'B';
-    if (!isdigit((unsigned char)*text) || (*rest && strcmp(rest, "/s") != 0) || value > 1e15 ||
-        (value > 0 && value < 1))
-        return false;
-    *bytes_per_second = (int64_t)value;
-    return true;
+    return quantity_bytes(text, "/s", bytes_per_second);
 }
 
 void sleep_ms(int ms)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 test('tools/format', python, args: ['-B', files('test_format.py'), kraft_format], suite: 'quick')
+test('tools/args', executable('test_args', 'test_args.c', include_directories: root_inc, dependencies: [cli_dep, cmocka_dep]), suite: 'quick')
 test('tools/latency', executable('test_latency', 'test_latency.c', dependencies: [latency_dep, cmocka_dep]), suite: 'quick')
 test('docs/configuration', find_program('sh'), args: ['-c', '"$0" | diff - "$1"', config_manual,
   files('../../../docs/configuration.md')], suite: 'quick')

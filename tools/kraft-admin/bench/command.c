@@ -176,8 +176,8 @@ static int consume(struct admin *a)
 #define COMMON_OPTIONS \
     {"duration", "SECONDS", "how long to measure (default: 10)"}, \
     {"warmup", "SECONDS", "how long to run before measuring (default: 2)"}, \
-    {"record-bytes", "N", "size of a record's value, at least 16 (default: 1000)"}, \
-    {"batch-bytes", "N", "maximum batch size before compression (default: 262144)"}, \
+    {"record-bytes", "BYTES", "size of a record's value, at least 16 (default: 1000)"}, \
+    {"batch-bytes", "BYTES", "maximum batch size before compression (default: 262144)"}, \
     {"acks", "ACKS", "1 or all (default)"}, \
     {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"}, \
     {"connections", "N", "producers and consumers per broker, each with a thread (default: 1)"}, \

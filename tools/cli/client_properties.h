@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads a file of client properties that was written for Java clients or for librdkafka.
+#ifndef KRAFT_TOOLS_CLI_CLIENT_PROPERTIES_H
+#define KRAFT_TOOLS_CLI_CLIENT_PROPERTIES_H
+
+#include "core/config/values.h"
+
+// Adds the file's keys, resolves config providers and derives Java's keys from librdkafka's. Java's win where
+// a file has both. ERR_IO: a file is unreadable. ERR_INVALID.
+int client_properties_load(const char *path, struct config_values *values, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns operands into the options that a command's `positional` names. Private to args.c.
+#ifndef KRAFT_TOOLS_CLI_OPERANDS_H
+#define KRAFT_TOOLS_CLI_OPERANDS_H
+
+#include "tools/cli/args.h"
+
+// Moves words to the options, and leaves those that fit nowhere. Sets a->error and returns false if an option
+// that takes one value has two, or if there are too many.
+bool operands_assign(struct args *a);
+
+#endif

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parses durations and sizes that are written with units.
+#include "tools/cli/quantity.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define QUANTITY_MAX 1e15 // a double holds every whole number up to here
+#define DAY_MS 86400000.0
+
+// Returns the unit's milliseconds and moves past it, or 0.
+static double take_time_unit(const char **at)
+{
+    static const struct {
+        const char *name;
+        double ms;
+    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", DAY_MS}, {"w", 7 * DAY_MS}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        if (strncasecmp(*at, units[i].name, strlen(units[i].name)) == 0) {
+            *at += strlen(units[i].name);
+            return units[i].ms;
+        }
+    }
+    return 0;
+}
+
+// Reads a decimal number and moves past it. Negative if there is none.
+static double take_number(const char **at)
+{
+    char *end;
+    double value = strtod(*at, &end);
+    bool decimal = isdigit((unsigned char)**at) && strncasecmp(*at, "0x", 2) != 0;
+    *at = end;
+    return decimal ? value : -1;
+}
+
+// Rounds down, except for the error of a binary fraction: 1.005 * 1000 is slightly below 1005.
+static bool to_whole(double value, int64_t *out)
+{
+    if (value > QUANTITY_MAX || (value > 0 && value < 1))
+        return false;
+    *out = (int64_t)(value + 0.001);
+    return true;
+}
+
+bool quantity_duration(const char *text, int64_t *ms)
+{
+    bool days_only = toupper((unsigned char)*text) == 'P'; // before the T, an M would mean months
+    const char *at = text + days_only;
+    double sum = 0;
+    do {
+        if (days_only && toupper((unsigned char)*at) == 'T') {
+            days_only = false;
+            at++;
+        }
+        double count = take_number(&at), unit = take_time_unit(&at);
+        if (count < 0 || unit < (days_only ? DAY_MS : 1))
+            return false;
+        sum += count * unit;
+    } while (*at);
+    return to_whole(sum, ms);
+}
+
+bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes)
+{
+    static const char prefixes[] = "KMGT";
+    double value = take_number(&text);
+    const char *prefix = *text ? strchr(prefixes, toupper((unsigned char)*text)) : NULL;
+    if (prefix) {
+        bool binary = text[1] == 'i';
+        for (const char *p = prefixes; p <= prefix; p++)
+            value *= binary ? 1024 : 1000;
+        text += 1 + binary;
+    }
+    text += *text == 'B';
+    return value >= 0 && (!*text || strcmp(text, suffix) == 0) && to_whole(value, bytes);
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parses durations and sizes that are written with units.
+#ifndef KRAFT_TOOLS_CLI_QUANTITY_H
+#define KRAFT_TOOLS_CLI_QUANTITY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// "1w2d3h30m15s500ms" with any of the parts, or ISO 8601: "P1DT2H30M15S". A bare number is refused.
+bool quantity_duration(const char *text, int64_t *ms);
+// "1000", "50M", "50MB" or "1.5GiB", optionally followed by `suffix`. K, M, G and T are decimal; Ki, Mi, Gi
+// and Ti are binary.
+bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes);
+
+#endif
