@@ -2,6 +2,7 @@
 // Brokers, controllers and topics of the image: each one block of memory, made once and then only read.
 #include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
+#include "core/metadata/release.h"
 
 #include <stdlib.h>
 
@@ -41,6 +42,14 @@ static int compare_features(const void *a, const void *b)
 static int compare_uuids(const void *a, const void *b)
 {
     return uuid_compare(*(const struct uuid *)a, *(const struct uuid *)b);
+}
+
+// Returns the new count. `features` has room for one more.
+static size_t mark_stock_node(struct image_feature_range *features, size_t count)
+{
+    if (release_needs_stock_mark(features, (int32_t)count, SLICE_NULL))
+        features[count++] = (struct image_feature_range){SLICE_LIT(FEATURE_RELEASE), 0, RELEASE_STOCK};
+    return count;
 }
 
 // Copies `from`, whose lists and strings may lie anywhere, into a block of its own.
@@ -86,13 +95,14 @@ struct image_broker *broker__from_record(const struct kp_register_broker_record 
     size_t endpoints_count = at_least_zero(r->end_points_count),
            features_count = at_least_zero(r->features_count);
     struct image_endpoint *endpoints = mem_calloc(endpoints_count, sizeof *endpoints);
-    struct image_feature_range *features = mem_calloc(features_count, sizeof *features);
+    struct image_feature_range *features = mem_calloc(features_count + 1, sizeof *features);
     for (size_t i = 0; i < endpoints_count; i++)
         endpoints[i] = (struct image_endpoint){r->end_points[i].name, r->end_points[i].host,
                                                r->end_points[i].port, r->end_points[i].security_protocol};
     for (size_t i = 0; i < features_count; i++)
         features[i] = (struct image_feature_range){r->features[i].name, r->features[i].min_supported_version,
                                                    r->features[i].max_supported_version};
+    features_count = mark_stock_node(features, features_count);
     struct image_broker loose = {
         .id = r->broker_id,
         .epoch = r->broker_epoch,
@@ -165,7 +175,7 @@ struct image_controller *controller__from_record(const struct kp_register_contro
     size_t endpoints_count = at_least_zero(r->end_points_count),
            features_count = at_least_zero(r->features_count);
     size_t size = sizeof(struct image_controller) + endpoints_count * sizeof(struct image_endpoint) +
-                  features_count * sizeof(struct image_feature_range);
+                  (features_count + 1) * sizeof(struct image_feature_range);
     for (size_t i = 0; i < endpoints_count; i++)
         size += r->end_points[i].name.len + r->end_points[i].host.len;
     for (size_t i = 0; i < features_count; i++)
@@ -173,7 +183,7 @@ struct image_controller *controller__from_record(const struct kp_register_contro
     struct image_controller *c = mem_zalloc(size);
     struct image_endpoint *endpoints = (struct image_endpoint *)(c + 1);
     struct image_feature_range *features = (struct image_feature_range *)(endpoints + endpoints_count);
-    struct packer p = {(uint8_t *)(features + features_count)};
+    struct packer p = {(uint8_t *)(features + features_count + 1)};
     atomic_init(&c->refs, 1);
     c->id = r->controller_id;
     c->incarnation = r->incarnation_id;
@@ -181,7 +191,6 @@ struct image_controller *controller__from_record(const struct kp_register_contro
     c->endpoints = endpoints;
     c->endpoints_count = (int32_t)endpoints_count;
     c->features = features;
-    c->features_count = (int32_t)features_count;
     for (size_t i = 0; i < endpoints_count; i++) {
         endpoints[i].name = pack_slice(&p, r->end_points[i].name);
         endpoints[i].host = pack_slice(&p, r->end_points[i].host);
@@ -193,6 +202,8 @@ struct image_controller *controller__from_record(const struct kp_register_contro
         features[i].min = r->features[i].min_supported_version;
         features[i].max = r->features[i].max_supported_version;
     }
+    features_count = mark_stock_node(features, features_count);
+    c->features_count = (int32_t)features_count;
     qsort(features, features_count, sizeof *features, compare_features);
     return c;
 }

@@ -6,7 +6,8 @@
 //
 // The first release registers no such feature, and the same ranges as Apache Kafka 4.4. It is recognized by
 // the exact form of its request (order of the list, client id), which the image does not keep, so the
-// controller marks stock nodes when they register (release_needs_stock_mark).
+// controller marks stock nodes when they register (release_needs_stock_mark). Kafka's controllers mark
+// nothing, but their records have the features unsorted, so replay adds the mark to those.
 //
 // To gate something new: add a release level, make it RELEASE_CURRENT, and add a capability with its row in
 // release.c.
@@ -43,8 +44,8 @@ enum capability {
 
 // Release level of the node that registered these features (as the image has them).
 int16_t release_of(const struct image_feature_range *features, int32_t count);
-// Whether a registration with these features, in the order of the request, comes from a stock node that
-// release_of would mistake for the first release.
+// Whether a registration with these features, in the order of the request or record, comes from a stock node
+// that release_of would mistake for the first release. `client_id` is null for a record.
 bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
                               struct slice client_id);
 
