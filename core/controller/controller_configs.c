@@ -2,6 +2,7 @@
 // IncrementalAlterConfigs and AlterConfigs: what a resource will have is judged as a whole before a record is
 // written.
 #include "core/config/normalize.h"
+#include "core/config/resolve.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
@@ -244,6 +245,23 @@ struct refusal controller__check_configs(struct controller *c, int8_t type, stru
                               msg.text); // Kafka has a code of its own for a broker's configs, too
 }
 
+// An older Kafka may have stored keys or values that are refused today. They block no change of another key.
+static struct refusal check_changed(struct controller *c, int8_t type, struct slice name,
+                                    const struct image_config *now, const struct entries *next)
+{
+    struct refusal no = controller__check_configs(c, type, name, next->items, next->count);
+    if (no.code == KE_NONE || !now)
+        return no;
+    struct entries before = entries_of(c, now, 0), judged = entries_of(c, NULL, next->count);
+    for (const struct image_config_entry *e = next->items; e < next->items + next->count; e++) {
+        struct errmsg ignored;
+        if (!slice_equal(value_of(&before, e->key), e->value) ||
+            config_check_entry((enum config_kind)type, name.len == 0, e->key, e->value, &ignored) == 0)
+            judged.items[judged.count++] = *e;
+    }
+    return judged.count == next->count ? no : controller__check_configs(c, type, name, judged.items, judged.count);
+}
+
 // With ELR on, the minimum ISR is the cluster's or the topic's; a change of it makes the eligible replicas
 // void.
 static struct refusal check_min_isr(struct controller *c, int8_t type, struct slice name,
@@ -328,7 +346,7 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     }
     hmap_fini(&seen);
     if (no.code == KE_NONE)
-        no = controller__check_configs(c, type, name, next.items, next.count);
+        no = check_changed(c, type, name, now, &next);
     uint32_t before = records->count;
     if (no.code == KE_NONE)
         no = check_min_isr(c, type, name, now, &next, records);

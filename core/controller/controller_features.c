@@ -222,6 +222,7 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
     const struct image *visible = image_visible(c->image);
     if (image_in_transaction(c->image))
         (void)record_list_add(records, METADATA_ABORT_TRANSACTION, 0);
+    controller__keep_kafkas_min_isr(c, records);
     if (image_metadata_version(visible) != 0)
         return;
     int16_t level = METADATA_VERSION_DEFAULT;

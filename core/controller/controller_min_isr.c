@@ -67,6 +67,19 @@ void controller__establish_min_isr(struct controller *c, struct record_list *rec
     (void)image_config_each(c->image, drop_broker_value, records);
 }
 
+// The controller that led last cannot have registered anew since.
+void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *records)
+{
+    const struct image *img = image_visible(c->image);
+    if (!controller__elr_enabled(img) || !slice_is_null(private_state_get(img, SECTION, MIN_ISR)))
+        return;
+    const struct image_controller *n = image_controller_next(img, NULL);
+    while (n && release_of(n->features, n->features_count) != RELEASE_STOCK)
+        n = image_controller_next(img, n);
+    if (n)
+        private_state_set(records, SECTION, MIN_ISR, SLICE_LIT("0"));
+}
+
 void controller_follow_min_isr(struct controller *c, struct record_list *records)
 {
     if (!controller__elr_enabled(c->image) || records->count + 2 > CONTROLLER_RECORDS_MAX)

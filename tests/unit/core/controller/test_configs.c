@@ -253,6 +253,18 @@ static void the_old_verb_resets_what_is_not_named(void **state)
     assert_true(slice_equal_str(value(k, "c"), "4"));
 }
 
+static void what_an_older_kafka_stored_blocks_no_other_change(void **state)
+{
+    struct cluster *k = *state;
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "message.format.version", "bad"); // a removed key
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "segment.bytes", "bad");
+    assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "retention.ms", SET, "5"), KE_NONE);
+    assert_int_equal(k->records.count, 1);
+    assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "retention.ms", SET, "bad"), KE_INVALID_CONFIG);
+    assert_int_equal(change(k, CONFIG_RESOURCE_TOPIC, "t", "message.format.version", DELETE, NULL), KE_NONE);
+    assert_int_equal(k->records.count, 1);
+}
+
 static void with_elr_a_new_minimum_isr_voids_it_and_belongs_to_the_cluster(void **state)
 {
     struct cluster *k = *state;
@@ -436,6 +448,7 @@ int main(void)
         T(a_resource_or_a_key_named_twice_is_refused),
         T(more_configs_than_a_batch_holds_are_refused_unseen),
         T(validate_only_writes_nothing),
+        T(what_an_older_kafka_stored_blocks_no_other_change),
         T(the_old_verb_resets_what_is_not_named),
         T(with_elr_a_new_minimum_isr_voids_it_and_belongs_to_the_cluster),
         T(features_are_raised_one_by_one),

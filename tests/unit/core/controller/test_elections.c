@@ -256,6 +256,54 @@ static void a_stock_broker_with_the_same_ranges_leaves_the_gate_open(void **stat
     assert_false(release_cluster_can(k->img, CAPABILITY_OWN_RECORDS, NULL));
 }
 
+// As a controller of Kafka 4.4 records its nodes: the first release's ranges, unsorted and without a mark.
+static void register_under_kafka(struct cluster *k, broker_id broker, node_id controller)
+{
+    int32_t count;
+    const struct feature_range *ranges = feature_ranges(&count);
+    (void)cluster_op(k);
+    struct kp_register_broker_record b;
+    struct kp_register_controller_record c;
+    kp_register_broker_record_init(&b);
+    kp_register_controller_record_init(&c);
+    b.broker_id = broker;
+    c.controller_id = controller;
+    b.features = arena_zalloc(&k->arena, (size_t)count * sizeof *b.features);
+    c.features = arena_zalloc(&k->arena, (size_t)count * sizeof *c.features);
+    b.features_count = c.features_count = count;
+    for (int32_t i = 0; i < count; i++) {
+        const struct feature_range *range = &ranges[(i + 1) % count];
+        b.features[i].name = c.features[i].name = slice_str(range->name);
+        b.features[i].min_supported_version = c.features[i].min_supported_version = range->min;
+        b.features[i].max_supported_version = c.features[i].max_supported_version = range->max;
+    }
+    record_list_add(&k->records, METADATA_REGISTER_BROKER, 4)->body.register_broker = b;
+    record_list_add(&k->records, METADATA_REGISTER_CONTROLLER, 0)->body.register_controller = c;
+    cluster_commit(k);
+}
+
+static void nodes_that_registered_under_kafka_leave_the_gate_open(void **state)
+{
+    struct cluster *k = *state;
+    register_under_kafka(k, 4, 9);
+    assert_int_equal(cluster_create(k, "a", 1, 3), KE_NONE);
+    assert_false(release_cluster_can(k->img, CAPABILITY_OWN_RECORDS, NULL));
+}
+
+static void the_min_isr_that_kafka_has_set_stays(void **state)
+{
+    struct cluster *k = *state;
+    cluster_feature(k, FEATURE_ELR, 1);
+    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
+    controller_activate(cluster_op(k), NULL, 0, &k->records);
+    assert_int_equal(k->records.count, 0); // in a cluster of Kraft, 1 is what the files say
+    register_under_kafka(k, 4, 9);
+    controller_activate(cluster_op(k), NULL, 0, &k->records);
+    cluster_commit(k);
+    restart_with_min_isr(k, 1, 2);
+    assert_true(min_isr_is(k, "1"));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
@@ -271,6 +319,8 @@ int main(void)
         T(every_broker_of_equal_racks_gets_the_same_share),
         T(an_old_broker_closes_the_gate_while_it_is_stopped_too),
         T(a_stock_broker_with_the_same_ranges_leaves_the_gate_open),
+        T(nodes_that_registered_under_kafka_leave_the_gate_open),
+        T(the_min_isr_that_kafka_has_set_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
