@@ -110,6 +110,10 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
     log_dir__path(d, file, path);
     *sum = 0;
     int rc = small_file_read(d->fs, path, &text, &len, &why);
+    if (rc == 0 && len == 0 && strcmp(file, CHECKPOINT_CLEANER) == 0) { // Kafka's, until its first compaction
+        mem_free(text);
+        return 0;
+    }
     if (rc == 0) {
         struct reading r = {d, field};
         *sum = crc32c(text, len);
