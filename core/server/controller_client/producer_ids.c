@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Producer ids: a block in use, and the next one asked for when it is used up; who asks meanwhile waits.
+// Producer ids: a block in use, and the next one fetched before that runs out. Without either, callers wait.
 #include "core/server/controller_client/producer_ids.h"
 
 #include "core/base/list.h"
@@ -11,12 +11,14 @@
 #include "core/server/controller_client/controller_channel.h"
 
 #define ALLOCATE_TIMEOUT_MS 10000 // longest wait for a block
+#define IDS_LEFT_MIN 500 // below this the next block is fetched; a block has 1,000
 
 struct producer_ids {
     struct broker *broker;          // whose epoch goes along
     struct node_loop *loop;         // broker loop
     struct controller_channel *ch;  // to the active controller
     int64_t next, end;              // rest of the block; next == end: used up
+    int64_t spare, spare_end; // the block after it; equal: none
     struct channel_request request; // for a block
     bool in_flight;                 // it is under way
     struct list waiting;            // struct wanted
@@ -51,9 +53,19 @@ static void give(struct wanted *w, int16_t error, int64_t id)
 
 static void ask(struct producer_ids *p);
 
+static bool has_id(struct producer_ids *p)
+{
+    if (p->next == p->end) {
+        p->next = p->spare;
+        p->end = p->spare_end;
+        p->spare = p->spare_end = 0;
+    }
+    return p->next < p->end;
+}
+
 static void serve(struct producer_ids *p)
 {
-    while (p->next < p->end && !list_is_empty(&p->waiting))
+    while (has_id(p) && !list_is_empty(&p->waiting))
         give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_NONE, p->next++);
     if (!list_is_empty(&p->waiting))
         ask(p);
@@ -92,8 +104,8 @@ static enum channel_verdict answer(struct channel_request *r, int err, int16_t v
             give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_COORDINATOR_LOAD_IN_PROGRESS, -1);
         return CHANNEL_DONE;
     }
-    p->next = a.producer_id_start;
-    p->end = a.producer_id_start + a.producer_id_len;
+    p->spare = a.producer_id_start;
+    p->spare_end = a.producer_id_start + a.producer_id_len;
     serve(p);
     return CHANNEL_DONE;
 }
@@ -109,6 +121,12 @@ static void ask(struct producer_ids *p)
     p->request.answer = answer;
     p->in_flight = true;
     controller_channel_send(p->ch, &p->request);
+}
+
+void producer_ids_prefetch(struct producer_ids *p)
+{
+    if (p->end - p->next < IDS_LEFT_MIN && p->spare == p->spare_end)
+        ask(p);
 }
 
 static void arrive(struct node_task *t)

@@ -12,6 +12,9 @@ struct producer_ids;
 struct producer_ids *producer_ids_create(struct broker *b, struct node_loop *loop,
                                          struct controller_channel *ch);
 void producer_ids_free(struct producer_ids *p); // what waits is dropped: the node is ending
+// Asks for a block if few ids are left, so that producers can start while there is no active controller.
+// Call it now and then once the broker is registered: a failed request is not repeated.
+void producer_ids_prefetch(struct producer_ids *p);
 // broker_ops.next_producer_id. Any thread; `done` on `loop`, in a later turn.
 void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,
                        void (*done)(void *data, int16_t error, int64_t producer_id));
