@@ -259,7 +259,8 @@ static struct refusal check_changed(struct controller *c, int8_t type, struct sl
             config_check_entry((enum config_kind)type, name.len == 0, e->key, e->value, &ignored) == 0)
             judged.items[judged.count++] = *e;
     }
-    return judged.count == next->count ? no : controller__check_configs(c, type, name, judged.items, judged.count);
+    return judged.count == next->count ? no
+                                       : controller__check_configs(c, type, name, judged.items, judged.count);
 }
 
 // With ELR on, the minimum ISR is the cluster's or the topic's; a change of it makes the eligible replicas

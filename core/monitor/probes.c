@@ -47,7 +47,7 @@ static struct readiness readiness_of(const struct monitor *m, const struct probe
                                   "a disk or an event loop does not respond; the node's log says which"};
     if (!has_key_sets(m, s->server))
         return (struct readiness){"starting", "the node has no OAuth key set yet; its log says why"};
-    if (needs_leader && m->config->is_controller && !s->knows_leader)
+    if (needs_leader && m->config->is_controller && !s->knows_leader && !atomic_load(&s->server->under_kafka))
         return (struct readiness){"leaderless", "the quorum has no leader; check that a majority of the "
                                                 "controllers is running and that this one is a voter"};
     if (state == BROKER_STARTING)

@@ -56,6 +56,7 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                         .answer_timeout_ms = answer_ms,
                                         .frame_bytes_max = FORWARDED_ANSWER_BYTES_MAX,
                                         .found = found,
+                                        .known_epoch = server_known_epoch,
                                         .data = s};
     return controller_channel_open(&o);
 }
@@ -92,9 +93,12 @@ static const struct image *controller_image(const struct request *rq)
     return controller_node_image(rq->listener->controller_node);
 }
 
+// While Apache Kafka has the majority, only the broker half of a combined node knows the leader.
 static node_id active_controller(const struct request *rq)
 {
-    return quorum_leader(controller_node_quorum(rq->listener->controller_node));
+    const struct server *s = ((const struct server_listener *)rq->listener)->server;
+    node_id leader = quorum_leader(controller_node_quorum(rq->listener->controller_node));
+    return leader < 0 && atomic_load(&s->under_kafka) ? atomic_load(&s->active_controller) : leader;
 }
 
 static void prepare_listener(struct server *s, struct server_listener *l, const struct config_endpoint *e)

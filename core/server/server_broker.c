@@ -138,6 +138,7 @@ static void on_heartbeat_line(void *data, node_id active)
 {
     struct server *s = data;
     on_found(s, active);
+    server_note_kafka(s, controller_channel_is_kafka(s->heartbeats));
     if (active < 0 && s->lifecycle)
         broker_lifecycle_hurry(s->lifecycle);
 }
@@ -185,8 +186,10 @@ static void warn_of_lower_min_isr(struct server *s, const struct image *image)
 static void react_to_image(struct server *s, const struct image *image)
 {
     accept_once_unfenced(s, image);
-    if (atomic_load(&s->broker_accepts))
+    if (atomic_load(&s->broker_accepts)) {
         warn_of_lower_min_isr(s, image);
+        producer_ids_prefetch(s->producer_ids);
+    }
     if (s->presence)
         broker_presence_update(s->presence, image);
     if (somebody_stops(image, s->config->id))

@@ -2,8 +2,8 @@
 // How the broker half learns which controller is active, and where a combined node's broker gets its images.
 //
 // They come from the node's own quorum member. While no leader sends that member the log, as after its
-// removal from the voters, the broker fetches the log itself. Both sources give committed images, so the
-// newer one counts.
+// removal from the voters or while Apache Kafka still has the majority, the broker fetches the log itself.
+// Both sources give committed images, so the newer one counts.
 #include "core/server/server_priv.h"
 
 // ---- the active controller ----
@@ -26,7 +26,18 @@ void server_note_leader(void *server, node_id leader, leader_epoch epoch)
         node_loop_post(s->broker_loop, &s->leader_task);
 }
 
+leader_epoch server_known_epoch(void *server)
+{
+    struct server *s = server;
+    return (leader_epoch)(atomic_load(&s->leader) >> 32);
+}
+
 // ---- images ----
+static bool must_fetch(struct server *s)
+{
+    return atomic_load(&s->cut_off) || atomic_load(&s->under_kafka);
+}
+
 static void take_image(struct server *s, struct image *image)
 {
     struct image *before = s->newest;
@@ -47,7 +58,7 @@ void server_take_quorum_image(struct server *s, struct image *image)
     if (s->newest && image_offset(image) < image_offset(s->newest))
         return;
     take_image(s, image);
-    if (s->follower && !atomic_load(&s->cut_off)) {
+    if (s->follower && !must_fetch(s)) {
         (void)metadata_follower_stop(s->follower, NULL); // it has no log that could fail to close
         s->follower = NULL;
         log_info(s->log, "metadata", "the quorum sends the metadata log again", "offset=%lld",
@@ -55,11 +66,9 @@ void server_take_quorum_image(struct server *s, struct image *image)
     }
 }
 
-static void cut_off_task(struct node_task *t)
+static void start_fetching(struct server *s)
 {
-    struct server *s = LIST_ENTRY(t, struct server, cut_off_task);
-    atomic_store(&s->cut_off_posted, false);
-    if (!s->lifecycle || s->follower || !atomic_load(&s->cut_off))
+    if (!s->lifecycle || s->follower || !must_fetch(s))
         return;
     log_info(s->log, "metadata", "no leader sends the metadata log to this node, fetching it as an observer",
              "offset=%lld", (long long)(s->newest ? image_offset(s->newest) : -1));
@@ -69,6 +78,20 @@ static void cut_off_task(struct node_task *t)
         server_teach_controllers(s->metadata, s->newest);
     controller_channel_follow(s->metadata, atomic_load(&s->active_controller));
     s->follower = metadata_follower_start_in_memory(&opts, s->config->metadata_log_dir, s->newest);
+}
+
+static void cut_off_task(struct node_task *t)
+{
+    struct server *s = LIST_ENTRY(t, struct server, cut_off_task);
+    atomic_store(&s->cut_off_posted, false);
+    start_fetching(s);
+}
+
+void server_note_kafka(struct server *s, bool leads)
+{
+    atomic_store(&s->under_kafka, leads);
+    if (leads && s->config->is_controller)
+        start_fetching(s);
 }
 
 void server_note_cut_off(void *server, bool cut_off)

@@ -90,7 +90,7 @@ struct server {
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
-    struct metadata_follower *follower; // without the controller role, or while `cut_off`
+    struct metadata_follower *follower; // without the controller role, or while `cut_off` or `under_kafka`
     struct log_dir *metadata_dir;       // of the follower; the server's own when `metadata_dir_owned`
     bool metadata_dir_owned;            // it is no entry of log.dirs
     struct file_cache *metadata_files;  // of an owned one
@@ -123,6 +123,7 @@ struct server {
     struct roll_call_client *roll_call; // NULL when quick failover is off
     struct image *newest;               // broker loop of a combined node: from either source
     atomic_bool cut_off;                // no leader sends the log to the quorum member
+    atomic_bool under_kafka;            // the heartbeats go to a controller of Apache Kafka
     struct node_task cut_off_task;      // tells the broker loop
     atomic_bool cut_off_posted;         // it is under way
 
@@ -167,7 +168,9 @@ void server_failover_free(struct server *s);
 void server_metadata_init(struct server *s);                               // before either half starts
 void server_note_leader(void *server, node_id leader, leader_epoch epoch); // any thread
 void server_note_cut_off(void *server, bool cut_off);                      // any thread
-void server_take_quorum_image(struct server *s, struct image *image);      // on the broker loop
+void server_note_kafka(struct server *s, bool leads);                      // on the broker loop
+leader_epoch server_known_epoch(void *server); // any thread; of the newest leader that Kraft has named
+void server_take_quorum_image(struct server *s, struct image *image); // on the broker loop
 
 // server_sasl.c
 int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks

@@ -130,9 +130,11 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
                   "with this "
                   "node.id, and do the controllers have a leader?",
                   lc->opts.id, lc->opts.registration_timeout_ms, kafka_error_name(error));
+    bool waits = error == KE_DUPLICATE_BROKER_REGISTRATION && controller_channel_is_kafka(lc->opts.channel);
     if (log_limit_allow(&lc->refused_limit, node_now(lc->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
-        log_warn(lc->opts.log, "lifecycle", "registration was refused, trying again", "broker=%d error=%s",
-                 lc->opts.id, kafka_error_name(error));
+        log_warn(lc->opts.log, "lifecycle", "registration was refused, trying again", "broker=%d error=%s%s",
+                 lc->opts.id, kafka_error_name(error),
+                 waits ? " hint=\"Kafka's controllers first let the last process's session expire\"" : "");
     later(lc, RETRY_MS);
 }
 

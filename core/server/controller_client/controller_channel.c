@@ -18,6 +18,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/server/controller_client/kafka_probe.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
@@ -39,7 +40,8 @@ struct controller_channel {
     struct node_loop *loop;                                  // where everything happens
     struct log_sink *log;                                    // may be NULL
     void (*found)(void *data, node_id active);               // may be NULL
-    void *data;                                              // its first argument
+    leader_epoch (*known_epoch)(void *data);                 // may be NULL
+    void *data;                                              // first argument of both
     char name[24];                                           // for log lines
     char client_id[64];                                      // in request headers
     struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX]; // places to ask
@@ -50,6 +52,7 @@ struct controller_channel {
     node_id logged;                                          // the controller last logged as found; -1 none
     enum channel_state state;                                // see above
     struct peer_line line;                                   // to `at`
+    int16_t kafka_version;                                   // of the probe if `at` is Apache Kafka, else -1
     struct node_timer timer;                                 // ends PAUSED
     uint32_t pause_ms;                                       // next pause
     uint32_t answer_timeout_ms;                              // from the options
@@ -165,14 +168,20 @@ static bool try_next(struct controller_channel *ch, node_id id)
 
 static void send_probe(struct controller_channel *ch)
 {
-    struct kp_describe_cluster_request q;
-    kp_describe_cluster_request_init(&q);
-    q.endpoint_type = 2; // controllers
     struct rope body;
     rope_init(&body);
-    MUST(kp_describe_cluster_request_encode(&q, &body, 1) == 0);
     ch->state = CH_PROBING;
-    (void)peer_line_send(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &body);
+    ch->kafka_version = kafka_probe_version(&ch->line);
+    if (ch->kafka_version >= 0) {
+        kafka_probe_encode(ch->kafka_version, &body);
+        (void)peer_line_send(&ch->line, KP_API_FETCH, ch->kafka_version, &body);
+    } else {
+        struct kp_describe_cluster_request q;
+        kp_describe_cluster_request_init(&q);
+        q.endpoint_type = 2; // controllers
+        MUST(kp_describe_cluster_request_encode(&q, &body, 1) == 0);
+        (void)peer_line_send(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &body);
+    }
     peer_line_expect(&ch->line, CHANNEL_PROBE_MS);
 }
 
@@ -224,6 +233,23 @@ static bool take_probe(struct controller_channel *ch, struct kp_reader *r, struc
         if (e.id == a.controller_id)
             *active = e;
     }
+    return true;
+}
+
+static bool take_kafka_probe(struct controller_channel *ch, struct kp_reader *r,
+                             struct controller_endpoint *active)
+{
+    struct kafka_leader leader;
+    if (!kafka_probe_decode(r, ch->kafka_version, &leader))
+        return false;
+    active->id = -1;
+    if (leader.at.id < 0 || (ch->known_epoch && leader.epoch < ch->known_epoch(ch->data)))
+        return true;
+    if (leader.at.port != 0)
+        controller_channel_learn(ch, &leader.at);
+    for (unsigned i = 0; i < ch->known_count && active->id < 0; i++)
+        if (ch->known[i].id == leader.at.id)
+            *active = ch->known[i];
     return true;
 }
 
@@ -282,7 +308,9 @@ static int take_answer(struct controller_channel *ch, int32_t correlation, struc
 static int take_probe_frame(struct controller_channel *ch, struct slice frame)
 {
     struct slice body;
-    if (outbound_response_body(frame, KP_API_DESCRIBE_CLUSTER, 1, &body) != 0)
+    bool kafka = ch->kafka_version >= 0;
+    if (kafka ? outbound_response_body(frame, KP_API_FETCH, ch->kafka_version, &body) != 0
+              : outbound_response_body(frame, KP_API_DESCRIBE_CLUSTER, 1, &body) != 0)
         return ERR_MALFORMED;
     struct arena arena;
     struct kp_reader r;
@@ -290,7 +318,7 @@ static int take_probe_frame(struct controller_channel *ch, struct slice frame)
     arena_init(&arena);
     arena.limit = ch->line.opts.frame_bytes_max;
     kp_reader_init(&r, body, &arena, NULL);
-    bool valid = take_probe(ch, &r, &active);
+    bool valid = kafka ? take_kafka_probe(ch, &r, &active) : take_probe(ch, &r, &active);
     arena_fini(&arena);
     if (valid)
         after_probe(ch, &active);
@@ -372,6 +400,7 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->loop = opts->loop;
     ch->log = opts->log;
     ch->found = opts->found;
+    ch->known_epoch = opts->known_epoch;
     ch->data = opts->data;
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
@@ -451,6 +480,11 @@ void controller_channel_follow(struct controller_channel *ch, node_id active)
 node_id controller_channel_active(const struct controller_channel *ch)
 {
     return ch->active;
+}
+
+bool controller_channel_is_kafka(const struct controller_channel *ch)
+{
+    return ch->state == CH_READY && ch->kafka_version >= 0;
 }
 
 void controller_channel_close(struct controller_channel *ch)

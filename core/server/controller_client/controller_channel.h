@@ -2,7 +2,8 @@
 // A node's line to the active controller: finds it, keeps one connection, retries what another one refused.
 //
 // Happy path: a request is queued; the channel dials a known controller, exchanges ApiVersions, asks
-// DescribeCluster (controllers) who is active, dials that one, and from then on sends at once. Failures:
+// DescribeCluster (controllers) who is active, dials that one, and from then on sends at once. A controller
+// of Apache Kafka is asked as kafka_probe.h says. Failures:
 //  - refused, reset, timed out: the next known controller is asked after a short, growing pause;
 //  - the answer says NOT_CONTROLLER (the request's `answer` returns CHANNEL_ELSEWHERE): the active one is
 //  looked for
@@ -70,7 +71,10 @@ struct controller_channel_opts {
     // The active controller was found (also when it is the same as before), or the connection to it was
     // lost (-1); may be NULL.
     void (*found)(void *data, node_id active);
-    void *data;                           // its first argument
+    // The newest epoch in which this node knows of a leader. A controller of Kafka that names an older one
+    // has been left behind by the majority, and is not believed. May be NULL.
+    leader_epoch (*known_epoch)(void *data);
+    void *data;                           // first argument of both
     const struct dial_security *security; // NULL: plaintext
 };
 
@@ -85,6 +89,8 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
 void controller_channel_follow(struct controller_channel *ch, node_id active);
 // The active controller as last seen; -1 none.
 node_id controller_channel_active(const struct controller_channel *ch);
+// Whether the channel is connected to the active controller, and that is Apache Kafka.
+bool controller_channel_is_kafka(const struct controller_channel *ch);
 // Calls `answer` of all that is queued with ERR_CANCELED, closes the connection. What is sent afterwards is
 // answered ERR_CANCELED at once, inside the call.
 void controller_channel_close(struct controller_channel *ch);

@@ -102,6 +102,8 @@ static void come_back(struct node_task *t)
 static int encode(struct channel_request *r, int16_t version, struct rope *out)
 {
     struct forwarded *f = (struct forwarded *)r;
+    if (f->api >= KP_API_EXTENSION_BASE && controller_channel_is_kafka(f->fw->ch))
+        return ERR_UNSUPPORTED; // Kafka would log an error for it
     rope_write(out, f->envelope.data, f->envelope.len);
     return 0;
 }

@@ -8,6 +8,7 @@ server_sources += files(
   'dir_assignments.c',
   'forward.c',
   'internal_topics.c',
+  'kafka_probe.c',
   'log_reports.c',
   'metadata_follower.c',
   'metadata_follower_snapshot.c',

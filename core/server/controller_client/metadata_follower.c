@@ -18,7 +18,10 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
+#include "core/record/builder.h"
 #include "core/replica/follower.h"
+#include "core/server/controller_client/kafka_probe.h"
+#include "raft/quorum_state.h"
 
 #define FETCH_WAIT_MS 500         // long poll, as Kafka's observers
 #define FETCH_BYTES (1024 * 1024) // of one answer (a larger batch comes whole)
@@ -43,11 +46,36 @@ uint64_t metadata_follower_errors(const struct metadata_follower *mf)
     return mf->apply_errors;
 }
 
+const struct voter_set *metadata_follower_voters(const struct metadata_follower *mf)
+{
+    return mf->voters;
+}
+
+// Kafka needs the voters in a snapshot to find the controllers, should it run on this directory again.
+static void note_voters(struct metadata_follower *mf, const uint8_t *batch)
+{
+    struct record_iter it;
+    struct record r;
+    record_iter_init(&it, batch, NULL, NULL);
+    while (record_iter_next(&it, &r, NULL) == 0) {
+        bool configuration;
+        struct voter_set *voters = control_type_of(r.key) == CONTROL_KRAFT_VOTERS
+                                       ? voter_set_decode_record(r.value, &configuration)
+                                       : NULL;
+        if (!voters)
+            continue;
+        voter_set_unref(mf->voters);
+        mf->voters = voters;
+    }
+    record_iter_fini(&it);
+}
+
 static void replay_batch(struct metadata_follower *mf, struct image_builder *b, const uint8_t *batch,
                          struct arena *arena)
 {
     leader_epoch epoch = batch_leader_epoch(batch);
     if (batch_is_control(batch)) {
+        note_voters(mf, batch);
         image_replay_offset(b, batch_last_offset(batch), epoch);
         return;
     }
@@ -141,10 +169,68 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
     return 0;
 }
 
+// ---- a log that Kafka wrote last ------------------------------------------------------------------------
+// Its sign is Kafka's quorum-state file, which Kraft's brokers do not write.
+static bool is_kafkas(const struct metadata_follower *mf)
+{
+    struct vfs_stat st;
+    char *path = path_join(mf->path, "quorum-state");
+    bool exists = mf->opts.fs->ops->stat(mf->opts.fs, path, &st) == 0;
+    mem_free(path);
+    return exists && quorum_state_is_kafkas(mf->opts.fs, mf->path);
+}
+
+void metadata_follower__confirm(struct metadata_follower *mf)
+{
+    if (!mf->unconfirmed)
+        return;
+    mf->unconfirmed = false;
+    char *path = path_join(mf->path, "quorum-state");
+    (void)mf->opts.fs->ops->unlink(mf->opts.fs, path); // if it stays, the next start confirms the log again
+    mem_free(path);
+}
+
+// A controller of Kraft reports no divergence beyond its high watermark, but a later epoch shows it there.
+static bool lacks_our_end(const struct metadata_follower *mf,
+                          const struct kp_fetch_response_partition_data *p)
+{
+    return p->snapshot_id.end_offset >= 0 || p->diverging_epoch.end_offset >= 0 ||
+           (p->high_watermark >= 0 && p->high_watermark < metadata_follower__end(mf) &&
+            p->current_leader.leader_id >= 0 && p->current_leader.leader_epoch > image_epoch(mf->image));
+}
+
+static int begin_anew(struct metadata_follower *mf, const char *name, struct errmsg *msg);
+
+#define STRAY_NAME_BYTES 17
+
+static void make_stray_name(const struct metadata_follower *mf, char name[STRAY_NAME_BYTES])
+{
+    (void)snprintf(name, STRAY_NAME_BYTES, "%016llx", (unsigned long long)node_random_u64(mf->opts.node));
+}
+
+// No image of it has reached the partitions: the first that does holds this process's registration.
+static void drop_uncommitted(struct metadata_follower *mf)
+{
+    char name[STRAY_NAME_BYTES];
+    struct errmsg msg = {.text = ""};
+    make_stray_name(mf, name);
+    log_warn(mf->opts.log, "metadata",
+             "Apache Kafka left metadata here that was never committed, fetching all of it again",
+             "dir=%s kept_as=__cluster_metadata-0.%s-stray", log_dir_path(mf->opts.dir), name);
+    if (begin_anew(mf, name, &msg) != 0)
+        node_stop(mf->opts.node, "the metadata log in %s cannot be replaced: %s", mf->path, msg.text);
+}
+
 // ---- fetching -------------------------------------------------------------------------------------------
 log_offset metadata_follower__end(const struct metadata_follower *mf)
 {
     return mf->plog ? plog_end_offset(mf->plog) : image_offset(mf->image) + 1;
+}
+
+// Until the controllers are known to be Kafka's, requests name no epoch, and Kafka refuses them unseen.
+node_id metadata_follower__replica_id(const struct metadata_follower *mf)
+{
+    return !mf->plog && mf->quorum_epoch >= 0 ? -1 : mf->opts.id;
 }
 
 static int encode_fetch(struct channel_request *r, int16_t version, struct rope *out)
@@ -157,7 +243,7 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct rope 
     kp_fetch_request_fetch_topic_init(&topic);
     kp_fetch_request_fetch_partition_init(&p);
     q.cluster_id = slice_str(mf->opts.cluster_id);
-    q.replica_state.replica_id = mf->opts.id;
+    q.replica_state.replica_id = metadata_follower__replica_id(mf);
     q.max_wait_ms = FETCH_WAIT_MS;
     q.max_bytes = FETCH_BYTES;
     q.topics = &topic;
@@ -168,8 +254,10 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct rope 
     p.current_leader_epoch = mf->quorum_epoch;
     p.fetch_offset = metadata_follower__end(mf);
     p.last_fetched_epoch = image_epoch(mf->image) > 0 ? image_epoch(mf->image) : 0;
-    p.replica_directory_id = mf->opts.directory_id;
-    p.high_watermark = metadata_follower__end(mf); // all that we have is committed
+    if (version >= 17 && q.replica_state.replica_id >= 0)
+        p.replica_directory_id = mf->opts.directory_id;
+    if (version >= 18)
+        p.high_watermark = metadata_follower__end(mf); // all that we have is committed
     return kp_fetch_request_encode(&q, out, version);
 }
 
@@ -252,10 +340,13 @@ static bool learn_quorum_leader(struct metadata_follower *mf,
 {
     if (mf->quorum_epoch < 0 && p->error_code != KE_INVALID_REQUEST)
         return false;
+    leader_epoch epoch = p->current_leader.leader_epoch;
+    if (p->current_leader.leader_id < 0 || epoch < image_epoch(mf->image))
+        return false; // a voter without a majority may be in any epoch
     controller_channel_follow(mf->opts.channel, p->current_leader.leader_id);
-    if (p->current_leader.leader_epoch <= mf->quorum_epoch)
+    if (epoch < 0 || epoch == mf->quorum_epoch)
         return false;
-    mf->quorum_epoch = p->current_leader.leader_epoch;
+    mf->quorum_epoch = epoch;
     return true;
 }
 
@@ -269,6 +360,10 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
     }
     if (p->snapshot_id.end_offset > metadata_follower__end(mf)) {
         metadata_follower__fetch_snapshot(mf, p->snapshot_id.end_offset, p->snapshot_id.epoch);
+        return true;
+    }
+    if (mf->unconfirmed && lacks_our_end(mf, p)) {
+        drop_uncommitted(mf);
         return true;
     }
     log_offset theirs = p->snapshot_id.end_offset; // of an epoch older than all that they have
@@ -295,9 +390,19 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
         mf->commit_polls = 1;
     if (!append(mf, records))
         return false;
+    metadata_follower__confirm(mf);
     metadata_follower__publish(mf);
     metadata_follower__maybe_snapshot(mf);
     return true;
+}
+
+// This controller does not lead, or the majority has left it behind.
+static bool is_deposed(const struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
+{
+    if (!controller_channel_is_kafka(mf->opts.channel) || p->error_code == KE_NONE)
+        return false;
+    return p->error_code == KE_NOT_LEADER_OR_FOLLOWER || p->current_leader.leader_id < 0 ||
+           p->current_leader.leader_epoch < image_epoch(mf->image);
 }
 
 static uint32_t next_pause_ms(struct metadata_follower *mf)
@@ -312,7 +417,7 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
     mf->in_flight = false;
     if (mf->stopping || err == ERR_CANCELED)
         return CHANNEL_DONE;
-    bool good = false;
+    bool good = false, deposed = false;
     struct arena arena;
     arena_init(&arena);
     if (err == 0) {
@@ -328,10 +433,19 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
         else if (a.error_code != KE_NONE)
             log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s",
                      kafka_error_name(a.error_code));
-        else if (a.responses_count == 1 && a.responses[0].partitions_count == 1)
-            good = take_partition(mf, &a.responses[0].partitions[0]);
+        else if (a.responses_count == 1 && a.responses[0].partitions_count == 1) {
+            deposed = is_deposed(mf, &a.responses[0].partitions[0]);
+            good = !deposed && take_partition(mf, &a.responses[0].partitions[0]);
+        }
+    } else if (err == ERR_UNSUPPORTED) {
+        log_warn(mf->opts.log, "metadata", "the controller is too old; Kraft needs Apache Kafka 3.7 or later",
+                 "fetch_version=%d", METADATA_FETCH_VERSION_MIN);
     }
     arena_fini(&arena);
+    if (deposed) {
+        mf->in_flight = true;
+        return CHANNEL_ELSEWHERE;
+    }
     if (good)
         metadata_follower__fetch(mf);
     else
@@ -345,8 +459,8 @@ void metadata_follower__fetch(struct metadata_follower *mf)
         return;
     memset(&mf->request, 0, sizeof mf->request);
     mf->request.api = KP_API_FETCH;
-    mf->request.version_min = 17;
-    mf->request.version_max = 18;
+    mf->request.version_min = METADATA_FETCH_VERSION_MIN;
+    mf->request.version_max = METADATA_FETCH_VERSION_MAX;
     mf->request.timeout_ms = FETCH_TIMEOUT_MS;
     mf->request.encode = encode_fetch;
     mf->request.answer = fetch_answer;
@@ -394,20 +508,30 @@ static int load(struct metadata_follower *mf, struct errmsg *msg)
     return err;
 }
 
-// What is here is a copy of what the controllers have: a damaged one is kept, and fetched anew.
-static int begin_anew(struct metadata_follower *mf, struct errmsg *msg)
+// Keeps the log as a stray one under this name, and opens an empty one.
+static int begin_anew(struct metadata_follower *mf, const char *name, struct errmsg *msg)
 {
-    char name[17];
-    (void)snprintf(name, sizeof name, "%016llx", (unsigned long long)node_random_u64(mf->opts.node));
-    log_error(mf->opts.log, "metadata", "the metadata log is damaged, fetching all of it again",
-              "dir=%s kept_as=__cluster_metadata-0.%s-stray reason=%s", log_dir_path(mf->opts.dir), name,
-              msg->text);
     int err = plog_set_stray(mf->plog, name, msg);
     mf->plog = NULL;
     image_unref(mf->image);
     mf->image = image_empty();
-    mf->opts.existing = mf->opts.clean = false;
-    return err == 0 ? load(mf, msg) : err;
+    voter_set_unref(mf->voters);
+    mf->voters = NULL;
+    mf->opts.existing = mf->opts.clean = mf->unconfirmed = false;
+    err = err ? err : load(mf, msg);
+    // Without its directory, a broker from ZooKeeper days would look as if it had never been migrated.
+    return err ? err : plog_materialize(mf->plog, node_wall(mf->opts.node), msg);
+}
+
+// What is here is a copy of what the controllers have: a damaged one is kept, and fetched anew.
+static int drop_damaged(struct metadata_follower *mf, struct errmsg *msg)
+{
+    char name[STRAY_NAME_BYTES];
+    make_stray_name(mf, name);
+    log_error(mf->opts.log, "metadata", "the metadata log is damaged, fetching all of it again",
+              "dir=%s kept_as=__cluster_metadata-0.%s-stray reason=%s", log_dir_path(mf->opts.dir), name,
+              msg->text);
+    return begin_anew(mf, name, msg);
 }
 
 static struct metadata_follower *create(const struct metadata_follower_opts *opts, const char *dir,
@@ -436,12 +560,14 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
 {
     struct metadata_follower *mf = create(opts, log_dir_path(opts->dir), image_empty());
     vfs_make_private(opts->fs, mf->path); // an older release left it open to all
+    mf->unconfirmed = is_kafkas(mf);
     int err = load(mf, msg);
     if (err == ERR_CORRUPT && mf->plog)
-        err = begin_anew(mf, msg);
+        err = drop_damaged(mf, msg);
     if (err != 0) {
         if (mf->plog)
             plog_drop(mf->plog);
+        voter_set_unref(mf->voters);
         image_unref(mf->image);
         mem_free(mf->path);
         mem_free(mf);
@@ -466,6 +592,8 @@ int metadata_follower_stop(struct metadata_follower *mf, struct errmsg *msg)
     int err = mf->plog ? plog_close(mf->plog, msg) : 0;
     image_unref(mf->image);
     mf->image = NULL;
+    voter_set_unref(mf->voters);
+    mf->voters = NULL;
     if (mf->writing) // its `done` frees
         return err;
     mem_free(mf->path);

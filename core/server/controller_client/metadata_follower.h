@@ -13,6 +13,8 @@
 //  record);
 //  - the controller says that our end was never committed: the node stops, since we hold only what was
 //  committed. (Where our epoch is older than all that it knows it cannot tell, and names a newer snapshot);
+//  - the same, but Apache Kafka wrote the log last, and its brokers store batches before they commit: the
+//    log is kept aside as a stray one, and all is fetched again;
 //  - what is on disk at the start is damaged: it is kept aside as a stray log, and all is fetched again;
 //  - the disk fails: the node stops (the metadata directory is what it cannot do without).
 // Belongs to the broker loop.
@@ -28,6 +30,7 @@ struct log_dir;
 struct log_sink;
 struct metadata_follower;
 struct vfs;
+struct voter_set;
 
 struct metadata_follower_opts {
     struct node *node;                  // the world
@@ -58,9 +61,13 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
                             struct errmsg *msg);
 // For a node whose directory `dir` belongs to its quorum member: goes on from an image (NULL: from the start)
 // and stores nothing, except a snapshot while it is being fetched. Ignores the options about the local log.
+// It does not tell Kafka's controllers its node id, because they would count the fetches as the voter's.
 struct metadata_follower *metadata_follower_start_in_memory(const struct metadata_follower_opts *opts,
                                                             const char *dir, const struct image *from);
 uint64_t metadata_follower_errors(const struct metadata_follower *mf); // records that did not replay
+// The voters of a dynamic quorum, valid until the end of the turn. NULL if the quorum is static, or if what
+// was replayed so far does not name them.
+const struct voter_set *metadata_follower_voters(const struct metadata_follower *mf);
 // Stops fetching (its channel must be open still), closes the log. Blocks on the disk. Frees.
 int metadata_follower_stop(struct metadata_follower *mf, struct errmsg *msg);
 

@@ -7,6 +7,7 @@
 #include "core/base/path.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/metadata_follower.h"
+#include "raft/voter_set.h"
 #include "storage/log/log.h"
 #include "storage/log/log_dir.h"
 #include "storage/vfs.h"
@@ -26,6 +27,8 @@ struct metadata_follower {
     struct partition_log *plog;         // __cluster_metadata-0; NULL when following in memory
     char *path;                         // its directory
     struct image *image;                // of all that is in it
+    struct voter_set *voters;           // of the last KRAFT_VOTERS record in it; NULL in a static quorum
+    bool unconfirmed;                   // Kafka wrote the log last, and its end may not be committed
     struct channel_request request;     // the one request
     bool in_flight;                     // it is with the channel
     bool stopping;                      // no more
@@ -42,6 +45,8 @@ void metadata_follower__replay(struct metadata_follower *mf, struct slice bytes)
 void metadata_follower__publish(struct metadata_follower *mf);
 void metadata_follower__fetch(struct metadata_follower *mf); // unless one is under way
 log_offset metadata_follower__end(const struct metadata_follower *mf);
+node_id metadata_follower__replica_id(const struct metadata_follower *mf); // for requests; -1: anonymous
+void metadata_follower__confirm(struct metadata_follower *mf); // the controllers have gone on from its end
 // Loads the newest snapshot in the directory; none is no error.
 int metadata_follower__load_snapshot(struct metadata_follower *mf, struct errmsg *msg);
 void metadata_follower__fetch_snapshot(struct metadata_follower *mf, log_offset end_offset,

@@ -51,6 +51,8 @@ static int load_file(struct metadata_follower *mf, const char *path, struct errm
     int err = checkpoint_read_image(mf->opts.fs, path, &info, &image, msg);
     if (err != 0)
         return err;
+    voter_set_unref(mf->voters);
+    mf->voters = info.dynamic && info.voters ? voter_set_ref(info.voters) : NULL;
     voter_set_unref(info.voters);
     image_unref(mf->image);
     mf->image = image;
@@ -129,6 +131,7 @@ static void install(struct metadata_follower *mf)
     }
     if (mf->plog)
         store(mf);
+    metadata_follower__confirm(mf);
     log_info(mf->opts.log, "metadata", "snapshot loaded", "end_offset=%lld epoch=%d bytes=%llu",
              (long long)s->end_offset, s->epoch, (unsigned long long)s->position);
     metadata_follower__drop_fetched(mf);
@@ -149,7 +152,7 @@ static int encode_piece(struct channel_request *r, int16_t version, struct rope 
     kp_fetch_snapshot_request_topic_snapshot_init(&topic);
     kp_fetch_snapshot_request_partition_snapshot_init(&p);
     q.cluster_id = slice_str(mf->opts.cluster_id);
-    q.replica_id = mf->opts.id;
+    q.replica_id = metadata_follower__replica_id(mf);
     q.max_bytes = PIECE_BYTES;
     q.topics = &topic;
     q.topics_count = 1;
@@ -160,7 +163,8 @@ static int encode_piece(struct channel_request *r, int16_t version, struct rope 
     p.snapshot_id.end_offset = mf->snapshot.end_offset;
     p.snapshot_id.epoch = mf->snapshot.epoch;
     p.position = (int64_t)mf->snapshot.position;
-    p.replica_directory_id = mf->opts.directory_id;
+    if (version >= 1 && q.replica_id >= 0)
+        p.replica_directory_id = mf->opts.directory_id;
     return kp_fetch_snapshot_request_encode(&q, out, version);
 }
 
@@ -315,6 +319,7 @@ static void snapshot_done(struct node_job *j)
             log_warn(mf->opts.log, "metadata", "the metadata log could not be shortened", "reason=%s",
                      msg.text);
     }
+    voter_set_unref(s->info.voters);
     image_unref(s->image);
     mem_free(s->path);
     mem_free(s);
@@ -333,7 +338,9 @@ void metadata_follower__maybe_snapshot(struct metadata_follower *mf)
     s->image = image_ref(mf->image);
     s->info = (struct checkpoint_info){.end_offset = image_offset(mf->image) + 1,
                                        .epoch = image_epoch(mf->image),
-                                       .timestamp = node_wall(mf->opts.node)};
+                                       .dynamic = mf->voters != NULL,
+                                       .timestamp = node_wall(mf->opts.node),
+                                       .voters = mf->voters ? voter_set_ref(mf->voters) : NULL};
     mf->bytes_since_snapshot = 0;
     mf->writing = true;
     node_pool_run(mf->opts.pool, &s->job);

@@ -11,14 +11,14 @@
 #include "core/server/controller_client/controller_channel.h"
 
 #define ALLOCATE_TIMEOUT_MS 10000 // longest wait for a block
-#define IDS_LEFT_MIN 500 // below this the next block is fetched; a block has 1,000
+#define IDS_LEFT_MIN 500          // below this the next block is fetched; a block has 1,000
 
 struct producer_ids {
     struct broker *broker;          // whose epoch goes along
     struct node_loop *loop;         // broker loop
     struct controller_channel *ch;  // to the active controller
     int64_t next, end;              // rest of the block; next == end: used up
-    int64_t spare, spare_end; // the block after it; equal: none
+    int64_t spare, spare_end;       // the block after it; equal: none
     struct channel_request request; // for a block
     bool in_flight;                 // it is under way
     struct list waiting;            // struct wanted
