@@ -18,9 +18,14 @@ static bool is_noop_value(struct slice v)
     return v.len >= 2 && v.data && v.data[0] == 1 && v.data[1] == METADATA_NO_OP;
 }
 
-static int control_entry(struct entry_batch *e, const struct record *first, struct errmsg *msg)
+static int control_entry(struct entry_batch *e, struct record_iter *rest, const struct record *first,
+                         struct errmsg *msg)
 {
     bool configuration = false;
+    struct record second;
+    if (control_type_of(first->key) == CONTROL_KRAFT_VERSION && record_iter_next(rest, &second, msg) == 0 &&
+        control_type_of(second.key) == CONTROL_KRAFT_VOTERS)
+        first = &second;
     switch (control_type_of(first->key)) {
     case CONTROL_LEADER_CHANGE:
         e->type = RAFT_BARRIER;
@@ -57,7 +62,7 @@ static int find_type(struct entry_batch *e, struct errmsg *msg)
                   ? err_set(msg, ERR_MALFORMED, "an empty batch at offset %lld", (long long)e->base)
                   : err;
     else if (batch_is_control(e->bytes.data))
-        err = control_entry(e, &first, msg);
+        err = control_entry(e, &it, &first, msg);
     else
         e->type = e->offsets == 1 && is_noop_value(first.value) ? RAFT_BARRIER : RAFT_COMMAND;
     record_iter_fini(&it);
@@ -256,6 +261,20 @@ uint8_t *entry_make_change(const struct entry_origin *o, size_t *size)
 uint8_t *entry_make_endpoints(const struct entry_origin *o, size_t *size)
 {
     return make_voters(o, false, size);
+}
+
+uint8_t *entry_make_upgrade(const struct entry_origin *o, size_t *size)
+{
+    struct builder b;
+    struct strbuf value;
+    strbuf_init(&value);
+    begin(&b, o, true);
+    entry_kraft_version_value(1, &value);
+    add_control(&b, o, CONTROL_KRAFT_VERSION, &value);
+    voter_set_encode_record(o->voters, false, &value);
+    add_control(&b, o, CONTROL_KRAFT_VOTERS, &value);
+    strbuf_fini(&value);
+    return finish(&b, size, true);
 }
 
 uint8_t *entry_make_command(const struct slice *values, uint32_t count, log_offset base, leader_epoch epoch,

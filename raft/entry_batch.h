@@ -55,6 +55,8 @@ uint8_t *entry_make_barrier(const struct entry_origin *o, size_t *size);
 uint8_t *entry_make_change(const struct entry_origin *o, size_t *size);
 // A KRAFT_VOTERS batch with new endpoints, no configuration entry (RAFT_COMMAND). By raft_malloc.
 uint8_t *entry_make_endpoints(const struct entry_origin *o, size_t *size);
+// The same with KRAFT_VERSION 1 in front: it makes a static quorum dynamic.
+uint8_t *entry_make_upgrade(const struct entry_origin *o, size_t *size);
 // A batch of metadata records, each a framed value. By raft_malloc. *size 0: over the limit.
 uint8_t *entry_make_command(const struct slice *values, uint32_t count, log_offset base, leader_epoch epoch,
                             time_ms now, size_t *size);

@@ -43,10 +43,13 @@
 #define RAFT_SILENCE_POLLS 10       // of the owner per `silence_ms`, while the leader sends nothing
 #define RAFT_SILENCE_POLLS_MAX 100  // in all; by then the election timeout has taken over
 #define RAFT_SILENCE_ROUNDS 2       // early candidacies after a leader fell silent
-#define RAFT_CUT_OFF_MS 50       // for a leader that closed its connection to be heard again, or a successor
-#define RAFT_CUT_OFF_ELECTIONS 3 // election timeouts for a first leader to be heard
-#define RAFT_CLOCK_STEP_TICKS 3  // a longer gap in this member's own running counts as that long
-#define RAFT_MARK_SYNC_MS 1000   // the mark is synced this often
+#define RAFT_CUT_OFF_MS 50        // for a leader that closed its connection to be heard again, or a successor
+#define RAFT_CUT_OFF_ELECTIONS 3  // election timeouts for a first leader to be heard
+#define RAFT_CLOCK_STEP_TICKS 3   // a longer gap in this member's own running counts as that long
+#define RAFT_UPGRADE_WAIT_MS 5000 // for the first dynamic snapshot, before an upgrade is answered without it
+#define RAFT_NO_QUORUM_MS 5000    // without a majority, until the first warning: voters seldom start together
+#define RAFT_NO_QUORUM_AGAIN_MS 30000          // between further warnings
+#define RAFT_MARK_SYNC_MS 1000                 // the mark is synced this often
 #define RAFT_SNAPSHOT_BATCH_BYTES (512u << 10) // a batch of a checkpoint is ended past this
 
 _Static_assert(RAFT_APPEND_BYTES_MAX + QUORUM_BATCH_BYTES_MAX <

@@ -6,7 +6,9 @@
 //           before it CLEAR, where an attempt that was cut off has left the node in with an older directory
 //           or another address
 //   remove: REMOVE -> done; the active controller hands leadership over instead, its successor removes it
-//   when asked again endpoints: a KRAFT_VOTERS batch that is no configuration entry
+//           when asked again
+//   endpoints: a KRAFT_VOTERS batch that is no configuration entry
+//   upgrade: the same with KRAFT_VERSION and the directory ids (quorum_kind.c)
 //
 // Each step is over when libraft has no change pending and no configuration entry is uncommitted; leadership
 // lost: outcome unknown.
@@ -111,11 +113,22 @@ static void step_is_over(struct quorum *q)
             (void)step(q, CHANGE_UNDO);
         return;
     case CHANGE_UNDO:
+        if (c->answers_as != 0 && c->answers_as != c->server.id) {
+            c->server.id = c->answers_as;
+            c->away_since = 0;
+            (void)step(q, CHANGE_ADD);
+            return;
+        }
         quorum__change_answer(q, ERR_TIMEOUT,
                               "the new voter did not catch up with the log; it was taken out again");
         return;
     case CHANGE_REMOVE:
         quorum__change_answer(q, now ? ERR_STATE : 0, now ? "it is still a member" : "removed");
+        return;
+    case CHANGE_UPGRADE:
+        if (q->raft.last_applied >= c->upgrade_index &&
+            (!quorum__snapshot_lacks_upgrade(q) || node_clock(q->opts.node) > c->upgrade_until))
+            quorum__change_answer(q, 0, "upgraded");
         return;
     case CHANGE_ENDPOINTS:
     case CHANGE_NONE:
@@ -133,6 +146,8 @@ bool quorum__promotee_is_away(struct quorum *q)
         c->away_since = 0;
         return false;
     }
+    if (c->answers_as != 0 && c->answers_as != c->server.id)
+        return true;
     mono_us now = node_clock(q->opts.node);
     if (c->away_since == 0)
         c->away_since = now;
@@ -154,13 +169,9 @@ void quorum__change_settle(struct quorum *q)
 }
 
 // What every change asks for. False: answered.
-static bool may_change(struct quorum *q, quorum_change_cb cb, void *data)
+static bool may_begin(struct quorum *q, quorum_change_cb cb, void *data)
 {
-    if (!q->dynamic)
-        answer(q, cb, data, ERR_STATE,
-               "the voters of a static quorum (controller.quorum.voters) cannot be changed while it runs");
-    else if (!q->active || q->closing ||
-             raft_transferee(&q->raft) != 0) // the caller retries at the successor
+    if (!q->active || q->closing || raft_transferee(&q->raft) != 0) // the caller retries at the successor
         answer(q, cb, data, ERR_NOTLEADER, "this controller is not the active one");
     else if (q->change.step != CHANGE_NONE || library_is_changing(q))
         answer(q, cb, data, ERR_BUSY, "another change of the voters is under way");
@@ -169,10 +180,19 @@ static bool may_change(struct quorum *q, quorum_change_cb cb, void *data)
     return false;
 }
 
-static void begin(struct quorum *q, const struct quorum_voter *v, quorum_change_cb cb, void *data)
+static bool may_change(struct quorum *q, quorum_change_cb cb, void *data)
 {
-    q->change.server = (struct quorum_server){
-        .id = quorum_raft_id(v->id, v->directory_id, true), .role = RAFT_SPARE, .voter = *v};
+    if (q->dynamic)
+        return may_begin(q, cb, data);
+    answer(q, cb, data, ERR_STATE,
+           "the voters of a static quorum cannot be changed: first raise kraft.version to 1");
+    return false;
+}
+
+static void begin(struct quorum *q, raft_id id, const struct quorum_voter *v, quorum_change_cb cb, void *data)
+{
+    q->change.server = (struct quorum_server){.id = id, .role = RAFT_SPARE, .voter = *v};
+    q->change.answers_as = 0;
     q->change.away_since = 0;
     q->change.cb = cb;
     q->change.data = data;
@@ -192,7 +212,9 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
     raft_id id = quorum_raft_id(voter->id, voter->directory_id, true);
     if (same && same->role == RAFT_VOTER) {
         answer(q, cb, data, ERR_EXISTS, "node %d is a voter already%s", (int)voter->id,
-               same->id == id ? "" : " (with another directory id: remove that one first)");
+               uuid_equal(same->voter.directory_id, voter->directory_id)
+                   ? ""
+                   : " with another directory id: use kraft-admin quorum replace");
         return;
     }
     if (voter->id < 0 || voter->endpoints_count == 0 || voter->endpoints[0].port == 0) {
@@ -203,7 +225,11 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
         answer(q, cb, data, ERR_TOO_LARGE, "the quorum has %d members already", QUORUM_SERVERS_MAX);
         return;
     }
-    begin(q, voter, cb, data);
+    if (quorum__snapshot_lacks_upgrade(q)) { // a new member starts from this leader's snapshot
+        answer(q, cb, data, ERR_BUSY, "the first snapshot of the dynamic quorum is not written yet");
+        return;
+    }
+    begin(q, id, voter, cb, data);
     q->change.left_over = same ? same->id : 0; // from an attempt that was cut off
     if (!same)
         (void)step(q, CHANGE_ADD);
@@ -238,7 +264,7 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
     if (!may_change(q, cb, data))
         return;
     const struct voter_set *set = quorum__voters(q);
-    const struct quorum_server *s = voter_set_find(set, quorum_raft_id(id, directory_id, true));
+    const struct quorum_server *s = voter_set_find_voter(set, id, directory_id);
     unsigned left = 0, reached = 0;
     if (s)
         count_voters(q, s->id, &left, &reached);
@@ -257,7 +283,7 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
                "back or remove those first",
                (int)id, reached, left);
     } else {
-        begin(q, &s->voter, cb, data);
+        begin(q, s->id, &s->voter, cb, data);
         (void)step(q, CHANGE_REMOVE);
     }
 }
@@ -269,6 +295,15 @@ struct endpoint_change {
     quorum_change_cb cb; // answer
     void *data;          // its argument
 };
+
+static struct entry_origin origin_of(const struct quorum *q, const struct voter_set *voters)
+{
+    return (struct entry_origin){.base = q->log_store->end,
+                                 .epoch = (leader_epoch)q->raft.current_term,
+                                 .now = node_wall(q->opts.node),
+                                 .leader = q->opts.id,
+                                 .voters = voters};
+}
 
 static void endpoints_done(void *data, int err, log_offset base)
 {
@@ -283,7 +318,7 @@ void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quo
     if (!may_change(q, cb, data))
         return;
     struct voter_set *set = quorum__voters(q);
-    const struct quorum_server *s = voter_set_find(set, quorum_raft_id(voter->id, voter->directory_id, true));
+    const struct quorum_server *s = voter_set_find_voter(set, voter->id, voter->directory_id);
     if (!s) {
         answer(q, cb, data, ERR_NOTFOUND, "node %d with that directory id is not a voter", (int)voter->id);
         return;
@@ -291,11 +326,7 @@ void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quo
     struct voter_set *one = voter_set_new(1);
     one->servers[0] = (struct quorum_server){.id = s->id, .role = s->role, .voter = *voter};
     struct voter_set *next = voter_set_with_endpoints(set, one);
-    struct entry_origin o = {.base = q->log_store->end,
-                             .epoch = (leader_epoch)q->raft.current_term,
-                             .now = node_wall(q->opts.node),
-                             .leader = q->opts.id,
-                             .voters = next};
+    struct entry_origin o = origin_of(q, next);
     size_t size;
     uint8_t *batch = entry_make_endpoints(&o, &size);
     struct endpoint_change *e = mem_zalloc(sizeof *e);
@@ -307,6 +338,46 @@ void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quo
     }
     voter_set_unref(one);
     voter_set_unref(next);
+}
+
+// ---- from static to dynamic ----
+int quorum_check_upgrade(struct quorum *q, struct errmsg *msg)
+{
+    const struct voter_set *set = quorum__voters(q);
+    for (uint32_t i = 0; !q->dynamic && i < set->count; i++) {
+        const struct peer *p = transport_peer(q, set->servers[i].id);
+        if (set->servers[i].id != q->self && (!answers(q, p) || uuid_is_zero(p->directory)))
+            return err_set(
+                msg, ERR_STATE,
+                "Controller %d does not answer. Every voter must run when kraft.version is raised.",
+                (int)set->servers[i].voter.id);
+    }
+    return 0;
+}
+
+void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data)
+{
+    struct errmsg why = {{0}};
+    if (!may_begin(q, cb, data))
+        return;
+    int err = quorum_check_upgrade(q, &why);
+    if (err || q->dynamic) {
+        answer(q, cb, data, err, "%s", why.text);
+        return;
+    }
+    struct voter_set *next = quorum__upgraded_voters(q);
+    struct entry_origin o = origin_of(q, next);
+    size_t size;
+    uint8_t *batch = entry_make_upgrade(&o, &size);
+    voter_set_unref(next);
+    q->change = (struct change){.step = CHANGE_UPGRADE,
+                                .upgrade_index = mlog_last_index(q->log_store) + 1,
+                                .upgrade_until = node_clock(q->opts.node) + RAFT_UPGRADE_WAIT_MS * 1000ull,
+                                .cb = cb,
+                                .data = data};
+    err = quorum__submit_batch(q, batch, size, NULL, NULL);
+    if (err && q->change.step == CHANGE_UPGRADE)
+        quorum__change_answer(q, err, err_text(err));
 }
 
 // ---- leadership
@@ -371,8 +442,8 @@ void quorum__replaced_settle(struct quorum *q)
     }
     raft_id id = most_advanced(q, q->replaced_peer);
     if (id != 0 && transfer_to(q, id) == 0)
-        log_info(q->log, "raft", "another voter shall lead: one came back on a replaced disk", "id=%016llx",
-                 (unsigned long long)q->replaced_peer);
+        log_info(q->log, "raft", "another voter shall lead: one came back on a replaced disk", "node=%d",
+                 (int)(q->replaced_peer - 1));
 }
 
 // ---- description
@@ -408,7 +479,7 @@ void quorum_describe(const struct quorum *cq, struct quorum_description *out)
     out->leader = quorum_leader(q);
     out->term = quorum_term(q);
     out->high_watermark = quorum_high_watermark(q);
-    out->kraft_version = q->dynamic ? 1 : 0;
+    out->kraft_version = quorum_kraft_version(q);
     out->members_count = 0;
     for (uint32_t i = 0; set && i < set->count && out->members_count < QUORUM_SERVERS_MAX; i++) {
         uint32_t at = out->members_count++;

@@ -15,12 +15,11 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "raft/advice.h"
 #include "raft/limits.h"
 
 #define WINDOW_BYTES (QUORUM_BATCH_BYTES_MAX + (1u << 20)) // holds the largest batch
-#define REJOIN                                                                                               \
-    "This controller must not start with less than it acknowledged. Restore the file, or remove this "       \
-    "voter, format a fresh directory and add it again"
+#define REJOIN "This controller must not start with less than it acknowledged. " ADVICE_REPLACE
 
 struct scan {
     struct mlog *m;

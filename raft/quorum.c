@@ -46,6 +46,7 @@ void quorum__sets_push(struct quorum *q, raft_index index, bool change, struct v
     struct voter_set *known = quorum__voters(q);
     struct voter_set *now = change || !known ? voter_set_ref(set) : voter_set_with_endpoints(known, set);
     q->sets[q->sets_count++] = (struct set_at){index, change, now};
+    q->dynamic = voter_set_is_dynamic(now);
     q->voters_changed = true;
 }
 
@@ -53,6 +54,7 @@ void quorum__sets_cut(struct quorum *q, raft_index from)
 {
     while (q->sets_count > 1 && q->sets[q->sets_count - 1].index >= from) {
         voter_set_unref(q->sets[--q->sets_count].set);
+        q->dynamic = voter_set_is_dynamic(quorum__voters(q));
         q->voters_changed = true;
     }
 }
@@ -325,9 +327,6 @@ static struct quorum *quorum_new(const struct quorum_opts *o)
     q->opts = *o;
     q->dir = mem_strdup(o->dir);
     q->cluster_id = mem_strdup(o->cluster_id);
-    q->dynamic = o->static_voters == NULL;
-    q->self = quorum_raft_id(o->id, o->directory_id, q->dynamic);
-    quorum_raft_address(q->self, q->address);
     q->log = o->log;
     q->state.voted = -1;
     q->told_leader = 0;

@@ -85,8 +85,10 @@ struct quorum_opts {
     const char *cluster_id;                   // text form, as in meta.properties
     node_id id;                               // node.id of this controller
     struct uuid directory_id;                 // directory.id of the directory that holds `dir`
-    const struct quorum_voter *static_voters; // controller.quorum.voters; NULL = dynamic quorum
+    const struct quorum_voter *static_voters; // controller.quorum.voters or NULL; unused once it is dynamic
     uint32_t static_voters_count;             // voters in it
+    const struct quorum_endpoint *addresses;  // where to look for a voter of a dynamic quorum that has moved
+    uint32_t addresses_count;                 // of them
     struct quorum_endpoint endpoint;          // this node's own controller endpoint, as others reach it
     bool peers_are_authorized; // before quorum_accept, so only accepted connections may carry requests
     bool disk_replaced; // static quorum: this node's disk was replaced on purpose, peers shall forget the old
@@ -133,7 +135,8 @@ node_id quorum_leader(const struct quorum *q); // -1 none known
 bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
-leader_epoch quorum_term(const struct quorum *q); // current term
+int16_t quorum_kraft_version(const struct quorum *q); // as committed: 0 static, 1 dynamic
+leader_epoch quorum_term(const struct quorum *q);     // current term
 log_offset quorum_high_watermark(
     const struct quorum *q); // end offset of what is committed and synced here; never goes back
 log_offset quorum_log_start(const struct quorum *q); // first offset that quorum_read can give
@@ -245,6 +248,11 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
                          void *data);
 // New endpoints of a voter (UpdateRaftVoter). Active controller only.
 void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quorum_change_cb cb, void *data);
+// Makes a static quorum dynamic (kraft.version 1); succeeds at once if it is. The caller has made sure that
+// every voter runs a release that can follow. ERR_STATE as from quorum_check_upgrade.
+void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data);
+// ERR_STATE: a voter does not answer this leader, so its directory id is not known for certain.
+int quorum_check_upgrade(struct quorum *q, struct errmsg *msg);
 // Hands leadership to `to` (-1: the most advanced voter). Errors: ERR_NOTLEADER, ERR_NOTFOUND (no such voter,
 // or nobody else), ERR_BUSY. What came of it shows in on_leadership.
 int quorum_transfer_leadership(struct quorum *q, node_id to);

@@ -110,7 +110,8 @@ enum change_step {
     CHANGE_PROMOTE,
     CHANGE_UNDO,
     CHANGE_REMOVE,
-    CHANGE_ENDPOINTS
+    CHANGE_ENDPOINTS,
+    CHANGE_UPGRADE
 };
 struct change {
     enum change_step step;       // which call to libraft is out
@@ -118,6 +119,9 @@ struct change {
     struct raft_change request;  // its memory; lives as long as the quorum
     struct quorum_server server; // who
     mono_us away_since;          // a server that shall be a voter has had no connection since; 0: it has one
+    raft_id answers_as;          // the server that is being added runs under this other id; 0: it does not
+    raft_index upgrade_index;    // entry of CHANGE_UPGRADE
+    mono_us upgrade_until;       // its answer waits for a snapshot no longer than this
     quorum_change_cb cb;         // answer
     void *data;                  // its argument
 };
@@ -152,7 +156,7 @@ struct quorum {
     struct quorum_opts opts; // with texts copied
     char *dir;               // opts.dir
     char *cluster_id;        // opts.cluster_id
-    bool dynamic;            // kraft.version 1
+    bool dynamic;            // kraft.version 1, as of the newest entry
     raft_id self;            // own Raft id
     char address[RAFT_ADDRESS_BYTES];
     struct log_sink *log; // may be NULL
@@ -190,7 +194,8 @@ struct quorum {
     // load, handed to libraft once
     struct raft_entry *load_entries; // raft_malloc
     size_t load_count, load_cap;
-    bool load_image_ready; // quorum.image is the snapshot's
+    struct voter_set *upgraded_from; // the voters that an upgrade in the log names; NULL: none
+    bool load_image_ready;           // quorum.image is the snapshot's
 
     // state machine
     struct image *image;           // newest committed image
@@ -327,6 +332,14 @@ bool quorum__promotee_is_away(
 // another voter must lead. Called at every tick.
 void quorum__replaced_settle(struct quorum *q);
 void quorum__change_answer(struct quorum *q, int err, const char *why);
+
+// ---- quorum_kind.c ----
+// Raft id of a node on a directory, by the configurations in the log. A zero directory id means static.
+raft_id quorum__id_of(const struct quorum *q, node_id node, struct uuid directory_id);
+struct voter_set *quorum__upgraded_voters(struct quorum *q); // a new set; after quorum_check_upgrade
+bool quorum__snapshot_lacks_upgrade(const struct quorum *q); // it is applied, and the snapshot still static
+// Whether a peer's kind of quorum, id and directory go with ours. 0, or the reason with `why` set.
+enum refuse_reason quorum__check_kind(struct quorum *q, const struct wire_hello *h, struct errmsg *why);
 
 // ---- take_over.c ----
 void quorum__announce_commit(struct quorum *q);

@@ -13,6 +13,7 @@
 #include "core/base/path.h"
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
+#include "raft/advice.h"
 #include "raft/format.h"
 #include "raft/quorum_impl.h"
 
@@ -145,6 +146,19 @@ static int keep_bootstrap(void *data, struct slice value, struct errmsg *msg)
     return 0;
 }
 
+static int check_state_is_dynamic(struct quorum *q, struct errmsg *msg)
+{
+    struct voter_set *listed;
+    int err = quorum_state_read_voters(q->opts.fs, q->dir, &listed, msg);
+    if (listed)
+        err = err_set(
+            msg, ERR_INVALID,
+            "%s/quorum-state belongs to a static quorum, but the directory was formatted for a dynamic one",
+            q->dir);
+    voter_set_unref(listed);
+    return err;
+}
+
 static int load_bootstrap(struct quorum *q, struct errmsg *msg)
 {
     char name[CHECKPOINT_NAME_BYTES];
@@ -155,15 +169,25 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
     mem_free(path);
     if (!err)
         voter_set_unref(info.voters);
-    if (err == ERR_NOTFOUND && q->dynamic && q->current.index == 0)
-        return err_set(msg, ERR_NOTFOUND, "%s was not formatted: run kraft-format first", q->dir);
-    if (!err && info.dynamic != q->dynamic)
+    // A quorum that was formatted as static has been upgraded if its snapshot says so.
+    bool listed = q->opts.static_voters != NULL, formatted_dynamic = !err && info.dynamic;
+    q->dynamic = q->current_set ? voter_set_is_dynamic(q->current_set) : formatted_dynamic;
+    if (err && err != ERR_NOTFOUND)
+        return err;
+    if (err && !listed && q->current.index == 0)
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
+    if (formatted_dynamic && listed)
         return err_set(msg, ERR_INVALID,
-                       "%s was formatted for a %s quorum, but %s: a cluster keeps the kind of its quorum",
-                       q->dir, info.dynamic ? "dynamic" : "static",
-                       info.dynamic ? "controller.quorum.voters is set"
-                                    : "controller.quorum.voters is not set");
-    return err == ERR_NOTFOUND ? 0 : err;
+                       "%s was formatted for a dynamic quorum, but controller.quorum.voters is set: use "
+                       "controller.quorum.bootstrap.servers instead",
+                       q->dir);
+    if (!q->dynamic && !listed)
+        return err_set(msg, ERR_INVALID,
+                       "%s was formatted for a static quorum, but controller.quorum.voters is not set: keep "
+                       "that key until this controller has run with kraft.version 1",
+                       q->dir);
+    return formatted_dynamic ? check_state_is_dynamic(q, msg) : 0;
 }
 
 static void add_node_ids(struct strbuf *b, const char *before, const struct voter_set *set)
@@ -172,12 +196,12 @@ static void add_node_ids(struct strbuf *b, const char *before, const struct vote
         strbuf_printf(b, "%s%d", i ? "," : before, (int)set->servers[i].voter.id);
 }
 
-// New voters could form a majority of their own and overwrite the log, so the list must stay what the
-// snapshot records or, before the first snapshot, quorum-state.
-static int check_unchanged(struct quorum *q, const struct voter_set *configured, struct errmsg *msg)
+// New voters could form a majority of their own and overwrite the log, so the list must stay as it is stored.
+// Takes `stored`, which may be NULL.
+static int check_same_nodes(struct quorum *q, const struct voter_set *configured, struct voter_set *stored,
+                            struct errmsg *msg)
 {
-    struct voter_set *stored = q->current_set ? voter_set_ref(q->current_set) : NULL;
-    int err = stored ? 0 : quorum_state_read_voters(q->opts.fs, q->dir, &stored, msg);
+    int err = 0;
     bool same = !stored || stored->count == configured->count;
     for (uint32_t i = 0; stored && same && i < configured->count; i++)
         same = voter_set_find_node(stored, configured->servers[i].voter.id) != NULL;
@@ -187,12 +211,21 @@ static int check_unchanged(struct quorum *q, const struct voter_set *configured,
         add_node_ids(&lists, "controller.quorum.voters lists the nodes ", configured);
         add_node_ids(&lists, ", but this metadata log was written by the voters ", stored);
         err = err_set(msg, ERR_INVALID,
-                      "%s: a static quorum never changes. Restore the old list on every node (%s)",
+                      "%s: a static quorum never changes. Restore the old list on every node (%s). To change "
+                      "the voters, first raise kraft.version to 1",
                       strbuf_text(&lists), q->dir);
         strbuf_fini(&lists);
     }
     voter_set_unref(stored);
     return err;
+}
+
+// The snapshot records the voters or, before the first snapshot, quorum-state.
+static int check_unchanged(struct quorum *q, const struct voter_set *configured, struct errmsg *msg)
+{
+    struct voter_set *stored = q->current_set ? voter_set_ref(q->current_set) : NULL;
+    int err = stored ? 0 : quorum_state_read_voters(q->opts.fs, q->dir, &stored, msg);
+    return err ? err : check_same_nodes(q, configured, stored, msg);
 }
 
 // Static quorum: the configuration comes from the options, and never changes.
@@ -204,7 +237,7 @@ static int static_base(struct quorum *q, struct errmsg *msg)
         set->servers[i].voter = q->opts.static_voters[i];
         set->servers[i].id = quorum_raft_id(q->opts.static_voters[i].id, UUID_ZERO, false);
         set->servers[i].role = RAFT_VOTER;
-        self = self || set->servers[i].id == q->self;
+        self = self || set->servers[i].voter.id == q->opts.id;
     }
     for (uint32_t i = 1; i < set->count; i++) { // the same order everywhere, however the option is written
         for (uint32_t k = i; k > 0 && set->servers[k].id < set->servers[k - 1].id; k--) {
@@ -252,6 +285,8 @@ static int take_entry(void *data, raft_index index, const struct entry_batch *e)
     memcpy(block + prefix, e->bytes.data, e->bytes.len);
     q->load_entries[q->load_count++] = (struct raft_entry){
         .term = (raft_term)e->epoch, .type = e->type, .buf = {block, prefix + e->bytes.len}};
+    if (e->voters && !q->dynamic && !q->upgraded_from)
+        q->upgraded_from = voter_set_ref(e->voters);
     if (e->voters)
         quorum__sets_push(q, index, e->type == RAFT_CHANGE, e->voters);
     return 0;
@@ -282,6 +317,13 @@ static int load_log(struct quorum *q, struct errmsg *msg)
     int err = mlog_open(&o, &base, take_entry, q, &q->log_store, msg);
     if (!err && q->log_store->count == 0 && q->load_count > 0)
         forget_entries(q); // the log begins anew at the snapshot
+    if (err)
+        voter_set_unref(q->upgraded_from);
+    else if (q->upgraded_from) // quorum-state no longer lists the voters then
+        err = check_same_nodes(q, q->current_set, q->upgraded_from, msg);
+    q->upgraded_from = NULL;
+    q->self = quorum__id_of(q, q->opts.id, q->dynamic ? q->opts.directory_id : UUID_ZERO);
+    quorum_raft_address(q->self, q->address);
     return err;
 }
 
@@ -304,14 +346,12 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     if (had_file && q->state.term < last)
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state has term %d, but the log has entries of term %d: the file is of an "
-                       "older time. Remove this voter, format a fresh directory and add it again (static "
-                       "quorum: format and start with --disk-replaced)",
+                       "older time. " ADVICE_REPLACE,
                        q->dir, (int)q->state.term, (int)last);
     if (!had_file && q->log_store->end > 0) // all of it in a snapshot, too
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
-                       "its vote. Remove this voter, format a fresh directory and add it again (static "
-                       "quorum: format and start with --disk-replaced)",
+                       "its vote. " ADVICE_REPLACE,
                        q->dir);
     if (q->state.term < last)
         q->state = (struct quorum_state){.term = last, .voted = -1};
@@ -331,7 +371,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
         err = q->opts.fs->ops->list(q->opts.fs, q->dir, found_name, &f);
     if (!err) {
         remove_stale(&f);
-        err = quorum_state_read(q->opts.fs, q->dir, q->dynamic, &q->state, msg);
+        err = quorum_state_read(q->opts.fs, q->dir, &q->state, msg);
     }
     bool had_state = err == 0;
     if (err == 0 || err == ERR_NOTFOUND)

@@ -181,7 +181,7 @@ static bool checksum_fits(const char *text)
     return said == checksum(text, (size_t)(key - text), after);
 }
 
-static int parse(const char *text, bool dynamic, struct quorum_state *out, struct errmsg *msg)
+static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
 {
     int32_t version, voted = -1;
     const char *start = text + strspn(text, " \n\r\t");
@@ -192,14 +192,10 @@ static int parse(const char *text, bool dynamic, struct quorum_state *out, struc
         return err_set(msg, ERR_CORRUPT, "the checksum does not fit: term and vote may be wrong");
     if (version != 0 && version != 1)
         return err_set(msg, ERR_UNSUPPORTED, "data_version %d is not known", (int)version);
-    if (version != (dynamic ? 1 : 0))
-        return err_set(msg, ERR_INVALID,
-                       "data_version %d belongs to a %s quorum; this node is configured for a %s one",
-                       (int)version, version ? "dynamic" : "static", dynamic ? "dynamic" : "static");
     if (!find_int(text, "leaderEpoch", &out->term) || out->term < 0 || !find_int(text, "votedId", &voted))
         return err_set(msg, ERR_CORRUPT, "leaderEpoch or votedId is missing");
     out->voted = voted;
-    if (!dynamic)
+    if (version == 0)
         return 0;
     const char *dir = find_value(text, "votedDirectoryId");
     if (!dir || *dir != '"' || strlen(dir) < UUID_TEXT_BYTES ||
@@ -208,15 +204,14 @@ static int parse(const char *text, bool dynamic, struct quorum_state *out, struc
     return 0;
 }
 
-int quorum_state_read(struct vfs *fs, const char *dir, bool dynamic, struct quorum_state *out,
-                      struct errmsg *msg)
+int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct errmsg *msg)
 {
     char *text = NULL;
     *out = (struct quorum_state){.voted = -1};
     int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, msg);
     if (err)
         return err;
-    err = parse(text, dynamic, out, msg);
+    err = parse(text, out, msg);
     if (err)
         err_prefix(msg, "%s/" STATE_NAME, dir);
     mem_free(text);

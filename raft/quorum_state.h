@@ -19,10 +19,9 @@ struct quorum_state {
 };
 
 // ERR_NOTFOUND: no file (term 0, no vote). ERR_CORRUPT (also where the checksum does not fit),
-// ERR_UNSUPPORTED (a version we do not know), ERR_INVALID (of the other quorum kind): never taken for a fresh
-// node.
-int quorum_state_read(struct vfs *fs, const char *dir, bool dynamic, struct quorum_state *out,
-                      struct errmsg *msg);
+// ERR_UNSUPPORTED (a version we do not know): never taken for a fresh node. Version 0 gives a zero directory
+// id.
+int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct errmsg *msg);
 // Whether Kraft did not write the directory last: the file has no checksum, or neither it nor raft-mark
 // exists.
 bool quorum_state_is_kafkas(struct vfs *fs, const char *dir);

@@ -96,8 +96,8 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     MUST((*bufs)[0].base != NULL);
     manifest_encode(&m, (*bufs)[0].base);
     q->take.image = image_ref(q->image);
-    q->take.info = (struct checkpoint_info){
-        .end_offset = end, .epoch = epoch, .dynamic = q->dynamic, .timestamp = node_wall(q->opts.node)};
+    q->take.info =
+        (struct checkpoint_info){.end_offset = end, .epoch = epoch, .timestamp = node_wall(q->opts.node)};
     no_snapshot_due(q);
     return 0;
 }

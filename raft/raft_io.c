@@ -66,7 +66,7 @@ static void vote_identity(struct quorum *q, raft_id id, struct quorum_state *s)
         s->voted = p->node_id;
         s->voted_directory = p->directory;
     }
-    if (!q->dynamic)
+    if (!q->dynamic && id == quorum_raft_id(s->voted, UUID_ZERO, false))
         s->voted_directory = UUID_ZERO;
 }
 
@@ -78,7 +78,9 @@ static int io_set_vote(struct raft_io *io, raft_id id)
     struct quorum_state s = {.term = (leader_epoch)q->term_to_store};
     vote_identity(q, id, &s);
     q->term_to_store = 0;
-    int err = quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &s, &msg);
+    // A voter that has missed the upgrade can vote for one that was added after it.
+    bool dynamic = q->dynamic || !uuid_is_zero(s.voted_directory);
+    int err = quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), &s, &msg);
     if (err)
         node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
     q->state = s;
@@ -410,6 +412,7 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
         quorum__set_at(q, snapshot->index); // a later change may have taken members out
     q->take.info.voters =
         voter_set_from_configuration(&snapshot->configuration, known ? known->set : quorum__voters(q), NULL);
+    q->take.info.dynamic = voter_set_is_dynamic(q->take.info.voters);
     quorum__snapshot_start(q);
     return 0;
 }
@@ -421,8 +424,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, stru
 {
     struct quorum *q = quorum_of_io(io);
     *term = (raft_term)q->state.term;
-    *voted_for =
-        q->state.voted < 0 ? 0 : quorum_raft_id(q->state.voted, q->state.voted_directory, q->dynamic);
+    *voted_for = q->state.voted < 0 ? 0 : quorum__id_of(q, q->state.voted, q->state.voted_directory);
     *snapshot = NULL;
     *start_index = 1;
     *entries = q->load_entries;
@@ -471,6 +473,7 @@ static void tick_fire(struct node_timer *t)
         return;
     quorum__replaced_settle(q);
     quorum__snapshot_poll(q);
+    voter_search_report(q);
     bool promotee_is_away = quorum__promotee_is_away(q);
     quorum__enter(q);
     raft_set_heartbeat_timeout(&q->raft, 1);

@@ -27,13 +27,14 @@ static uint32_t own_rank(const struct quorum *q)
 
 void quorum__snapshot_poll(struct quorum *q)
 {
-    if (q->snapshot_wanted || q->take.image || q->bytes_since_snapshot == 0 || q->closing ||
+    bool upgraded = quorum__snapshot_lacks_upgrade(q);
+    if (q->snapshot_wanted || q->take.image || (q->bytes_since_snapshot == 0 && !upgraded) || q->closing ||
         node_clock(q->opts.node) < q->snapshot_not_before)
         return;
     uint64_t limit = q->opts.snapshot_bytes ? q->opts.snapshot_bytes : SNAPSHOT_BYTES_DEFAULT;
     uint64_t age_ms = (node_clock(q->opts.node) - q->snapshot_at) / 1000;
     limit += limit / SNAPSHOT_STAGGER * own_rank(q);
-    if (q->bytes_since_snapshot < limit && q->damaged == 0 &&
+    if (q->bytes_since_snapshot < limit && q->damaged == 0 && !upgraded &&
         (q->opts.snapshot_interval_ms == 0 || age_ms < q->opts.snapshot_interval_ms))
         return;
     q->snapshot_wanted = true;

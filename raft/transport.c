@@ -49,6 +49,19 @@ static void retry_later(struct peer *p)
     node_timer_start(p->q->opts.loop, &p->retry, p->retry_ms);
 }
 
+// A peer that may have just died is dialled at the same address again, since a refusal there proves it.
+static void dial_failed(struct peer *p)
+{
+    if (!p->gone_suspected && voter_search_next(p)) {
+        node_timer_start(p->q->opts.loop, &p->retry, RAFT_DIAL_RETRY_MS_MIN);
+        return;
+    }
+    retry_later(p);
+    if (p->refused)
+        node_timer_start(p->q->opts.loop, &p->retry, RAFT_DIAL_REFUSED_MS);
+    p->refused = false;
+}
+
 static bool has_gone(const struct peer *p)
 {
     return !p->member && !p->dialing && p->links == 0;
@@ -111,6 +124,17 @@ void transport_init(struct quorum *q)
 {
     list_init(&q->transport.links);
     list_init(&q->transport.peers);
+    if (q->opts.addresses_count > 0)
+        q->transport.addresses =
+            mem_dup(q->opts.addresses, q->opts.addresses_count * sizeof *q->opts.addresses);
+}
+
+static void close_ready_links(struct peer *p)
+{
+    if (p->in && p->in->ready)
+        transport_close_link(p->in);
+    if (p->out && p->out->ready)
+        transport_close_link(p->out);
 }
 
 void transport_update(struct quorum *q)
@@ -130,6 +154,8 @@ void transport_update(struct quorum *q)
         p->node_id = s->voter.id;
         if (s->voter.endpoints_count)
             p->endpoint = s->voter.endpoints[0];
+        if (q->dynamic && !uuid_equal(p->directory, s->voter.directory_id))
+            close_ready_links(p); // it was admitted by its node id alone, while the quorum was static
         if (!p->out && !p->dialing && !node_timer_running(&p->retry))
             dial(p);
     }
@@ -225,9 +251,9 @@ static void link_closed(struct node_conn *c, int reason)
             if (p->member && !q->transport.closed)
                 dial(p);
         } else if (p->member && !q->transport.closed) {
-            retry_later(p);
-            if (refused)
-                node_timer_start(q->opts.loop, &p->retry, RAFT_DIAL_REFUSED_MS);
+            p->refused = p->refused || (refused && p->guess == 0);
+            p->gone_suspected = p->gone_suspected && !refused;
+            dial_failed(p);
         }
     }
     mem_free(l);
@@ -255,19 +281,60 @@ static void put_self(struct quorum *q, enum wire_kind kind, raft_id expected, st
     transport_send_link(l, &out);
 }
 
-static int refuse(struct link *l, enum refuse_reason reason, const char *words)
+static void send_refusal(struct link *l, enum refuse_reason reason, const char *words)
 {
     struct rope out;
+    rope_init(&out);
+    wire_put_refused(&out, reason, words);
+    transport_send_link(l, &out);
+    transport_close_link(l);
+}
+
+static int refuse(struct link *l, enum refuse_reason reason, const char *words)
+{
     char host[64];
     uint16_t port;
     node_conn_peer(l->conn, host, sizeof host, &port);
     log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u why=\"%s\"", host, (unsigned)port,
              words);
-    rope_init(&out);
-    wire_put_refused(&out, reason, words);
-    transport_send_link(l, &out);
-    transport_close_link(l);
+    send_refusal(l, reason, words);
     return 0;
+}
+
+// A former voter of a static quorum runs under its old id, which whoever adds it again cannot know.
+static bool is_meant(const struct quorum *q, raft_id expected)
+{
+    return expected == 0 || expected == q->self ||
+           (q->dynamic && expected == quorum_raft_id(q->opts.id, q->opts.directory_id, true));
+}
+
+// This is routine while a voter is searched for or replaced, so only the caller logs it.
+static void refuse_other_address(struct link *l, raft_id expected)
+{
+    node_id id = l->q->opts.id;
+    struct errmsg why;
+    if (l->q->dynamic &&
+        (expected == quorum_raft_id(id, UUID_ZERO, false) || (id > 0 && expected >> 32 == (raft_id)id)))
+        (void)err_set(&why, ERR_INVALID,
+                      "node %d runs on another directory than the voter set says; to make it a "
+                      "voter again, run kraft-admin quorum replace --node %d",
+                      (int)id, (int)id);
+    else
+        (void)err_set(&why, ERR_INVALID,
+                      "another controller is reached at this address than the voter set says");
+    send_refusal(l, REFUSE_IDENTITY, why.text);
+}
+
+// True: it is the server that is being added, under another id, and the change starts over with that one.
+static bool note_other_id(struct link *l, const struct wire_hello *h)
+{
+    struct change *c = &l->q->change;
+    if (c->step == CHANGE_NONE || c->server.id != l->peer->id || c->server.voter.id != h->node ||
+        !uuid_equal(c->server.voter.directory_id, h->directory))
+        return false;
+    if (c->answers_as == 0)
+        c->answers_as = h->id;
+    return true;
 }
 
 // Checks who is at the other end. True: it may talk to us. Else it was refused.
@@ -279,26 +346,18 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
         return refuse(l, REFUSE_PROTOCOL, "another version of the quorum protocol"), false;
     if (strcmp(h->cluster_id, q->cluster_id) != 0)
         return refuse(l, REFUSE_CLUSTER, "another cluster id: this node belongs to another cluster"), false;
-    if (h->dynamic != q->dynamic)
-        return refuse(
-                   l, REFUSE_KIND,
-                   "one of the two has a static quorum (controller.quorum.voters), the other a dynamic one"),
-               false;
-    if (h->id == q->self || h->id != quorum_raft_id(h->node, h->directory, q->dynamic))
-        return refuse(l, REFUSE_IDENTITY, "the same node id twice, or ids that do not fit together"), false;
-    if (h->expected != 0 && h->expected != q->self)
-        return refuse(l, REFUSE_IDENTITY,
-                      "another controller is reached at this address than the voter set says"),
-               false;
+    if (!is_meant(q, h->expected))
+        return refuse_other_address(l, h->expected), false;
+    enum refuse_reason reason = quorum__check_kind(q, h, &msg);
+    if (reason)
+        return refuse(l, reason, msg.text), false;
+    if (l->peer && l->peer->id != h->id && note_other_id(l, h))
+        return transport_close_link(l), false;
     if (l->peer && l->peer->id != h->id)
         return refuse(l, REFUSE_IDENTITY,
                       "another controller answers at this address than the voter set says"),
                false;
-    if (!q->dynamic && !voter_set_find(quorum__voters(q), h->id)) // its term and log are of another quorum
-        return refuse(l, REFUSE_IDENTITY,
-                      "the connecting node is not in this node's controller.quorum.voters"),
-               false;
-    int err = voter_memory_check(q, h->node, h->directory, h->replaced, &msg);
+    int err = h->dynamic ? 0 : voter_memory_check(q, h->node, h->directory, h->replaced, &msg);
     if (err == ERR_FENCED)
         return refuse(l, REFUSE_DIRECTORY, msg.text), false;
     if (err == ERR_NOSPACE) { // it dials again, or we do
@@ -325,8 +384,11 @@ static void link_is_ready(struct link *l, const struct wire_hello *h)
     p->node_id = h->node;
     p->directory = h->directory;
     if (l->outgoing) {
-        p->gone_suspected = false;
+        p->gone_suspected = p->refused = false;
         p->retry_ms = 0;
+        if (p->guess != 0)
+            log_info(l->q->log, "raft", "found a voter at a new address", "node=%d address=%s:%u",
+                     (int)h->node, voter_search_address(p)->host, (unsigned)voter_search_address(p)->port);
     } else {
         dial(p); // it is up, and only our own link can show that it has died
     }
@@ -345,8 +407,10 @@ static int handle_refused(struct link *l, struct slice body)
     if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
         node_stop(q->opts.node, "a voter of the quorum refused this one: %s", r.words);
     l->refused = true;
-    log_warn(q->log, "raft", "refused by a member", "node=%d why=\"%s\"",
-             l->peer ? (int)l->peer->node_id : -1, r.words);
+    bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
+    if (!wrong_guess)
+        log_warn(q->log, "raft", "refused by a member", "node=%d why=\"%s\"",
+                 l->peer ? (int)l->peer->node_id : -1, r.words);
     transport_close_link(l);
     return 0;
 }
@@ -411,7 +475,7 @@ static void dial_done(struct node_conn *c, int err, void *data)
         if (err != ERR_RESET) // a dying process may still accept a dial, and then resets it
             p->gone_suspected = false;
         if (p->member)
-            retry_later(p);
+            dial_failed(p);
         return;
     }
     struct link *l = link_new(q, c, true);
@@ -425,10 +489,13 @@ static void dial(struct peer *p)
     struct quorum *q = p->q;
     if (p->dialing || p->out || !p->member || p->endpoint.port == 0 || q->transport.closed)
         return;
+    if (p->node_id == q->opts.id) // this node's predecessor, in an old part of the log
+        return;
+    const struct quorum_endpoint *at = voter_search_address(p);
     node_timer_stop(q->opts.loop, &p->retry);
     p->dialing = true;
-    node_dial_peer(q->opts.loop, &(struct node_dial){.host = p->endpoint.host,
-                                                     .port = p->endpoint.port,
+    node_dial_peer(q->opts.loop, &(struct node_dial){.host = at->host,
+                                                     .port = at->port,
                                                      .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
                                                      .magic = QUORUM_MAGIC,
                                                      .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
@@ -484,4 +551,5 @@ void transport_fini(struct quorum *q)
     for (struct list_node *n; (n = list_pop(&q->transport.peers)) != NULL;)
         mem_free(LIST_ENTRY(n, struct peer, node));
     mem_free(q->transport.memory);
+    mem_free(q->transport.addresses);
 }

@@ -36,6 +36,8 @@ struct peer {
     node_id node_id;                 // -1 not known
     struct uuid directory;           // of the hand-shake
     struct quorum_endpoint endpoint; // port 0: not known
+    uint32_t guess;                  // it is dialled at transport.addresses[guess - 1]; 0: at `endpoint`
+    bool refused;                    // at `endpoint`, in this round of dials: no hurry with the next one
     bool member;                     // in the newest configuration: keep a link to it
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
@@ -52,10 +54,12 @@ struct peer {
     mono_us snapshot_sent_at;        // first of the offers that it has not caught up from yet; 0: none
 };
 struct transport {
-    struct list links; // link
-    struct list peers; // peer
-    bool closed;       // no more dials
-    char *memory;      // text of the voter memory file; NULL none
+    struct list links;                 // link
+    struct list peers;                 // peer
+    bool closed;                       // no more dials
+    char *memory;                      // text of the voter memory file; NULL none
+    struct quorum_endpoint *addresses; // copy of opts.addresses
+    mono_us warn_at;                   // of the next warning that there is no majority; 0: there is one
 };
 
 void transport_init(struct quorum *q);
@@ -71,6 +75,11 @@ bool transport_connected(const struct peer *p);
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_send_link(struct link *l, struct rope *frame);
 void transport_close_link(struct link *l);
+
+// ---- voter_search.c: voters that are not at the address that the configuration has ----
+const struct quorum_endpoint *voter_search_address(const struct peer *p); // where it is dialled
+bool voter_search_next(struct peer *p);     // moves on to another address; false: back to the first one
+void voter_search_report(struct quorum *q); // at every tick: warns while no majority can be reached
 
 // ---- voter_memory.c: which directory id each node id first shook hands with (static quorums) ----
 int voter_memory_load(struct quorum *q, struct errmsg *msg);

@@ -7,6 +7,7 @@
 // the disk was replaced.
 #include <stdlib.h>
 #include "core/base/mem.h"
+#include "raft/advice.h"
 #include "raft/quorum_impl.h"
 
 #define MEMORY_NAME "raft-voter-memory"
@@ -37,7 +38,7 @@ int voter_memory_check(struct quorum *q, node_id node, struct uuid directory, bo
 {
     char text[UUID_TEXT_BYTES];
     if (q->dynamic)
-        return 0; // the Raft id holds the directory id
+        return 0; // the configuration holds the directory ids
     if (!voter_set_find_node(quorum__voters(q), node))
         return 0; // it has no vote that it could forget
     uuid_format(directory, text);
@@ -45,12 +46,14 @@ int voter_memory_check(struct quorum *q, node_id node, struct uuid directory, bo
     if (line && strncmp(line, text, UUID_TEXT_BYTES - 1) == 0)
         return 0;
     if (line && !replaced)
-        return err_set(
-            msg, ERR_FENCED,
-            "node %d has directory id %s, but %.22s is on record: a voter whose disk was wiped "
-            "has forgotten its "
-            "vote. If the disk was replaced on purpose, start it once with kraft-server --disk-replaced",
-            (int)node, text, line);
+        return err_set(msg, ERR_FENCED,
+                       "node %d has directory id %s, but %.22s is on record: a voter whose disk was wiped "
+                       "has forgotten its "
+                       "vote. If the disk was replaced on purpose and the other voters are a majority, start "
+                       "it once with "
+                       "kraft-server --disk-replaced (in a container: KRAFT_DISK_REPLACED=true). If they are "
+                       "not, " ADVICE_RECOVER,
+                       (int)node, text, line);
     struct strbuf b;
     strbuf_init(&b);
     strbuf_add_str(&b, q->transport.memory ? q->transport.memory : "");

@@ -65,6 +65,22 @@ const struct quorum_server *voter_set_find_node(const struct voter_set *s, node_
     return NULL;
 }
 
+const struct quorum_server *voter_set_find_voter(const struct voter_set *s, node_id node,
+                                                 struct uuid directory_id)
+{
+    const struct quorum_server *found = voter_set_find_node(s, node);
+    return found && uuid_equal(found->voter.directory_id, directory_id) ? found : NULL;
+}
+
+bool voter_set_is_dynamic(const struct voter_set *s)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (!uuid_is_zero(s->servers[i].voter.directory_id))
+            return true;
+    }
+    return false;
+}
+
 uint32_t voter_set_voters(const struct voter_set *s)
 {
     uint32_t n = 0;
@@ -313,6 +329,8 @@ struct voter_set *voter_set_with_endpoints(const struct voter_set *base, const s
     for (uint32_t i = 0; i < base->count; i++) {
         s->servers[i] = base->servers[i];
         const struct quorum_server *n = voter_set_find(newer, base->servers[i].id);
+        if (!n && !voter_set_is_dynamic(base)) // Kafka's record has no Raft ids
+            n = voter_set_find_node(newer, base->servers[i].voter.id);
         if (n)
             s->servers[i].voter = n->voter;
     }

@@ -25,7 +25,8 @@ struct voter_set {
 };
 
 // Raft id of a member. Dynamic quorum: node id and directory id folded into 64 bits; static: node id + 1.
-// Never 0.
+// Never 0. The voters of a quorum that was static keep their ids, so look a member up instead of computing
+// its id.
 raft_id quorum_raft_id(node_id id, struct uuid directory_id, bool dynamic);
 void quorum_raft_address(raft_id id, char out[RAFT_ADDRESS_BYTES]);
 
@@ -35,7 +36,10 @@ void voter_set_unref(struct voter_set *s); // NULL allowed
 const struct quorum_server *voter_set_find(const struct voter_set *s,
                                            raft_id id); // NULL: not there; `s` may be NULL
 const struct quorum_server *voter_set_find_node(const struct voter_set *s, node_id node); // the same
-uint32_t voter_set_voters(const struct voter_set *s); // with the role RAFT_VOTER
+const struct quorum_server *voter_set_find_voter(const struct voter_set *s, node_id node,
+                                                 struct uuid directory_id); // the same
+bool voter_set_is_dynamic(const struct voter_set *s);                       // its members have directory ids
+uint32_t voter_set_voters(const struct voter_set *s);                       // with the role RAFT_VOTER
 bool voter_set_equal_config(const struct voter_set *s,
                             const struct raft_configuration *c); // ids and roles, in order
 
@@ -61,7 +65,8 @@ void voter_set_encode_record(const struct voter_set *s, bool configuration, stru
 // Reads one. `*configuration` tells whether the tag is there. Voters without a tag get their Raft id by
 // quorum_raft_id (dynamic). NULL: malformed.
 struct voter_set *voter_set_decode_record(struct slice value, bool *configuration);
-// `base` with the endpoints and ranges that `newer` has for the same Raft ids; a new set.
+// `base` with the endpoints and ranges that `newer` has for the same Raft ids, or for the same node ids if it
+// makes a static set dynamic; a new set.
 struct voter_set *voter_set_with_endpoints(const struct voter_set *base, const struct voter_set *newer);
 
 #endif

@@ -58,7 +58,7 @@ struct quorum_voter cluster_voter(const struct cluster *c, unsigned i)
         v.directory_id = c->servers[i].directory;
     (void)snprintf(v.endpoints[0].name, sizeof v.endpoints[0].name, "CONTROLLER");
     (void)snprintf(v.endpoints[0].host, sizeof v.endpoints[0].host, "c%u", i);
-    v.endpoints[0].port = CLUSTER_PORT;
+    v.endpoints[0].port = c->servers[i].port ? c->servers[i].port : CLUSTER_PORT;
     return v;
 }
 
@@ -78,7 +78,7 @@ static void format(struct server *s)
     struct slice bootstrap = slice_of(value, size);
     for (unsigned i = 0; i < c->opts.voters; i++)
         voters[i] = cluster_voter(c, i);
-    struct raft_format f = {.dynamic = c->opts.dynamic,
+    struct raft_format f = {.dynamic = c->opts.dynamic || s->unlisted,
                             .voters = voters,
                             .voters_count =
                                 c->opts.dynamic && s->number < c->opts.voters ? c->opts.voters : 0,
@@ -120,6 +120,9 @@ static void start_inside(void *data)
     struct node_listener *l;
     for (unsigned i = 0; i < c->opts.voters; i++)
         voters[i] = cluster_voter(c, i);
+    struct quorum_endpoint addresses[CLUSTER_MAX];
+    for (unsigned i = 0; i < c->count; i++)
+        addresses[i] = cluster_voter(c, i).endpoints[0];
     s->loop = node_loop_create(n, "controller");
     if (!s->formatted)
         format(s);
@@ -133,7 +136,9 @@ static void start_inside(void *data)
                             .disk_replaced = s->disk_replaced,
                             .id = (node_id)s->number,
                             .directory_id = s->directory,
-                            .static_voters = c->opts.dynamic ? NULL : voters,
+                            .addresses = addresses,
+                            .addresses_count = c->opts.search ? c->count : 0,
+                            .static_voters = c->opts.dynamic || s->unlisted ? NULL : voters,
                             .static_voters_count = c->opts.voters,
                             .election_timeout_ms = c->opts.election_ms,
                             .silence_ms = c->opts.silence_ms,
@@ -158,7 +163,7 @@ static void start_inside(void *data)
     s->q = q;
     cluster_check_start(s);
     struct node_listen_opts lo = {.host = "",
-                                  .port = CLUSTER_PORT,
+                                  .port = o.endpoint.port,
                                   .loops = &s->loop,
                                   .loops_count = 1,
                                   .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
@@ -237,6 +242,7 @@ static void write_log(struct log_sink *sink, const struct log_line *line)
     struct cluster *c = LIST_ENTRY(sink, struct cluster, log);
     if (c->loud)
         printf("%8.3f   %s %s\n", (double)world_now(c->w) / 1e6, line->message, line->fields);
+    c->no_quorum_warnings += strstr(line->message, "no quorum") != NULL;
     bool stranger = c->stranger && strncmp(line->fields, "node=", 5) == 0 &&
                     strtol(line->fields + 5, NULL, 10) == c->stranger;
     if (strstr(line->message, "malformed message") && !c->malformed_allowed && !stranger)
@@ -526,7 +532,8 @@ static void check_voters(const struct cluster *c, unsigned leader)
         bool same = has && has->count == want->count;
         for (uint32_t k = 0; same && k < want->count; k++) {
             const struct quorum_server *a = &want->servers[k], *b = voter_set_find(has, a->id);
-            same = b && b->role == a->role && b->voter.endpoints_count == a->voter.endpoints_count;
+            same = b && b->role == a->role && uuid_equal(b->voter.directory_id, a->voter.directory_id) &&
+                   b->voter.endpoints_count == a->voter.endpoints_count;
         }
         if (has && !same)
             cluster_fail("voters-equality", "server %u knows other voters than the leader", i);
@@ -561,7 +568,7 @@ void cluster_settle(struct cluster *c, uint64_t ms)
 
 // ---- membership
 // ------------------------------------------------------------------------------------------------
-enum change_kind { ADD_VOTER, REMOVE_VOTER, UPDATE_VOTER };
+enum change_kind { ADD_VOTER, REMOVE_VOTER, UPDATE_VOTER, UPGRADE };
 struct change_call {
     struct cluster *c;
     unsigned i;
@@ -583,7 +590,10 @@ static void change_inside(void *data)
 {
     struct change_call *x = data;
     struct quorum_voter v = cluster_voter(x->c, x->i);
-    if (x->kind == ADD_VOTER) {
+    v.directory_id = x->c->servers[x->i].directory;
+    if (x->kind == UPGRADE) {
+        quorum_upgrade(x->q, changed, x->c);
+    } else if (x->kind == ADD_VOTER) {
         quorum_add_voter(x->q, &v, changed, x->c);
     } else if (x->kind == REMOVE_VOTER) {
         quorum_remove_voter(x->q, v.id, v.directory_id, changed, x->c);
@@ -619,6 +629,11 @@ void cluster_remove(struct cluster *c, unsigned i)
 void cluster_update(struct cluster *c, unsigned i)
 {
     change(c, i, UPDATE_VOTER);
+}
+
+void cluster_upgrade(struct cluster *c)
+{
+    change(c, 0, UPGRADE);
 }
 
 struct change_goal {

@@ -50,6 +50,8 @@ struct server {
     uint64_t memory_left;      // bytes of the node after an orderly stop
     const char *cluster_id;    // NULL: the cluster's
     bool disk_replaced;        // of its options
+    bool unlisted;             // it starts without controller.quorum.voters, and is formatted as dynamic
+    uint16_t port;             // of its listener; 0: CLUSTER_PORT
     struct quorum_state kept;  // newest term and vote it gave out; over restarts
     log_offset snapshot_seen;  // end of the last snapshot whose file was compared
     struct member_watch watch; // of this life
@@ -102,6 +104,7 @@ struct cluster_opts {
     uint32_t segment_bytes;  // 0: default
     uint32_t trailing_bytes; // 0: default
     uint32_t append_bytes;   // 0: default
+    bool search;             // every member is given the present addresses of all
     uint32_t silence_ms;     // 0: the election timeout alone replaces a silent leader
 };
 struct cluster {
@@ -126,10 +129,11 @@ struct cluster {
     unsigned changes_done;              // answers of membership changes
     int change_err;                     // of the last one
     char change_why[256];
-    bool stops_allowed;     // a server may stop itself (failing disks): it counts as crashed then
-    struct log_sink log;    // fails the test when a member finds a message of another one malformed
-    bool malformed_allowed; // ... unless the test says nonsense itself
-    node_id stranger;       // ... or this node does; 0: none
+    unsigned no_quorum_warnings; // logged by any member
+    bool stops_allowed;          // a server may stop itself (failing disks): it counts as crashed then
+    struct log_sink log;         // fails the test when a member finds a message of another one malformed
+    bool malformed_allowed;      // ... unless the test says nonsense itself
+    node_id stranger;            // ... or this node does; 0: none
     struct kept_append appends[CLUSTER_APPENDS]; // while there is a stranger
     unsigned appends_count;                      // ever kept
     struct world_host *stranger_host;            // whence it dials; NULL: not yet
@@ -174,6 +178,7 @@ struct quorum_voter cluster_voter(const struct cluster *c, unsigned i);
 void cluster_add(struct cluster *c, unsigned i);
 void cluster_remove(struct cluster *c, unsigned i);
 void cluster_update(struct cluster *c, unsigned i); // gives a voter one more endpoint, or takes it away
+void cluster_upgrade(struct cluster *c);            // asks the active server to make the quorum dynamic
 bool cluster_wait_change(struct cluster *c, unsigned done, uint64_t ms); // changes_done reaches `done`
 
 // ---- cluster_check.c: what must hold at every step

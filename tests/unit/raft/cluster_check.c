@@ -348,8 +348,11 @@ static void check_state(const struct server *s, const struct quorum_state *now)
     if (now->term < was->term)
         cluster_fail("terms-and-votes-never-regress", "server %u: term %d was given out, %d is known",
                      s->number, (int)was->term, (int)now->term);
+    // A vote that is stored again across an upgrade gains or loses its directory id.
+    bool upgrading =
+        !s->c->opts.dynamic && (uuid_is_zero(now->voted_directory) || uuid_is_zero(was->voted_directory));
     if (now->term == was->term && was->voted >= 0 &&
-        (now->voted != was->voted || !uuid_equal(now->voted_directory, was->voted_directory)))
+        (now->voted != was->voted || (!upgrading && !uuid_equal(now->voted_directory, was->voted_directory))))
         cluster_fail("terms-and-votes-never-regress", "server %u: voted for %d in term %d, and now for %d",
                      s->number, (int)was->voted, (int)was->term, (int)now->voted);
 }

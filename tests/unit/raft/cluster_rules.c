@@ -136,7 +136,7 @@ static void check_peers(const struct server *s)
     if (q->raft.state != RAFT_LEADER || q->damaged != 0)
         return;
     for (unsigned i = 0; i < s->c->count; i++) {
-        raft_id id = quorum_raft_id((node_id)i, s->c->servers[i].directory, q->dynamic);
+        raft_id id = quorum__id_of(q, (node_id)i, q->dynamic ? s->c->servers[i].directory : UUID_ZERO);
         raft_index match;
         bool waited_for = world_now(s->c->w) - s->told[i].offered_at < PEER_WAIT_US;
         if (waited_for && s->told[i].offered_term == q->raft.current_term &&

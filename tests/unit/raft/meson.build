@@ -23,6 +23,11 @@ test('raft random strangers', raft_random, args: ['strangers', '2', '8'], suite:
 test('raft random returns', raft_random, args: ['returns', '2', '20'], suite: 'long')
 test('raft random late', raft_random, args: ['late', '2', '8'], suite: 'quick')
 test('raft random turns', raft_random, args: ['turns', '2', '8'], suite: 'long')
+test('raft random upgrade', raft_random, args: ['upgrade', '2', '8'], suite: 'long')
+test('raft upgrade', executable('test_raft_upgrade', 'test_upgrade.c', include_directories: root_inc, dependencies: raft_cluster_dep),
+  suite: 'quick')
+test('raft voter search', executable('test_raft_voter_search', 'test_voter_search.c', include_directories: root_inc,
+  dependencies: raft_cluster_dep), suite: 'quick')
 test('raft random alone', raft_random, args: ['alone', '2', '8'], suite: 'quick')
 foreach first : ['1000', '1010'] # two halves, side by side
   test('raft random long ' + first, raft_random, args: ['all', first, '4'], suite: 'long', timeout: 600)

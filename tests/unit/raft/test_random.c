@@ -4,7 +4,7 @@
 //
 // Usage: test_raft_random [MODE [FIRST [COUNT]]]
 //   MODE: static3 dynamic3 static5 members heavy disks sole storm power wild rough grow wild5 strangers
-//   returns late alone turns all
+//   returns late alone turns upgrade all
 // A failing seed prints itself and the check that failed; run it again with KRAFT_TEST_LOUD=1.
 #include <setjmp.h>
 #include <signal.h>
@@ -41,6 +41,7 @@ struct mode {
     bool late;              // messages and members come late; in the end commits of a quiet quorum are timed
     bool alone;             // the only voter loses what a member without a vote has kept
     bool turns;             // leaders change while a member fetches a snapshot; odd seeds as above
+    bool upgrade;           // a static quorum becomes dynamic amid the faults, and then changes its voters
 };
 static const struct mode modes[] = {
     {.name = "static3", .voters = 3, .servers = 3},
@@ -73,6 +74,7 @@ static const struct mode modes[] = {
      .late = true},
     {.name = "alone", .voters = 1, .servers = 2, .dynamic = true, .alone = true},
     {.name = "turns", .voters = 3, .servers = 3, .snapshots = true, .turns = true},
+    {.name = "upgrade", .voters = 3, .servers = 4, .change_weight = 20, .wild = true, .upgrade = true},
 };
 static const char *chosen = "all";
 static uint64_t first_seed = 1;
@@ -281,6 +283,35 @@ static void be_alone(struct cluster *c)
     } while (cluster_active(c) != 0 || voter_set_voters(quorum__voters(c->servers[0].q)) > 1);
 }
 
+// Asks for the upgrade, and strikes the leader or another member while it is under way.
+static void upgrade_under_fire(struct cluster *c)
+{
+    int leader = cluster_active(c);
+    if (leader < 0 || c->servers[leader].q->dynamic)
+        return;
+    unsigned victim = world_between(c->w, 0, 1) ? (unsigned)leader : (unsigned)world_between(c->w, 0, 2);
+    struct world_host *host = c->servers[victim].host;
+    uint64_t fault = world_between(c->w, 0, 2);
+    if (fault == 0)
+        world_cut_all(c->w, host, true);
+    if (fault == 1 && world_host_node(host))
+        world_crash_at_call(host, world_between(c->w, 1, 30), true);
+    cluster_upgrade(c);
+    cluster_run(c, world_between(c->w, 0, 20));
+    if (fault == 2 && world_host_node(host))
+        cluster_crash(c, victim, true);
+}
+
+static void finish_upgrade(struct cluster *c)
+{
+    for (unsigned tries = 0; quorum_kraft_version(c->servers[cluster_active(c)].q) == 0; tries++) {
+        if (tries == 10)
+            cluster_fail("liveness", "a healthy quorum is not upgraded: %s", c->change_why);
+        cluster_upgrade(c);
+        cluster_settle(c, 60000);
+    }
+}
+
 static void one_run(const struct mode *m, uint64_t seed)
 {
     struct cluster_opts o = {.voters = m->voters,
@@ -301,6 +332,7 @@ static void one_run(const struct mode *m, uint64_t seed)
         o.snapshot_bytes = (uint32_t)(1 + s % 400);
         o.trailing_bytes = (uint32_t)(1 + s % 300);
     }
+    o.search = m->upgrade;
     if (m->late)
         late_options(&o, s);
     struct run r = {cluster_new(seed, &o), m, {0}};
@@ -311,12 +343,16 @@ static void one_run(const struct mode *m, uint64_t seed)
     (void)fflush(stdout);
     struct itimerval bound = {.it_value = {.tv_sec = SEED_SECONDS_MAX}};
     (void)setitimer(ITIMER_PROF, &bound, NULL);
-    for (unsigned i = 0; i < c->count; i++)
+    for (unsigned i = 0; i < c->count; i++) {
+        c->servers[i].unlisted = m->upgrade && i >= m->voters;
         restart(c, i);
+    }
+    if (m->upgrade)
+        cluster_settle(c, 10000);
     uint64_t length = world_between(c->w, 15000, 30000), pace = world_between(c->w, 5, 120);
     uint64_t calm =
         m->power || m->wild || m->snapshots ? world_between(c->w, 2, 60) : 4; // steps between two faults
-    mono_us end = world_now(c->w) + length * 1000;
+    mono_us end = world_now(c->w) + length * (m->upgrade ? 400 : 1000);
     while (m->returns && world_now(c->w) < end)
         returns_act(c);
     while (m->turns && world_now(c->w) < end)
@@ -336,6 +372,8 @@ static void one_run(const struct mode *m, uint64_t seed)
             (void)cluster_propose(c);
         if (world_between(c->w, 0, calm) == 0)
             fault(&r);
+        if (m->upgrade && world_between(c->w, 0, 8) == 0)
+            upgrade_under_fire(c);
         if (m->strangers && world_between(c->w, 0, 8) == 0)
             strangers_act(c);
         if (late && world_between(c->w, 0, 8) == 0)
@@ -352,6 +390,8 @@ static void one_run(const struct mode *m, uint64_t seed)
     }
     assert_int_equal(up_count(c), c->count);
     cluster_settle(c, 60000);
+    if (m->upgrade)
+        finish_upgrade(c);
     printf("  acked %zu unknown %u refused %u changes %u term %d\n", c->acked_count, c->unknown, c->failed,
            c->changes_done, (int)c->servers[cluster_active(c)].term);
     if (late) {

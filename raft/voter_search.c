@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds voters of a dynamic quorum that have moved, and warns while no majority can be reached.
+//
+// A voter's new address enters the log only through a leader, so a quorum whose voters all moved would never
+// learn them. A member that cannot be reached at its recorded address is therefore dialled at the configured
+// addresses in turn. The handshake names whom the caller wants, so every other controller refuses it.
+#include "raft/advice.h"
+#include "raft/quorum_impl.h"
+
+static bool same_address(const struct quorum_endpoint *a, const struct quorum_endpoint *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+const struct quorum_endpoint *voter_search_address(const struct peer *p)
+{
+    return p->guess == 0 ? &p->endpoint : &p->q->transport.addresses[p->guess - 1];
+}
+
+static bool is_taken(struct quorum *q, const struct quorum_endpoint *address)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        const struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (p->out && p->out->ready && same_address(voter_search_address(p), address))
+            return true;
+    }
+    return same_address(&q->opts.endpoint, address);
+}
+
+bool voter_search_next(struct peer *p)
+{
+    struct quorum *q = p->q;
+    while (q->dynamic && p->guess < q->opts.addresses_count) {
+        const struct quorum_endpoint *address = &q->transport.addresses[p->guess++];
+        if (!same_address(address, &p->endpoint) && !is_taken(q, address))
+            return true;
+    }
+    p->guess = 0;
+    return false;
+}
+
+// Returns how many voters have no connection, and lists them in `names` unless that is NULL.
+static uint32_t list_unreachable(struct quorum *q, const struct voter_set *set, struct strbuf *names)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct quorum_server *s = &set->servers[i];
+        const struct peer *p = transport_peer(q, s->id);
+        if (s->role != RAFT_VOTER || !p || transport_connected(p))
+            continue;
+        if (names)
+            strbuf_printf(names, "%s%d@%s:%u", count ? "," : "", (int)s->voter.id, p->endpoint.host,
+                          (unsigned)p->endpoint.port);
+        count++;
+    }
+    return count;
+}
+
+void voter_search_report(struct quorum *q)
+{
+    const struct voter_set *set = quorum__voters(q);
+    uint32_t voters = voter_set_voters(set);
+    mono_us now = node_clock(q->opts.node);
+    // A voter without a leader stays a candidate. Other members need no majority.
+    if (q->raft.state != RAFT_CANDIDATE || voters - list_unreachable(q, set, NULL) > voters / 2) {
+        q->transport.warn_at = 0;
+        return;
+    }
+    if (q->transport.warn_at == 0)
+        q->transport.warn_at = now + RAFT_NO_QUORUM_MS * 1000ull;
+    if (now < q->transport.warn_at)
+        return;
+    q->transport.warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ull;
+    struct strbuf names;
+    strbuf_init(&names);
+    (void)list_unreachable(q, set, &names);
+    log_warn(
+        q->log, "raft", "no quorum: a majority of the voters cannot be reached",
+        "voters=%u unreachable=%s advice=\"start them, or list their new addresses in %s; if their disks are "
+        "lost, " ADVICE_RECOVER "\"",
+        voters, strbuf_text(&names),
+        q->dynamic ? "controller.quorum.bootstrap.servers" : "controller.quorum.voters");
+    strbuf_fini(&names);
+}

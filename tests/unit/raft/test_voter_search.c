@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Voters of a dynamic quorum find each other after all their addresses have changed.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <cmocka.h>
+
+#include "raft/quorum_impl.h"
+#include "tests/unit/raft/cluster.h"
+
+static struct cluster *moved_quorum(uint64_t seed, unsigned voters, bool search)
+{
+    struct cluster *c =
+        cluster_new(seed, &(struct cluster_opts){.voters = voters, .dynamic = true, .search = search});
+    cluster_start_all(c);
+    cluster_settle(c, 10000);
+    assert_true(cluster_commit(c, 5, 1000));
+    for (unsigned i = 0; i < voters; i++) {
+        cluster_crash(c, i, false);
+        c->servers[i].port = (uint16_t)(CLUSTER_PORT + 1 + i);
+    }
+    return c;
+}
+
+static void all_voters_move(void **state)
+{
+    for (unsigned voters = 2; voters <= 5; voters++) {
+        struct cluster *c = moved_quorum(voters, voters, true);
+        cluster_start_all(c);
+        cluster_settle(c, 5000);
+        assert_int_equal(c->no_quorum_warnings, 0);
+        cluster_free(c);
+    }
+}
+
+static void a_voter_warns_until_a_majority_is_found(void **state)
+{
+    struct cluster *c = moved_quorum(6, 3, true);
+    cluster_start(c, 0);
+    cluster_run(c, 10000);
+    assert_int_equal(c->no_quorum_warnings, 1);
+    cluster_run(c, RAFT_NO_QUORUM_AGAIN_MS);
+    assert_int_equal(c->no_quorum_warnings, 2);
+    cluster_start(c, 2);
+    cluster_settle(c, 5000);
+    cluster_run(c, RAFT_NO_QUORUM_AGAIN_MS);
+    assert_int_equal(c->no_quorum_warnings, 2);
+    cluster_free(c);
+}
+
+static void without_the_new_addresses_every_voter_warns(void **state)
+{
+    struct cluster *c = moved_quorum(7, 3, false);
+    cluster_start_all(c);
+    assert_false(cluster_wait_active(c, 10000));
+    assert_int_equal(c->no_quorum_warnings, 3);
+    cluster_free(c);
+}
+
+// The death of a leader is still noticed at the address where it was found.
+static void a_found_leader_is_replaced_before_the_election_timeout(void **state)
+{
+    struct cluster *c = moved_quorum(8, 3, true);
+    cluster_start_all(c);
+    cluster_settle(c, 5000);
+    cluster_crash(c, (unsigned)cluster_active(c), false);
+    assert_true(cluster_wait_active(c, 500));
+    cluster_free(c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(all_voters_move),
+        cmocka_unit_test(a_voter_warns_until_a_majority_is_found),
+        cmocka_unit_test(without_the_new_addresses_every_voter_warns),
+        cmocka_unit_test(a_found_leader_is_replaced_before_the_election_timeout),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
