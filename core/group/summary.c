@@ -3,31 +3,68 @@
 #include "core/group/summary.h"
 
 #include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/embedded.h"
 #include "core/group/offsets.h"
-
-#define NAME_BYTES_MAX 256 // ids can have 32 KiB, and a metric label is repeated for every partition
+#include "core/shard/printable.h"
 
 #define KINDS_MAX 16 // pairs of a state and a protocol
 
 typedef struct kp_describe_broker_stats_response_group group_row;
+typedef struct kp_describe_broker_stats_response_member member_row;
 
-// Bounded UTF-8 without NUL. A name that had to be changed ends in a hash, so different ids stay different.
-static struct slice printable(struct arena *arena, struct slice id)
+static void add_assigned(struct group_summary *s, member_row *row, struct uuid topic, const int32_t *indexes,
+                         int32_t count)
 {
-    if (id.len == 0 || (id.len <= NAME_BYTES_MAX && slice_is_utf8(id) && !memchr(id.data, 0, id.len)))
-        return arena_dup_slice(arena, id);
-    struct slice start = slice_of(id.data, id.len < NAME_BYTES_MAX ? id.len : NAME_BYTES_MAX);
-    while (!slice_is_utf8(start))
-        start.len--;
-    return slice_str(arena_printf(arena, SLICE_FMT "...%016llx", SLICE_ARG(start),
-                                  (unsigned long long)hash_bytes(id.data, id.len)));
+    if (count > 0)
+        row->assignment[row->assignment_count++] = (struct kp_describe_broker_stats_response_assigned){
+            .topic_id = topic,
+            .partitions = arena_dup(s->arena, indexes, (size_t)count * sizeof *indexes),
+            .partitions_count = count};
 }
 
-static void list_members(struct roster *roster, struct group_summary *s, group_row *row)
+static bool take_assignment_bytes(struct group_summary *s, size_t bytes)
 {
+    if (bytes == 0 || bytes > GROUP_SUMMARY_ASSIGNMENT_BYTES - s->assignment_bytes)
+        return false;
+    s->assignment_bytes += bytes;
+    return true;
+}
+
+static void list_consumer_assignment(const struct consumer_member *m, struct group_summary *s, member_row *row)
+{
+    int32_t count = 0;
+    if (!take_assignment_bytes(s, (size_t)m->current.assigned.count * sizeof(partition_id)))
+        return;
+    const struct topic_run *runs = partition_set_runs(&m->current.assigned, s->arena, &count);
+    row->assignment = ARENA_ARRAY(s->arena, row->assignment, count);
+    for (int32_t i = 0; i < count; i++)
+        add_assigned(s, row, runs[i].topic, runs[i].indexes, runs[i].count);
+}
+
+// During a rebalance, the stored assignment is that of the previous generation.
+static void list_classic_assignment(const struct classic_member *m, struct group_summary *s, member_row *row)
+{
+    struct shard *shard = m->group->group->shard;
+    struct kp_consumer_protocol_assignment a;
+    if (m->group->state != CLASSIC_STABLE || !slice_equal(m->group->protocol_type, CONSUMER_PROTOCOL_TYPE) ||
+        !take_assignment_bytes(s, m->assignment.len))
+        return;
+    int32_t count = embedded_read_assignment(shard, m->assignment, &a) ? a.assigned_partitions_count : 0;
+    row->assignment = ARENA_ARRAY(s->arena, row->assignment, count);
+    for (int32_t i = 0; i < count; i++) {
+        const struct image_topic *t = image_topic_named(shard->image, a.assigned_partitions[i].topic);
+        if (t)
+            add_assigned(s, row, topic_id(t), a.assigned_partitions[i].partitions,
+                         a.assigned_partitions[i].partitions_count);
+    }
+    arena_reset(&shard->scratch); // no step is running
+}
+
+static void list_members(struct group *g, struct group_summary *s, group_row *row)
+{
+    struct roster *roster = g->consumer ? &g->consumer->roster : &g->classic->roster;
     row->size = roster_count(roster);
     if (row->size > s->members_left)
         return;
@@ -35,11 +72,15 @@ static void list_members(struct roster *roster, struct group_summary *s, group_r
     row->members = ARENA_ARRAY(s->arena, row->members, row->size);
     LIST_FOR_EACH(it, &roster->members)
     {
-        const struct member *m = LIST_ENTRY(it, struct member, link);
-        row->members[row->members_count++] = (struct kp_describe_broker_stats_response_member){
-            .name = printable(s->arena, m->id),
-            .client_id = printable(s->arena, m->client_id),
-            .client_host = printable(s->arena, m->client_host)};
+        struct member *m = LIST_ENTRY(it, struct member, link);
+        member_row *to = &row->members[row->members_count++];
+        *to = (member_row){.name = printable(s->arena, m->id),
+                           .client_id = printable(s->arena, m->client_id),
+                           .client_host = printable(s->arena, m->client_host)};
+        if (g->consumer)
+            list_consumer_assignment(consumer_member_of(m), s, to);
+        else
+            list_classic_assignment(classic_member_of(m), s, to);
     }
 }
 
@@ -125,7 +166,7 @@ void group_summarize(struct shard *s, struct group_summary *summary)
         group_row *row = &summary->out->groups[summary->out->groups_count++];
         *row = (group_row){.name = printable(summary->arena, g->id), .state = state, .protocol = protocol};
         if (g->consumer || g->classic)
-            list_members(g->consumer ? &g->consumer->roster : &g->classic->roster, summary, row);
+            list_members(g, summary, row);
         list_offsets(g, summary, row);
     }
 }

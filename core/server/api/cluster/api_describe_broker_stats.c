@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// DescribeBrokerStats (Kraft only): traffic, disks, replicas and groups of this broker.
+// DescribeBrokerStats (Kraft only): traffic, disks, replicas, groups and transactions of this broker.
 //
-// A collection visits the group shards on their loops, one per turn, and does the rest on a pool.
+// A collection visits the coordinators' shards on their loops, one per turn, and does the rest on a pool.
 #include "core/base/mem.h"
 #include "core/group/group.h"
 #include "core/group/summary.h"
@@ -12,6 +12,8 @@
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_sample.h"
 #include "core/server/partition/scrubber.h"
+#include "core/txn/summary.h"
+#include "core/txn/txn.h"
 
 #define COLLECTIONS_MAX 64 // in progress
 #define LOW_DISK_PERCENT 10
@@ -23,7 +25,10 @@ struct collection {
     struct kp_describe_broker_stats_request in;
     struct kp_describe_broker_stats_response out;
     struct group_summary groups;
-    partition_id shard; // being visited
+    struct txn_summary transactions;
+    bool in_transactions;      // the group shards are done
+    bool transactions_loading; // one of those shards could not be visited
+    partition_id shard;        // being visited
     struct node_task visit;
     struct node_job job;
     struct rope body; // `out`, encoded
@@ -65,6 +70,7 @@ static void list_replicas(struct collection *c, struct broker_sample sample)
         t->topic_id = topic_id(from->topic);
         t->bytes_in = from->traffic.of[TRAFFIC_BYTES_IN];
         t->bytes_out = from->traffic.of[TRAFFIC_BYTES_OUT];
+        t->records_in = from->traffic.of[TRAFFIC_RECORDS_IN];
         t->replicas = arena_alloc(&c->arena, (size_t)from->count * sizeof *t->replicas);
         for (const struct replica_sample *r = from->replicas; r < from->replicas + from->count; r++)
             if (r->measured)
@@ -117,6 +123,8 @@ static void read_replicas(struct node_job *j)
     list_replicas(c, sample);
     list_backlogs(c);
     describe_damage(c);
+    if (c->transactions_loading)
+        c->out.transactions_left_out = -1;
     if (kp_describe_broker_stats_response_encode(&c->out, &c->body, 0) != 0)
         rope_clear(&c->body);
     arena_fini(&c->arena);
@@ -142,24 +150,39 @@ static struct node_pool *pool_of(struct broker *b)
     return b->pool_stats;
 }
 
-static void advance(struct collection *c)
+// False: this broker leads no further shard.
+static bool visit_next(struct collection *c, const struct shard_type *type, struct coordinator *coordinator)
 {
-    const struct image_topic *t = image_topic_named(c->image, slice_str(group_shard_type.topic));
-    while (c->in.summary && t && ++c->shard < topic_partition_count(t)) {
+    const struct image_topic *t = image_topic_named(c->image, slice_str(type->topic));
+    while (t && ++c->shard < topic_partition_count(t)) {
         const struct image_partition *p = topic_partition(t, c->shard);
         if (p && p->leader == c->broker->settings.id) {
-            node_loop_post(coordinator_loop_of(c->broker->groups, c->shard), &c->visit);
-            return;
+            node_loop_post(coordinator_loop_of(coordinator, c->shard), &c->visit);
+            return true;
         }
     }
-    node_pool_run(pool_of(c->broker), &c->job);
+    c->shard = -1;
+    return false;
+}
+
+static void advance(struct collection *c)
+{
+    if (!c->in_transactions && c->in.summary && visit_next(c, &group_shard_type, c->broker->groups))
+        return;
+    c->in_transactions = true;
+    if (!c->in.details || !visit_next(c, &txn_shard_type, c->broker->transactions))
+        node_pool_run(pool_of(c->broker), &c->job);
 }
 
 static void visit_cb(struct node_task *t)
 {
     struct collection *c = LIST_ENTRY(t, struct collection, visit);
-    struct shard *s = coordinator_peek(c->broker->groups, c->shard);
-    if (s)
+    struct shard *s = coordinator_peek(c->in_transactions ? c->broker->transactions : c->broker->groups, c->shard);
+    if (!s)
+        *(c->in_transactions ? &c->transactions_loading : &c->out.groups_loading) = true;
+    else if (c->in_transactions)
+        txn_summarize(s, node_wall(c->broker->node), &c->transactions);
+    else
         group_summarize(s, &c->groups);
     advance(c);
 }
@@ -181,6 +204,7 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
                                                           ? in->rows_limit
                                                           : GROUP_SUMMARY_ROWS_MIN,
                                         .members_left = in->details ? in->rows_limit : 0},
+                             .transactions = {.out = &c->out, .arena = &c->arena},
                              .shard = -1,
                              .visit.run = visit_cb,
                              .job = {.work = read_replicas, .done = read_replicas_cb, .loop = loop},
