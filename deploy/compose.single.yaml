@@ -18,6 +18,7 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
+      KRAFT_HTTP_RECORDS: "true" # the console shows records
       KRAFT_BOOTSTRAP_SERVER: kafka:19092
 
 volumes:

@@ -27,6 +27,7 @@ x-cluster: &cluster
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
+  KRAFT_HTTP_RECORDS: "true" # the console shows records
   KRAFT_BOOTSTRAP_SERVER: kafka-1:19092,kafka-2:19092,kafka-3:19092 # for kraft-admin inside the containers
 
 x-controller: &controller

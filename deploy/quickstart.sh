@@ -82,6 +82,7 @@ controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
 log.dirs=$(node_dir "$1")/logs
 http.listener=127.0.0.1:$http_port
+kraft.http.records=true
 EOF
     if [ "$nodes" -eq 1 ]; then
         echo "controller.quorum.bootstrap.servers=${voters#1@}"

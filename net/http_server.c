@@ -6,12 +6,14 @@
 // this file enforces the deadlines that stop a client from sending or reading byte by byte.
 #include "net/http_server.h"
 
+#include <arpa/inet.h>
 #include <microhttpd.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "core/base/budget.h"
 #include "core/base/mem.h"
 #include "net/http_tls.h"
 #include "net/library.h"
@@ -63,6 +65,7 @@ struct client {
     enum client_state state;
     uint64_t deadline_ms; // does not apply while suspended
     size_t unsent_bytes;  // its share of the server's
+    char address[INET6_ADDRSTRLEN];
     struct http_call call;
 };
 
@@ -102,11 +105,27 @@ static void await_request(struct client *c)
 {
     c->server->suspended -= c->state == CLIENT_SUSPENDED;
     c->server->unsent_bytes -= c->unsent_bytes;
+    budget_add(c->call.budget, -(int64_t)c->unsent_bytes);
     c->unsent_bytes = 0;
     strbuf_fini(&c->call.body);
     c->call = (struct http_call){0};
     c->state = CLIENT_READING;
     c->deadline_ms = now_ms() + REQUEST_MS;
+}
+
+// An IPv4 client of a socket for both families gets its IPv4 form, as on the Kafka listeners.
+static void note_address(struct client *c)
+{
+    const void *peer =
+        c->server->mhd.get_connection_info(c->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    const struct sockaddr_in *v4 = peer;
+    const struct sockaddr_in6 *v6 = peer;
+    if (v4->sin_family == AF_INET)
+        (void)inet_ntop(AF_INET, &v4->sin_addr, c->address, sizeof c->address);
+    else if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr))
+        (void)inet_ntop(AF_INET, v6->sin6_addr.s6_addr + 12, c->address, sizeof c->address);
+    else
+        (void)inet_ntop(AF_INET6, &v6->sin6_addr, c->address, sizeof c->address);
 }
 
 static void connection_cb(void *data, struct MHD_Connection *connection, void **context,
@@ -127,6 +146,7 @@ static void connection_cb(void *data, struct MHD_Connection *connection, void **
     *context = c = mem_zalloc(sizeof *c);
     c->server = s;
     c->connection = connection;
+    note_address(c);
     await_request(c);
     list_add_tail(&s->clients, &c->link);
     s->clients_count++;
@@ -155,6 +175,7 @@ static void reply_cb(struct http_call *call)
         set_refusal(call, 503, "Too many large responses are being sent. Try again later.\n");
     c->unsent_bytes = call->body.len;
     s->unsent_bytes += c->unsent_bytes;
+    budget_add(call->budget, (int64_t)c->unsent_bytes);
     s->replying++;
     s->mhd.resume_connection(c->connection);
     (void)eventfd_write(s->wake_fd, 1);
@@ -170,6 +191,7 @@ static enum MHD_Result respond(struct client *c)
         {"Content-Security-Policy",
          call->policy ? call->policy : "default-src 'none'; frame-ancestors 'none'"},
         {"X-Content-Type-Options", "nosniff"},
+        {"Cross-Origin-Resource-Policy", "same-origin"},
         {"Referrer-Policy", "no-referrer"},
         {"Cache-Control", "no-store"},
         {"WWW-Authenticate", call->status == 401 ? "Basic realm=\"Kraft\", charset=\"UTF-8\"" : NULL},
@@ -216,6 +238,8 @@ static void read_head(struct client *c, const char *path, const char *method)
     c->call = (struct http_call){.path = path,
                                  .host = header(c, "Host"),
                                  .authorization = header(c, "Authorization"),
+                                 .viewer = header(c, "Kraft-Viewer"),
+                                 .client = c->address,
                                  .reply = reply_cb};
     if (head && head->header_size > HEAD_BYTES_MAX)
         set_refusal(&c->call, 431, "The request is larger than 8 KiB.\n");

@@ -7,9 +7,13 @@
 
 #define HTTP_PARAMETERS_MAX 16
 
+struct budget_share;
+
 struct http_call {
     // The request, decoded. Missing headers are NULL.
     const char *path, *host, *authorization;
+    const char *viewer; // the header Kraft-Viewer
+    const char *client; // its IP address
     struct {
         const char *name, *value;
     } parameters[HTTP_PARAMETERS_MAX];
@@ -21,6 +25,7 @@ struct http_call {
     const char *content_type; // NULL: plain text
     const char *policy;       // Content-Security-Policy; NULL allows nothing
     struct strbuf body;
+    struct budget_share *budget;           // is charged for the body until it is sent; may be NULL
     void (*reply)(struct http_call *call); // sends it; once, on any thread. The call is gone afterwards
 };
 

@@ -47,6 +47,8 @@ int config__make_http(struct server_config *c, struct errmsg *msg)
     struct slice console = config__text(c, "kraft.http.console");
     h->token = config__text(c, "kraft.http.token");
     h->hosts = config__text(c, "kraft.http.hosts");
+    h->records = config__bool(c, "kraft.http.records");
+    h->plaintext_logins = config__bool(c, "kraft.http.login.plaintext");
     h->confluent_names = config__bool(c, "kraft.metrics.confluent.names");
     h->group_offsets_max = (int32_t)config__long(c, "kraft.metrics.group.offsets.max");
     h->partition_topics = config__text(c, "kraft.metrics.partition.topics");

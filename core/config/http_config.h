@@ -16,6 +16,8 @@ struct http_config {
     bool loopback;                 // only this machine can connect
     bool tls;                      // kraft.http.tls
     bool metrics_locked;           // kraft.http.metrics is token
+    bool records;                  // kraft.http.records
+    bool plaintext_logins;         // kraft.http.login.plaintext
     enum console_mode console;     // kraft.http.console
     struct slice token;            // kraft.http.token; empty: none
     struct slice hosts;            // kraft.http.hosts

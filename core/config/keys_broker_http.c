@@ -22,11 +22,23 @@ static const struct config_key keys[] = {
      .type = CONFIG_LIST,
      .doc = "Host names under which the console may be opened, besides IP addresses, localhost and the names "
             "in this node's listeners."},
+    {.name = "kraft.http.login.plaintext",
+     OURS,
+     .value = "false",
+     .type = CONFIG_BOOLEAN,
+     .doc = "Lets viewers log in to the console over plain HTTP although the listener is not on loopback. For "
+            "a proxy that ends TLS, or a container whose port is published on localhost only."},
     {.name = "kraft.http.metrics",
      OURS,
      .value = "open",
      .type = CONFIG_STRING,
      .doc = "Who may read /metrics and /can-restart: open (anybody) or token (needs kraft.http.token)."},
+    {.name = "kraft.http.records",
+     OURS,
+     .value = "false",
+     .type = CONFIG_BOOLEAN,
+     .doc = "Shows records in the console. On a cluster with logins, a viewer must log in and needs Read on "
+            "the topic."},
     {.name = "kraft.http.tls",
      OURS,
      .value = "false",

@@ -4,8 +4,10 @@
 #include "core/config/check.h"
 #include "core/group/pattern.h"
 #include "core/monitor/exposition.h"
+#include "core/monitor/reading.h"
 #include "core/monitor/restart_check.h"
 #include "core/monitor/table.h"
+#include "core/monitor/viewer.h"
 #include "core/server/partition/image_configs.h"
 
 #define TICK_MS 500
@@ -55,6 +57,15 @@ static const struct route {
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},
+    {"/api/v1/configs", CONSOLE_API, .table = &table_configs},
+    {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
+    {"/api/v1/acls", CONSOLE, .handle = acls_serve},
+    {"/api/v1/viewer", CONSOLE, .handle = viewer_describe},
+    {"/api/v1/login", CONSOLE, .handle = viewer_log_in},
+    {"/api/v1/logout", CONSOLE, .handle = viewer_log_out},
+    {"/api/v1/positions", CONSOLE, .handle = positions_serve},
+    {"/api/v1/records", CONSOLE, .handle = records_serve},
+    {"/api/v1/record", CONSOLE, .handle = record_serve},
 };
 
 static void post(struct message message, void (*run)(struct node_task *t))
@@ -86,6 +97,13 @@ const char *monitor_address(const struct image_broker *b, struct arena *arena)
     bool ipv6 = host.len > 0 && memchr(host.data, ':', host.len);
     return arena_printf(arena, ipv6 ? "[" SLICE_FMT "]:%u" : SLICE_FMT ":%u", SLICE_ARG(host),
                         b->endpoints->port);
+}
+
+struct node_pool *monitor_pool(struct monitor *m)
+{
+    if (!m->pool)
+        m->pool = node_pool_create(m->opts.node, "console", 1);
+    return m->pool;
 }
 
 static void take_if_newer(struct monitor *m, const struct image *image)
@@ -246,6 +264,8 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
     list_init(&m->waiting);
     list_init(&m->restart_checks);
     list_init(&m->scrapes);
+    list_init(&m->readings);
+    list_init(&m->leader_lines);
     m->render.fire = render_cb;
     mutex_init(&m->probed_lock);
     probe_publish(m);
@@ -292,6 +312,7 @@ static void stop_cb(struct node_task *t)
     for (struct list_node *n; (n = list_pop(&m->scrapes));)
         answer(LIST_ENTRY(n, struct message, link));
     restart_check_cancel_all(m);
+    leader_calls_stop(m);
     view_drop(m);
     survey_stop(m);
     if (m->controllers)
@@ -313,6 +334,7 @@ void monitor_free(struct monitor *m)
     loop_watch_free_all(m);
     exposition_free_windows(&m->windows);
     pattern_free(m->partition_topics);
+    viewers_free(m->viewers);
     image_unref(m->probed.image);
     mutex_fini(&m->probed_lock);
     image_unref(m->image);

@@ -57,6 +57,12 @@ struct monitor {
     struct list scrapes;        // calls that the next rendering answers
     struct node_timer render;   // runs while there are any
 
+    struct viewers *viewers;   // NULL before the first
+    struct node_pool *pool;    // see monitor_pool
+    struct list readings;      // that wait for their turn
+    unsigned readings_running; // the others
+    struct list leader_lines;  // their connections
+
     struct mutex probed_lock;  // guards `probed`
     struct probe_state probed; // see probe_publish
 
@@ -74,6 +80,7 @@ static inline mono_us monitor_now(const struct monitor *m)
 // monitor.c
 void monitor_refresh_image(struct monitor *m);
 void monitor_surveyed(struct monitor *m); // a round has ended
+struct node_pool *monitor_pool(struct monitor *m); // checks logins and unpacks records
 // The topic's min.insync.replicas, and what that demands of one partition.
 int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t);
 static inline int32_t required_isr(const struct image_partition *p, int32_t min_isr)
@@ -87,7 +94,7 @@ static inline bool is_under_replicated(const struct image_partition *p) // a mov
 const char *monitor_address(const struct image_broker *b, struct arena *arena); // of its first listener
 
 // access.c: false if the call was refused and answered.
-enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API };
+enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API }; // only the last waits for a survey
 bool access_check(const struct server_config *config, struct http_call *call, enum audience audience);
 
 // probes.c. The values are those of Kafka's BrokerState.
@@ -106,7 +113,7 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
 
 // Each replies to the call, now or later.
 typedef void route_handler(struct monitor *m, struct http_call *call);
-route_handler restart_check_start, overview_serve;
+route_handler restart_check_start, overview_serve, acls_serve;
 void metrics_render(struct monitor *m, struct strbuf *out);
 
 #endif

@@ -17,10 +17,10 @@ static json_t *traffic_since(const struct survey *s, time_ms since)
          i < s->history_count; i++) {
         const struct traffic_point *p = &s->history[i % HISTORY_POINTS];
         if (p->time > since)
-            json_array_append_new(points, json_pack("{s:I, s:I, s:I, s:I}", "time", (json_int_t)p->time,
+            json_array_append_new(points, json_pack("{s:I, s:I, s:I, s:I, s:b}", "time", (json_int_t)p->time,
                                                     "bytes_in", (json_int_t)p->rates.bytes_in, "bytes_out",
                                                     (json_int_t)p->rates.bytes_out, "records_in",
-                                                    (json_int_t)p->rates.records_in));
+                                                    (json_int_t)p->rates.records_in, "partial", p->partial));
     }
     return points;
 }
@@ -43,8 +43,10 @@ static json_t *totals_of(const struct view *v)
     set_number(totals, "brokers_up", up);
     set_number(totals, "topics", image_topic_count(v->image));
     set_number(totals, "partitions", image_partition_count(v->image));
-    set_number(totals, "groups", groups);
-    set_number(totals, "size", size);
+    set_number(totals, "groups", v->complete[SOURCE_GROUPS] ? groups : UNKNOWN);
+    set_number(totals, "groups_reported", groups);
+    set_number(totals, "size", v->complete[SOURCE_DISKS] ? size : UNKNOWN);
+    set_number(totals, "size_reported", size);
     set_number(totals, "repairs", repairs);
     return totals;
 }

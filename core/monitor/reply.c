@@ -30,6 +30,15 @@ void reply_json(struct http_call *call, unsigned status, json_t *value)
     reply_text(call, err == 0 ? status : 500, "\n");
 }
 
+void reply_error(struct http_call *call, unsigned status, const char *code, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    json_t *message = json_vsprintf(fmt, args); // NULL unless it is UTF-8
+    va_end(args);
+    reply_json(call, status, json_pack("{s:s, s:o}", "error", code, "message", message ? message : json_string(code)));
+}
+
 json_t *reply_string(struct slice text)
 {
     json_t *string = json_stringn((const char *)text.data, text.len);

@@ -9,6 +9,9 @@
 
 void reply_text(struct http_call *call, unsigned status, const char *text); // appends `text` to the body
 void reply_json(struct http_call *call, unsigned status, json_t *value);    // takes the reference
+// {"error": code, "message": text}. The code is for programs and the text for people.
+void reply_error(struct http_call *call, unsigned status, const char *code, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 json_t *reply_string(struct slice text);                                    // null unless it is UTF-8
 json_t *reply_number(int64_t number);                                       // null if negative
 

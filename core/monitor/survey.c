@@ -108,6 +108,7 @@ static void ask_for_reports(struct monitor *m)
     monitor_refresh_image(m);
     struct round *r = s->running = round_create(m);
     r->detailed = is_watched(m);
+    r->time = node_wall(m->opts.node);
     s->second_step = false;
     s->outstanding = 1;
     node_timer_start(m->loop, &s->timer, STEP_MS);
@@ -145,11 +146,11 @@ static void record_traffic(struct monitor *m)
     for (struct report *now = s->latest->reports; now < s->latest->reports + s->latest->reports_count;
          now++) {
         const struct report *before = round_baseline(s->previous, now);
-        if (!before)
+        now->rates = before ? before->rates : now->rates;
+        if (!before || now->received - before->received < SECOND_US) { // an early round would give a spike
+            point.partial = point.partial || !now->broker->fenced;
             continue;
-        now->rates = before->rates;
-        if (now->received - before->received < SECOND_US) // a round ahead of its time would give a spike
-            continue;
+        }
         now->rates =
             (struct rates){report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
                            report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),

@@ -33,6 +33,12 @@ static inline int64_t add_known(int64_t a, int64_t b)
     return a > INT64_MAX - b ? INT64_MAX : a + b;
 }
 
+// The sum if both are known.
+static inline int64_t add_whole(int64_t a, int64_t b)
+{
+    return a < 0 || b < 0 ? UNKNOWN : add_known(a, b);
+}
+
 static inline int64_t count_groups_left_out(const stats_response *stats)
 {
     int64_t count = 0;
@@ -77,6 +83,7 @@ struct round {
     struct arena arena;
     const struct image *image; // at its start; one reference
     bool detailed;
+    time_ms time; // of its start
     struct quorum_query quorum;
     struct report *reports; // for each registered broker, by id
     int32_t reports_count;
@@ -87,6 +94,7 @@ struct round {
 struct traffic_point {
     time_ms time;
     struct rates rates; // of the cluster
+    bool partial;       // an unfenced broker is not in them
 };
 
 struct survey {

@@ -119,6 +119,16 @@ static const struct table *fill(const struct table_type *type, struct table *ask
     return kept;
 }
 
+static bool is_complete(const struct view *v, enum view_source source)
+{
+    const struct round *round = v->round;
+    for (const struct report *r = round->reports; r < round->reports + round->reports_count; r++)
+        if ((source == SOURCE_GROUPS && r->stats.groups_left_out_count > 0) ||
+            (source == SOURCE_TRANSACTIONS && r->stats.transactions_left_out > 0))
+            return false;
+    return v->complete[source];
+}
+
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call)
 {
     int64_t offset = 0, limit = PAGE_ROWS, count = 0;
@@ -144,5 +154,6 @@ void table_serve(const struct table_type *type, struct view *v, struct http_call
     for (int64_t i = offset; i < count && i < offset + limit; i++)
         json_array_append_new(rows, row_json(type, found[i]));
     arena_fini(&arena);
-    reply_json(call, 200, json_pack("{s:I, s:o}", "total", (json_int_t)count, "rows", rows));
+    reply_json(call, 200, json_pack("{s:I, s:b, s:I, s:o}", "total", (json_int_t)count, "complete", is_complete(v, type->source),
+ "collected", (json_int_t)v->round->time, "rows", rows));
 }

@@ -5,7 +5,7 @@
 
 #include "core/monitor/view.h"
 
-#define TABLE_COLUMNS_MAX 15
+#define TABLE_COLUMNS_MAX 18
 
 enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS };
 
@@ -48,6 +48,7 @@ struct table {
 struct table_type {
     void (*fill)(struct table *t);
     const char *columns[TABLE_COLUMNS_MAX + 1];
+    enum view_source source;
 };
 
 // Rows are ordered by falling `urgency`, then by their first columns, unless the query asks otherwise.
@@ -56,6 +57,6 @@ void table_add(struct table *t, int64_t urgency, const struct cell *cells, size_
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call);
 
 extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
-    table_moves, table_groups, table_members, table_offsets;
+    table_moves, table_groups, table_members, table_offsets, table_configs, table_transactions;
 
 #endif

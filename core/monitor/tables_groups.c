@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of groups, their members and their offsets.
+#include "core/base/hash.h"
 #include "core/monitor/table.h"
+
+#define ASSIGNMENT_TEXT_BYTES 300 // a longer list ends in dots
+
+typedef struct kp_describe_broker_stats_response_member member_stats;
+typedef struct kp_describe_broker_stats_response_assigned assigned_topic;
 
 static bool passes(struct slice filter, struct slice name)
 {
@@ -17,12 +23,12 @@ static void each_group(struct table *t, void (*add)(struct table *t, const struc
 
 static void add_group(struct table *t, const struct group_lag *g)
 {
-    int64_t topics = 0, lag = UNKNOWN, lag_ms = UNKNOWN;
+    int64_t topics = 0, lag = 0, lag_ms = UNKNOWN;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         if (!passes(t->topic, topic_name(o->topic)))
             continue;
         topics += o == g->offsets || o->topic != o[-1].topic;
-        lag = add_known(lag, o->lag);
+        lag = add_whole(lag, o->lag);
         lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
     }
     struct cell row[] = {cell_slice(g->stats->name),
@@ -31,8 +37,8 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(g->stats->size),
                          cell_number(g->stats->partial ? UNKNOWN : topics),
                          cell_number(g->coordinator),
-                         cell_number(lag),
-                         cell_number(lag_ms)};
+                         cell_number(topics > 0 ? lag : UNKNOWN),
+                         cell_number(lag >= 0 ? lag_ms : UNKNOWN)};
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
 }
@@ -43,14 +49,37 @@ static void fill_groups(struct table *t)
 }
 
 const struct table_type table_groups = {
-    fill_groups, {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms"}};
+    fill_groups, {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms"}, SOURCE_GROUPS};
+
+// Such as "orders 0, 1; payments 3".
+static struct slice assignment_text(struct table *t, const member_stats *m, int64_t *partitions)
+{
+    struct strbuf text = {0};
+    for (const assigned_topic *a = m->assignment; a < m->assignment + m->assignment_count; a++) {
+        const struct image_topic *topic = image_topic(t->view->image, a->topic_id);
+        for (int32_t i = 0; topic && i < a->partitions_count; i++, ++*partitions) {
+            if (text.len >= ASSIGNMENT_TEXT_BYTES)
+                continue;
+            if (i == 0)
+                strbuf_printf(&text, "%s" SLICE_FMT, text.len ? "; " : "", SLICE_ARG(topic_name(topic)));
+            strbuf_printf(&text, "%s%d", i ? ", " : " ", a->partitions[i]);
+            if (text.len >= ASSIGNMENT_TEXT_BYTES)
+                strbuf_add_str(&text, " ...");
+        }
+    }
+    struct slice kept = text.len ? arena_dup_slice(t->arena, strbuf_slice(&text)) : SLICE_NULL;
+    strbuf_fini(&text);
+    return kept;
+}
 
 static void add_members(struct table *t, const struct group_lag *g)
 {
     for (int32_t i = 0; i < g->stats->members_count; i++) {
-        const struct kp_describe_broker_stats_response_member *m = &g->stats->members[i];
+        const member_stats *m = &g->stats->members[i];
+        int64_t partitions = 0;
+        struct slice assignment = assignment_text(t, m, &partitions);
         struct cell row[] = {cell_slice(g->stats->name), cell_slice(m->client_id), cell_slice(m->client_host),
-                             cell_slice(m->name)};
+                             cell_slice(m->name), cell_number(partitions > 0 ? partitions : UNKNOWN), cell_slice(assignment)};
         TABLE_ADD(t, 0, row);
     }
 }
@@ -60,18 +89,38 @@ static void fill_members(struct table *t)
     each_group(t, add_members);
 }
 
-const struct table_type table_members = {fill_members, {"group", "client_id", "host", "member_id"}};
+const struct table_type table_members = {fill_members, {"group", "client_id", "host", "member_id", "partitions", "assignment"}, SOURCE_GROUPS};
+
+static uint64_t partition_key(struct uuid topic, partition_id index)
+{
+    return hash_bytes_seeded(&topic, sizeof topic, (uint64_t)index);
+}
+
+static void map_owners(const group_stats *g, struct hmap *owners)
+{
+    hmap_init_for_peers(owners, HMAP_U64);
+    for (member_stats *m = g->members; m < g->members + g->members_count; m++)
+        for (const assigned_topic *a = m->assignment; a < m->assignment + m->assignment_count; a++)
+            for (int32_t i = 0; i < a->partitions_count; i++)
+                (void)hmap_put_u64(owners, partition_key(a->topic_id, a->partitions[i]), m);
+}
 
 static void add_offsets(struct table *t, const struct group_lag *g)
 {
+    static const member_stats nobody;
+    struct hmap owners;
+    map_owners(g->stats, &owners);
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
+        m = m ? m : &nobody;
         struct cell row[] = {cell_slice(g->stats->name), cell_slice(topic_name(o->topic)),
                              cell_number(o->index),      cell_number(o->committed),
                              cell_number(o->end),        cell_number(o->lag),
-                             cell_number(o->lag_ms)};
+                             cell_number(o->lag_ms), cell_slice(m->client_id), cell_slice(m->client_host), cell_slice(m->name)};
         if (passes(t->topic, topic_name(o->topic)))
             TABLE_ADD(t, 0, row);
     }
+    hmap_fini(&owners);
 }
 
 static void fill_offsets(struct table *t)
@@ -80,4 +129,4 @@ static void fill_offsets(struct table *t)
 }
 
 const struct table_type table_offsets = {
-    fill_offsets, {"group", "topic", "partition", "committed", "end_offset", "lag", "lag_ms"}};
+    fill_offsets, {"group", "topic", "partition", "committed", "end_offset", "lag", "lag_ms", "client_id", "host", "member_id"}, SOURCE_GROUPS};

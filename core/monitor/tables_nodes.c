@@ -17,6 +17,13 @@ static const char *state_of(const struct view *v, const struct image_broker *b)
     return "up";
 }
 
+static const char *restart_advice(const struct view *v, const struct image_broker *b, bool blocked)
+{
+    if (b->fenced || view_is_unreachable(v, b))
+        return "start";
+    return blocked ? "wait" : "safe";
+}
+
 static void fill_brokers(struct table *t)
 {
     const struct view *v = t->view;
@@ -30,6 +37,7 @@ static void fill_brokers(struct table *t)
                 least_free = d->free_bytes;
         }
         bool scrubs = r && r->answered;
+        struct restart_blockers restart = restart_check_estimate(v->monitor, b->id);
         struct cell row[] = {
             cell_number(b->id),
             cell_text(state_of(v, b)),
@@ -41,11 +49,14 @@ static void fill_brokers(struct table *t)
             cell_number(r ? r->rates.bytes_out : UNKNOWN),
             cell_number(size),
             cell_number(least_free),
-            cell_bool(!restart_check_estimate(v->monitor, b->id).blocked),
+            cell_bool(!restart.blocked),
             cell_number(scrubs ? r->stats.damaged_replicas : UNKNOWN),
             cell_number(scrubs ? r->stats.repairs : UNKNOWN),
             cell_number(scrubs ? r->stats.scrub_percent : UNKNOWN),
-            cell_number(scrubs && r->stats.scrub_completed_ms > 0 ? r->stats.scrub_completed_ms : UNKNOWN)};
+            cell_number(scrubs && r->stats.scrub_completed_ms > 0 ? r->stats.scrub_completed_ms : UNKNOWN),
+ cell_text(restart_advice(v, b, restart.blocked)),
+ cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
+ cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR])};
         TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
@@ -53,7 +64,7 @@ static void fill_brokers(struct table *t)
 const struct table_type table_brokers = {fill_brokers,
                                          {"id", "state", "address", "rack", "leaders", "replicas", "bytes_in",
                                           "bytes_out", "size", "free", "can_restart", "damaged_replicas",
-                                          "repairs", "scrub_percent", "scrub_completed"}};
+                                          "repairs", "scrub_percent", "scrub_completed", "restart", "restart_offline", "restart_under_min_isr"}, SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)
 {
@@ -89,7 +100,7 @@ static void fill_quorum(struct table *t)
 }
 
 const struct table_type table_quorum = {fill_quorum,
-                                        {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms"}};
+                                        {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms"}, SOURCE_METADATA};
 
 static void fill_disks(struct table *t)
 {
@@ -109,4 +120,4 @@ static void fill_disks(struct table *t)
     }
 }
 
-const struct table_type table_disks = {fill_disks, {"broker", "path", "state", "size", "free", "capacity"}};
+const struct table_type table_disks = {fill_disks, {"broker", "path", "state", "size", "free", "capacity"}, SOURCE_DISKS};

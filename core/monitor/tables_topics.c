@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tables of topics, partitions and running moves.
+// The tables of topics, their configs, partitions and running moves.
+#include "core/config/normalize.h"
 #include "core/metadata/topic_name.h"
 #include "core/monitor/table.h"
+#include "core/server/partition/image_configs.h"
 
 static const char *const health_names[HEALTH_LEVELS] = {"healthy", "under-replicated", "under min ISR",
                                                         "offline"};
@@ -11,6 +13,8 @@ static void fill_topics(struct table *table)
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&table->view->topics, &at));) {
         const struct topic_view *t = slot->value;
+        if (!slice_is_null(table->topic) && !slice_equal(table->topic, topic_name(t->topic)))
+            continue;
         const struct image_partition *first = topic_partition(t->topic, 0);
         struct cell row[] = {cell_slice(topic_name(t->topic)),
                              cell_text(health_names[t->health]),
@@ -23,7 +27,7 @@ static void fill_topics(struct table *table)
                              cell_number(t->bytes_out),
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
-                             cell_number(t->lag)};
+                             cell_number(t->lag), cell_number(t->records_in)};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
@@ -31,7 +35,52 @@ static void fill_topics(struct table *table)
 const struct table_type table_topics = {fill_topics,
                                         {"topic", "state", "partitions", "unhealthy_partitions",
                                          "replication_factor", "records", "size", "bytes_in", "bytes_out",
-                                         "groups", "slowest_group", "lag"}};
+                                         "groups", "slowest_group", "lag", "records_in"}, SOURCE_METADATA};
+
+static const char *source_name(enum config_source source)
+{
+    switch (source) {
+    case CONFIG_SOURCE_TOPIC:
+        return "topic";
+    case CONFIG_SOURCE_DYNAMIC_CLUSTER:
+        return "cluster";
+    case CONFIG_SOURCE_DEFAULT:
+        return "default";
+    default:
+        return "node";
+    }
+}
+
+// What the topic sets comes first, then what decides how long records stay, then what the operator has set.
+static int64_t config_rank(const struct config_key *key, enum config_source source)
+{
+    static const char *const everyday[] = {"cleanup.policy", "max.message.bytes", "min.insync.replicas",
+                                           "retention.bytes", "retention.ms"};
+    int64_t rank = source == CONFIG_SOURCE_TOPIC ? 4 : source != CONFIG_SOURCE_DEFAULT;
+    for (size_t i = 0; i < COUNT_OF(everyday); i++)
+        rank += strcmp(key->name, everyday[i]) == 0 ? 2 : 0;
+    return rank;
+}
+
+static void fill_configs(struct table *table)
+{
+    const struct server_config *node = table->view->monitor->config;
+    if (slice_is_null(table->topic) || !image_topic_named(table->view->image, table->topic))
+        return;
+    struct config_chain chain =
+        image_configs(table->view->image, &node->values, node->id, CONFIG_RESOURCE_TOPIC, table->topic);
+    for (const struct config_key *k = NULL; (k = config_key_next(CONFIG_KIND_TOPIC, k));) {
+        struct config_answer a;
+        config_resolve(&chain, k, slice_str(k->name), &a);
+        if (config_is_sensitive(k) || ((k->flags & CONFIG_INTERNAL) && a.source == CONFIG_SOURCE_DEFAULT))
+            continue;
+        struct cell row[] = {cell_text(k->name), cell_slice(config_normalize(k, a.value, table->arena)),
+                             cell_text(source_name(a.source)), cell_text(config_documentation(k))};
+        TABLE_ADD(table, config_rank(k, a.source), row);
+    }
+}
+
+const struct table_type table_configs = {fill_configs, {"name", "value", "source", "description"}, SOURCE_METADATA};
 
 static void add_partitions(struct table *table, const struct topic_view *t, enum partition_health at_least)
 {
@@ -40,7 +89,7 @@ static void add_partitions(struct table *table, const struct topic_view *t, enum
         enum partition_health health = p ? view_partition_health(t, p) : HEALTHY;
         if (!p || health < at_least)
             continue;
-        const replica_stats *r = view_replica(table->view, p->leader, t->topic, i);
+        const replica_stats *r = view_partition(table->view, t->topic, i);
         struct cell row[] = {cell_slice(topic_name(t->topic)),
                              cell_number(i),
                              cell_text(health_names[health]),
@@ -69,7 +118,7 @@ static void fill_partitions(struct table *table)
 
 const struct table_type table_partitions = {
     fill_partitions,
-    {"topic", "partition", "state", "leader", "replicas", "isr", "start_offset", "end_offset", "size"}};
+    {"topic", "partition", "state", "leader", "replicas", "isr", "start_offset", "end_offset", "size"}, SOURCE_METADATA};
 
 static void add_reassignment(struct table *table, const struct image_walk *w)
 {
@@ -117,4 +166,4 @@ static void fill_moves(struct table *table)
 }
 
 const struct table_type table_moves = {fill_moves,
-                                       {"topic", "partition", "kind", "from", "to", "copied", "size"}};
+                                       {"topic", "partition", "kind", "from", "to", "copied", "size"}, SOURCE_METADATA};

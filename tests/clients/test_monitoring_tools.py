@@ -3,16 +3,22 @@
 import json
 import re
 import shutil
+import signal
 import subprocess
 import time
 import types
 from pathlib import Path
 
+import guarded
 import kraft
 import monitoring
 import pytest
+import replicated
+import sasl
+import txn_wire
+import viewing
 import wire
-from browser import Browser
+from browser import ENTER, ESCAPE, Browser
 from monitoring import AWKWARD, get, until
 from verifying import fill, flip, segments, verify
 
@@ -83,7 +89,7 @@ def test_the_console_in_a_browser(brokers, background):
         for width in (360, 1400):
             for scheme in ('light', 'dark'):
                 page.emulate(width, scheme)
-                assert page.evaluate('[...document.querySelectorAll("html, .scroll")].every(e => e.scrollWidth <= e.clientWidth)')
+                assert page.fits()
                 page.screenshot(pictures / f'console-{width}-{scheme}.png')
 
         page.click('#table-topics .foot button:last-child')
@@ -173,6 +179,197 @@ def test_the_console_shows_repairs_and_damage(brokers, background):
         until('the damage', lambda: page.texts('#health a') == ['A replica on broker 2 is damaged and has no good copy'])
         page.click('#health a')
         until('its broker', lambda: page.texts('#table-brokers td[data-label="Damaged"]') == ['0', '1', '0'])
-        assert page.evaluate('[...document.querySelectorAll("html, .scroll")].every(e => e.scrollWidth <= e.clientWidth)')
+        assert page.fits()
         page.screenshot(pictures / 'console-damaged.png')
         assert page.call('/se/log', type='browser') == []
+
+
+def picture(page, name):
+    Path(kraft.BUILD, 'test-logs').mkdir(exist_ok=True)
+    page.screenshot(Path(kraft.BUILD, 'test-logs', f'console-{name}.png'))
+    assert page.fits(), name
+
+
+def visit(page, node, fragment):
+    page.call('/url', url=f'http://{kraft.HOST}:{node.http_port}/#{fragment}')
+
+
+def listed(page, column=5):
+    """One column of the records, once they are read."""
+    until('the records', lambda: page.evaluate('document.querySelector("#records")?.ariaBusy === "false"'))
+    return page.texts(f'.record summary > :nth-child({column})')
+
+
+def order(number):
+    return b'{"order":%d,"id":9007199254740993,"customer":{"name":"Zo\xc3\xab","vip":%s},"items":["tea","cups"],"note":null}' % (
+        number, b'true' if number % 100 == 7 else b'false')
+
+
+def orders_in(page):
+    return [int(re.search(r'"order":(\d+)', text)[1]) for text in listed(page)]
+
+
+@needs('chromedriver')
+def test_browsing_searching_and_following_records(cluster, background):
+    brokers = monitoring.trio(cluster, settings=viewing.RECORDS_ON)
+    brokers.create_topic('orders', [[1], [2], [3]])
+    start = int(time.time() - 3600) * 1000
+
+    def send(first):  # ten orders, each a millisecond after the one before
+        brokers.produce('orders', viewing.batch([(b'order-%d' % n, order(n), [(b'trace-id', b'%08x' % n), (b'source', b'web')])
+                                                 for n in range(first, first + 10)], time=start + first), first // 10 % 3)
+    for first in range(0, 300, 10):
+        send(first)
+    with Browser(background) as page:
+        page.emulate(1400, 'light')
+        visit(page, brokers[1], 'topic=orders&tab=records')
+        assert orders_in(page) == list(range(299, 249, -1))
+        for _ in range(5):
+            page.type('m')
+            listed(page)
+        assert orders_in(page) == list(range(299, -1, -1)) and page.evaluate('more.hidden')
+
+        page.type('/"VIP":true' + ENTER)
+        assert orders_in(page) == [207, 107, 7] and set(page.texts('mark')) == {'"vip":true'}
+        assert 'searched all 300 offsets' in page.texts('#progress')[0]
+        page.type(ESCAPE + 'jj' + ENTER)
+        until('the formatted value', lambda: '"order": 107,\n  "id": 9007199254740993,' in ''.join(page.texts('.value pre')))
+        assert page.texts('.headers dd') == ['0000006b', 'web'] and page.evaluate('document.forms[0].search.value') == '"VIP":true'
+        picture(page, 'search')
+        page.screenshot(Path(kraft.BUILD, 'test-logs', 'console-records.webp'))  # for the manual
+        page.click('.permalink')
+        until('the linked record', lambda: page.texts('.record:first-child .key pre') == ['order-107'])
+        page.call('/back')
+        until('the search again', lambda: orders_in(page) == [207, 107, 7])
+
+        for fragment, expected in ((f'from=time&at={start + 285}', range(285, 300)), ('from=oldest', range(50)), ('partition=2&from=offset&at=98', (298, 299))):
+            visit(page, brokers[1], f'topic=orders&tab=records&{fragment}')
+            until(fragment, lambda: orders_in(page) == list(expected))
+        for fragment, title in (('search=nowhere', 'Nothing matches'), ('from=offset&at=500', 'No records from offset 500 on')):
+            visit(page, brokers[1], f'topic=orders&tab=records&{fragment}')
+            until(title, lambda: page.texts('.blank h3') == [title])
+        picture(page, 'empty')
+
+        page.type('f')
+        until('following', lambda: 'following' in page.texts('#progress')[0])
+        send(300)
+        send(310)
+        until('the new records', lambda: orders_in(page)[:22] == list(range(319, 297, -1)))
+        page.type('f')
+        for width, scheme in ((1400, 'light'), (360, 'dark')):
+            page.emulate(width, scheme)
+            picture(page, f'records-{width}')
+        assert page.call('/se/log', type='browser') == []
+
+        page.emulate(1400, 'light')
+        brokers[3].kill()
+        visit(page, brokers[1], 'topic=orders&tab=records&from=oldest')
+        until('the notice', lambda: 'Partition 2 is missing here' in ''.join(page.texts('#records .notice')))
+        assert orders_in(page)[18:22] == [18, 19, 30, 31]
+
+
+@needs('chromedriver')
+def test_records_of_every_shape_stay_text(cluster, background, tmp_path):
+    node = monitoring.single(cluster, viewing.RECORDS_ON)
+    brokers, markup = replicated.Brokers([node]), AWKWARD.encode()
+    large = b'[' + b','.join([order(1)] * 95_000) + b',"the last needle"]'
+    brokers.create_topic('odd', [[1]], {'max.message.bytes': 20_000_000, 'retention.ms': -1})
+    brokers.produce('odd', viewing.batch([(markup, markup, [(markup, markup)]), (b'\xff\xfe', b'caf\xe9 \x00\x01 <b>latin-1</b>' * 4, [(b'raw', b'\x80')]),
+                                          (b'gone', None, []), (None, json.dumps({AWKWARD: ['\u202egnp.exe', {}]}, ensure_ascii=False).encode(), [])]))
+    viewing.produce_lines(node, 'odd', large + b'\n', '--compression', 'zstd')
+    producer = txn_wire.Producer([node], AWKWARD.encode('ascii', 'ignore').decode())
+    assert producer.send('odd', 'taken back') == producer.end(False) == producer.send('odd', 'not decided') == wire.NONE
+    with Browser(background) as page:
+        page.emulate(1400, 'dark')
+        page.devtools('Browser.setDownloadBehavior', behavior='allow', downloadPath=str(tmp_path))
+        visit(page, node, 'topic=odd&tab=records&from=oldest')
+        assert len(large) > 10_000_000 and listed(page, 4) == [AWKWARD, 'hexff fe', 'gone', 'null', 'null']
+        assert '1 aborted record hidden' in page.texts('#progress')[0] and 'holds back 1 offset' in page.texts('#records .notice')[0]
+        page.click('[name=all]')
+        assert listed(page)[5:] == ['abortedtaken back', 'abort marker', 'undecidednot decided']
+        for row in (1, 2, 4, 5):
+            page.click(f'.record:nth-child({row}) summary')
+        until('the start of the large value', lambda: 'These are the first 262 kB of 10.3 MB' in ''.join(page.texts('.value .notice')))
+        values = page.texts('.value pre')
+        assert values[0] == AWKWARD and values[1].startswith('00000000  63 61 66 e9 20 00 01 20  3c 62') and '"\\u202egnp.exe",\n    {}' in values[2]
+        assert not page.texts('#records :is(img, b, script)') and page.evaluate('document.title') != '1'
+        picture(page, 'shapes')
+        page.click('.record:nth-child(5) .value .download')
+        saved = tmp_path / 'odd-0-4-value.bin'
+        until('the download', lambda: saved.exists() and saved.read_bytes() == large)
+        page.type('/last needle' + ENTER)
+        assert listed(page)[0].endswith('"the last needle"]') and page.texts('mark') == ['last needle']
+
+        visit(page, node, 'transactions')
+        until('the transaction', lambda: page.texts('#table-transactions .state') == ['open'])
+        picture(page, 'transactions')
+        visit(page, node, 'topic=odd&tab=config')
+        until('the configs', lambda: '-1no limit' in page.texts('#table-configs td'))
+        picture(page, 'config')
+        assert page.call('/se/log', type='browser') == []
+
+
+@needs('chromedriver')
+def test_a_viewer_logs_in_and_needs_read(cluster, background):
+    node = sasl.add_listeners(monitoring.enable(cluster.add(1), viewing.RECORDS_ON), {
+        **guarded.AUTHORIZER, 'super.users': 'User:ANONYMOUS', 'sasl.enabled.mechanisms': 'PLAIN',
+        'listener.name.users.plain.sasl.jaas.config': guarded.jaas(['alice', 'bob'])}, USERS='SASL_PLAINTEXT')
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('orders', [[1]], {'retention.ms': -1})
+    brokers.produce('orders', wire.batch([b'confidential']))
+    for grant in (('read', '--topic', 'orders'), ('describe', '--cluster')):
+        guarded.acls(node, 'add', '--principal', 'User:alice', '--operation', *grant)
+
+    def log_in(user, password):
+        until('the form', lambda: page.evaluate('document.activeElement.name') == 'user')
+        page.type(f'{user}\t{password}{ENTER}')
+    with Browser(background) as page:
+        page.emulate(1400, 'light')
+        visit(page, node, 'topic=orders&tab=records')
+        log_in('bob', 'wrong')
+        until('the refusal', lambda: page.texts('#login p') == ['Wrong user name or password.'])
+        picture(page, 'login')
+        page.type('password' + ENTER)
+        until('the denial', lambda: page.texts('.blank h3') == ['You may not see these records'])
+        assert 'confidential' not in page.evaluate('document.body.innerText')
+        picture(page, 'denied')
+        page.click('#viewer button')
+        log_in('alice', 'password')
+        until('the record', lambda: page.texts('.record summary > :nth-child(5)') == ['confidential'])
+        page.call('/refresh')
+        assert listed(page) == ['confidential'] and page.evaluate('document.cookie') == ''
+        page.click('header a[href="#acls"]')
+        until('the ACLs', lambda: page.texts('#table-acls td:first-child') == ['User:alice'] * 2)
+        picture(page, 'acls')
+        page.click('#viewer button')
+        until('the form again', lambda: page.texts('.blank h3') == ['Log in to see ACLs'])
+
+
+@needs('chromedriver')
+def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
+    brokers.create_topic('alone', [[2]])
+    with Browser(background) as page:
+        page.emulate(1400, 'light')
+        visit(page, brokers[1], 'topic=orders')
+        until('the group', lambda: page.texts('#table-groups a') == [AWKWARD])
+        assert not page.texts('#table-groups svg')  # one sample is no trend
+
+        def lag_grows():
+            brokers.produce('orders', wire.batch([b'v'] * 100, time=int(time.time() * 1000)))
+            return page.evaluate('document.querySelector("#table-groups .line")?.getBBox().height > 20')
+        until('a rising trend', lag_grows)
+        assert page.texts('.plot.records_in b') != ['0/s']
+        picture(page, 'topic')
+        visit(page, brokers[1], 'brokers')
+        until('the advice', lambda: page.texts('td[data-label="Restart"]') == ['safe', '1 partition goes offline', 'safe'])
+        picture(page, 'brokers')
+        visit(page, brokers[1], '')
+        for node in brokers.nodes[1:]:
+            node.signal(signal.SIGSTOP)
+        for node in brokers.nodes[1:]:
+            node.kill()
+        until('the dead nodes', lambda: page.texts('td[data-label="Restart"]') == ['start it', 'start it', 'wait'])
+        until('the warning', lambda: page.texts('#table-groups .notice:not([hidden])') and not page.texts('#table-groups .empty:not([hidden])'))
+        assert page.texts('#totals dd')[-1].startswith('≥')
+        picture(page, 'no-quorum')

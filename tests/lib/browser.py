@@ -8,6 +8,7 @@ import monitoring
 
 ARGUMENTS = ['--headless', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--hide-scrollbars', '--no-proxy-server',
              '--disable-background-networking', '--disable-component-update', f'--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {kraft.HOST}']
+ENTER, ESCAPE = '\ue007', '\ue00c'
 
 
 class Browser:
@@ -43,9 +44,17 @@ class Browser:
     def click(self, selector):
         self.evaluate('document.querySelector(arguments[0]).click()', selector)
 
+    def type(self, keys):
+        """Presses keys as a user would; ENTER and ESCAPE may be among them."""
+        self.call('/actions', actions=[{'type': 'key', 'id': 'keyboard', 'actions': [
+            {'type': move, 'value': key} for key in keys for move in ('keyDown', 'keyUp')]}])
+
+    def fits(self):
+        return self.evaluate('[...document.querySelectorAll("html, .scroll")].every(e => e.scrollWidth <= e.clientWidth)')
+
     def emulate(self, width, scheme, height=900):
         self.devtools('Emulation.setDeviceMetricsOverride', width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': scheme}])
 
     def screenshot(self, path):
-        path.write_bytes(base64.b64decode(self.devtools('Page.captureScreenshot', captureBeyondViewport=True)['data']))
+        path.write_bytes(base64.b64decode(self.devtools('Page.captureScreenshot', captureBeyondViewport=True, format=path.suffix[1:])['data']))

@@ -31,11 +31,11 @@ def single(cluster, settings=None):
     return node.start()
 
 
-def trio(cluster, combined=True):
+def trio(cluster, combined=True, settings=None):
     """Three brokers, which are also the controllers or have one of their own."""
     controllers, nodes = quorum.build(cluster, 3 if combined else 1, 3, combined, replicated.SETTINGS)
     for node in cluster.nodes:
-        enable(node).start(wait=False)
+        enable(node, settings).start(wait=False)
     for node in nodes:
         node.wait_answer()
     kraft.wait_for('three brokers', lambda: all(len(kraft.live_brokers(n.port)) == 3 for n in nodes))

@@ -1,65 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-// The console: polls api/v1 and draws it. Everything from the server is inserted as text, never as markup.
-'use strict';
+// The console's pages: polls api/v1 and draws the summary, the plots and the tables.
 
-const POLL_MS = 2000, TIMEOUT_MS = 10000, HISTORY_MS = 600000, PAGE_ROWS = 50, OVERVIEW_ROWS = 8, TREND_POINTS = 30;
-const byId = id => document.getElementById(id);
+const POLL_MS = 2000, HISTORY_MS = 600000, PAGE_ROWS = 50, OVERVIEW_ROWS = 8;
+const TREND_POINTS = 30, TREND_POINTS_MIN = 3, TREND_GAP_MS = 15000;
 
-function fill(node, attributes, children) {
-  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
-  node.append(...children);
-  return node;
-}
-const el = (tag, attributes = {}, ...children) => fill(document.createElement(tag), attributes, children);
-const svg = (tag, attributes, ...children) => fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
-const span = (className, ...children) => el('span', {class: className}, ...children);
-
-// Replaces only what has changed, so that selections and focus survive a refresh.
-function patch(parent, children) {
-  children.forEach((child, i) => {
-    const old = parent.children[i];
-    if (!old) parent.append(child);
-    else if (child.tagName === 'TR') patch(old, [...child.children]);
-    else if (!old.isEqualNode(child)) old.replaceWith(child);
-  });
-  while (parent.children.length > children.length) parent.lastChild.remove();
-}
-
-async function get(path, query) {
-  const url = new URL(`api/v1/${path}?${new URLSearchParams(query)}`, location.origin + location.pathname);
-  const response = await fetch(url, {signal: AbortSignal.timeout(TIMEOUT_MS)});
-  if (!response.ok) throw new Error(await response.text());
-  return response.json();
-}
-
-// ---- values
-
-function scaled(value, units) {
-  let i = 0;
-  for (; value >= 999.5 && i < units.length - 1; i++) value /= 1000;
-  return (i ? value.toPrecision(3) : value) + units[i];
-}
-const count = value => value.toLocaleString('en');
-const bytes = value => scaled(value, [' B', ' kB', ' MB', ' GB', ' TB', ' PB']);
-const rate = value => `${bytes(value)}/s`;
-
-function duration(ms) {
-  const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
-  return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
-}
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
 const TONES = {
-  good: ['up', 'healthy', 'online', 'Stable', 'leader'],
-  warning: ['under-replicated', 'unreachable', 'low', 'behind'],
-  critical: ['down', 'offline', 'under min ISR', 'full'],
+  good: ['up', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit'],
+  warning: ['under-replicated', 'unreachable', 'low', 'behind', 'CompleteAbort'],
+  critical: ['down', 'offline', 'under min ISR', 'full', 'no answer', 'deny'],
   idle: ['Empty', 'drained', 'observer', 'follower'],
 };
+const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Ongoing: 'open',
+  PrepareCommit: 'committing', PrepareAbort: 'aborting', CompleteCommit: 'committed', CompleteAbort: 'aborted'}));
 const tone = name => Object.keys(TONES).find(key => TONES[key].includes(name)) ?? 'busy';
-const state = name => span(`state ${tone(name)}`, name.endsWith('Rebalance') ? 'rebalancing' : name[0].toLowerCase() + name.slice(1));
+const state = name => name === 'healthy' && !overview.quorum ? span('state idle', 'was healthy')
+  : span(`state ${tone(name)}`, STATE_WORDS.get(name) ?? name[0].toLowerCase() + name.slice(1));
 const text = value => el('span', {class: 'name', title: value}, value);
 const link = kind => name => el('a', {class: 'name', title: name, href: `#${new URLSearchParams({[kind]: name})}`}, name || '(empty)');
 const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
+const word = name => name.toLowerCase().replaceAll('_', ' ');
 const command = line => el('code', {class: 'command'}, line);
 const shellWord = word => /^[\w.-]+$/.test(word) ? word : /[\p{C}\\]/u.test(word) ? 'NAME' : `'${word.replaceAll("'", "'\\''")}'`;
 
@@ -81,9 +42,43 @@ function curve(points) {
 }
 const trend = values => curve(values.map((value, i) => [100 * i / (values.length - 1), value]));
 
+// The lag of each group as seen by this page: one sample for each round in which the node has collected it.
+const lagHistory = new Map();
+
+function addTrends(rows, time, {topic = ''}) {
+  for (const [key, samples] of lagHistory) if (time - samples.at(-1).time > TREND_GAP_MS) lagHistory.delete(key);
+  for (const row of rows) {
+    const key = `${topic} ${row.group}`, samples = lagHistory.get(key) ?? [];
+    if (row.lag !== null && samples.at(-1)?.time !== time) lagHistory.set(key, [...samples, {time, lag: row.lag}].slice(-TREND_POINTS));
+    row.trend = row.lag !== null && lagHistory.get(key).length >= TREND_POINTS_MIN ? lagHistory.get(key).map(sample => sample.lag) : null;
+  }
+}
+
+function restart(advice, {restart_offline: offline, restart_under_min_isr: refusing}) {
+  if (advice !== 'safe') return advice === 'start' ? span('state critical', 'start it') : span('state busy', 'wait');
+  if (offline) return span('state warning', `${plural(offline, 'partition goes', 'partitions go')} offline`);
+  return refusing ? span('state warning', `${plural(refusing, 'partition refuses', 'partitions refuse')} acks=all`) : span('soft', 'safe');
+}
+
+function voterRole(role, {caught_up: caughtUp, answers, error}) {
+  if (role !== 'voter') return state(caughtUp ? role : 'behind');
+  return span('', state(answers ? 'answers' : 'no answer'), ...error ? [span('soft aside', error)] : []);
+}
+
+function configValue(value, {name}) {
+  const number = /^-?\d+$/.test(value) ? Number(value) : NaN, isTime = name.endsWith('.ms');
+  let meaning = '';
+  if (number >= 2 ** 62 || (number === -1 && name.startsWith('retention.'))) meaning = 'no limit';
+  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : bytes(number);
+  return span('', span('name mono', value), span('soft aside', meaning));
+}
+
 // ---- tables. A column is [label, field, format, shown in the overview].
 
-const NUMERIC = [count, bytes, rate, duration];
+const offsetLink = (at, {topic, partition}) =>
+  el('a', {href: hashOf({topic, tab: 'records', partition, from: 'offset', at}), title: 'Show the records from here'}, count(at));
+const NUMERIC = [count, bytes, rate, duration, offsetLink];
+const PARTIAL_GROUPS = 'Groups may be missing: a coordinator has not reported, or has too many to list.';
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
@@ -93,14 +88,14 @@ const TABLES = {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', String], STATE, ['Address', 'address', text], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Restart', 'can_restart', safe => safe ? span('soft', 'safe') : span('state busy', 'wait')],
+      ['Restart', 'restart', restart],
       ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
       ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent => `${percent}%`, false]],
   },
   quorum: {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
-    note: ({quorum}) => quorum && `epoch ${quorum.epoch}`,
-    columns: [['ID', 'id', String], ['Role', 'role', (role, row) => state(row.caught_up ? role : 'behind')],
+    note: ({quorum}) => quorum ? `epoch ${quorum.epoch}` : 'no leader',
+    columns: [['ID', 'id', String], ['Role', 'role', voterRole],
       ['Log end', 'log_end_offset', count, false], ...LAG],
   },
   topics: {
@@ -115,17 +110,38 @@ const TABLES = {
       ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
   },
   groups: {
-    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true,
+    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true, partial: PARTIAL_GROUPS,
     columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
       ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'trend', trend]],
   },
   members: {
-    title: 'Members', empty: 'No members are listed.', searchable: true, command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
-    columns: [['Client', 'client_id', text], ['Host', 'host', text], ['Member', 'member_id', text]],
+    title: 'Members', empty: 'No members are listed.', searchable: true, partial: PARTIAL_GROUPS,
+    command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
+    columns: [['Client', 'client_id', text], ['Host', 'host', text], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
+      ['Assignment', 'assignment', text]],
   },
   offsets: {
-    title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true,
-    columns: [TOPIC, PARTITION, ['Committed', 'committed', count], ['End offset', 'end_offset', count], ...LAG],
+    title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: PARTIAL_GROUPS,
+    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
+      ['Owner', 'client_id', (client, row) => el('span', {class: 'name', title: row.member_id}, client)], ['Host', 'host', text]],
+  },
+  configs: {
+    title: 'Config', empty: 'There is no such topic.', searchable: true,
+    command: ({topic = 'NAME'}) => `configs alter --topic ${shellWord(topic)} --set KEY=VALUE`,
+    columns: [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description}, name)], ['Value', 'value', configValue],
+      ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]],
+  },
+  transactions: {
+    title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'transactions list',
+    partial: 'Transactions may be missing: a coordinator has not reported, or has too many to list.',
+    columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
+      ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
+      ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
+  },
+  acls: {
+    title: 'ACLs', empty: 'There are no ACLs.', searchable: true, command: () => 'acls list',
+    columns: [['Principal', 'principal', text], ['Permission', 'permission', name => state(word(name))], ['Operation', 'operation', word],
+      ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text]],
   },
   moves: {
     title: 'Moves', empty: 'No replica is moving.', command: () => 'rebalance --status',
@@ -134,7 +150,8 @@ const TABLES = {
       ['Copied', 'copied', (copied, row) => bar(copied, row.size, 'busy')]],
   },
   disks: {
-    title: 'Disks', empty: 'No broker has reported its disks.', command: () => 'log-dirs',
+    title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
+    command: () => 'log-dirs',
     columns: [['Broker', 'broker', String], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Free', 'free', bytes],
       ['Used', 'capacity', (capacity, row) => bar(capacity - row.free, capacity, tone(row.state))]],
   },
@@ -143,19 +160,22 @@ const TABLES = {
 const alignment = format => NUMERIC.includes(format) ? 'number' : '';
 
 class Card {
-  constructor(name, filter, brief) {
-    Object.assign(this, {name, filter, type: TABLES[name], trends: new Map(), asked: 0});
-    this.query = {offset: 0, limit: brief ? OVERVIEW_ROWS : PAGE_ROWS, sort: '', search: ''};
+  // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
+  constructor(name, filter, brief, shared) {
+    Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false});
+    const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
+    this.query = {offset: 0, limit: brief ? OVERVIEW_ROWS : PAGE_ROWS, sort, search: shared?.get('search') ?? ''};
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
     this.note = span('soft');
     this.headers = this.columns.map(column => this.header(column));
     this.body = el('tbody');
-    this.table = el('div', {class: 'scroll'}, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
+    this.table = el('div', {class: 'scroll', hidden: ''}, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
     this.empty = el('p', {class: 'empty', hidden: ''});
+    this.partial = el('p', {class: 'notice warning', hidden: ''}, this.type.partial ?? '');
     this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));
     const head = el('div', {class: 'head'}, el('h2', {}, this.type.title), this.note);
     if (this.type.searchable) head.append(this.searchBox());
-    this.node = el('section', {class: 'card', id: `table-${name}`}, head, this.table, this.empty, this.pager);
+    this.node = el('section', {class: 'card', id: `table-${name}`}, head, this.partial, this.table, this.empty, this.pager);
     if (!brief && this.type.command) this.node.append(el('div', {class: 'foot'}, command(`kraft-admin ${this.type.command(filter)}`)));
   }
 
@@ -172,39 +192,46 @@ class Card {
   }
 
   searchBox() {
-    const input = el('input', {type: 'search', placeholder: 'Search', maxlength: 250, 'aria-label': `Search ${this.type.title}`});
+    const input = el('input', {type: 'search', placeholder: 'Search', maxlength: 250, value: this.query.search, 'aria-label': `Search ${this.type.title}`});
     input.oninput = () => this.change({search: input.value});
     return input;
   }
 
   change(query) {
     Object.assign(this.query, {offset: 0}, query);
+    const {search, sort} = this.query;
+    if (this.shared) history.replaceState(null, '', `#${this.name}${search || sort ? `&${new URLSearchParams({search, sort})}` : ''}`);
     this.load().catch(showFailure);
   }
 
   async load() {
-    const asked = ++this.asked, {total, rows} = await get(this.name, {...this.filter, ...this.query});
-    if (asked !== this.asked) return;
+    if (this.refused) return;
+    const asked = ++this.asked, answer = await get(this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
+    if (asked !== this.asked || !answer) return;
+    const {total, rows, complete, collected} = answer;
     if (!rows.length && this.query.offset) return this.change({});
-    if (this.name === 'groups') this.addTrends(rows);
-    this.draw(total, rows);
+    if (this.name === 'groups') addTrends(rows, collected, this.filter);
+    this.draw(total, rows, complete);
   }
 
-  addTrends(rows) {
-    for (const row of rows) row.trend = row.lag === null ? null : [...this.trends.get(row.group) ?? [row.lag], row.lag].slice(-TREND_POINTS);
-    this.trends = new Map(rows.map(row => [row.group, row.trend]));
+  // Asking again would not help, and each denial is logged.
+  refuse(error) {
+    if (!viewer.isObstacle(error)) throw error;
+    this.refused = true;
+    this.node.replaceChildren(el('div', {class: 'head'}, el('h2', {}, this.type.title)), viewer.obstacle(error, this.type.title));
   }
 
-  draw(total, rows) {
+  draw(total, rows, complete) {
     const {offset, limit, sort, search} = this.query, [range, previous, next] = this.pager.children;
     const cell = (row, [label, field, format]) =>
       el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? span('soft unknown', '–') : format(row[field], row));
     patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map(column => cell(row, column)))));
     this.columns.forEach(([, field], i) =>
       this.headers[i].setAttribute('aria-sort', {[field]: 'ascending', [`-${field}`]: 'descending'}[sort] ?? 'none'));
-    this.note.textContent = this.type.note?.(overview, this.filter) || (total ? count(total) : '');
+    this.note.textContent = this.type.note?.(overview, this.filter) || (total && complete ? count(total) : '');
     this.empty.textContent = search ? 'Nothing matches.' : this.type.empty;
-    this.empty.hidden = total > 0;
+    this.empty.hidden = total > 0 || (!complete && !search);
+    this.partial.hidden = complete;
     this.table.hidden = total === 0;
     this.pager.hidden = total <= limit;
     range.textContent = `${count(offset + 1)}–${count(offset + rows.length)} of ${count(total)}`;
@@ -216,6 +243,7 @@ class Card {
 // ---- health, totals and plots
 
 let overview = {}, traffic = [], cards = [], timer;
+let topic = null, recordsPanel = null; // of the topic's page; `topic` has its name and its traffic so far
 let pointer = null; // position over a plot, from 0 to 100
 
 function showHealth(className, headline, ...details) {
@@ -226,8 +254,10 @@ function showHealth(className, headline, ...details) {
 
 function showFailure(error) {
   document.body.className = 'stale';
-  showHealth('critical', 'This node does not answer', error.name === 'Error' ? error.message : 'Retrying. Every other node serves the same console.');
+  showHealth('critical', 'This node does not answer', error instanceof Refusal ? error.message : 'Retrying. Every other node serves the same console.');
 }
+
+const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ? `≥ ${format(part)}` : '?';
 
 function drawSummary() {
   const {problems, totals, quorum} = overview, [worst] = problems;
@@ -239,24 +269,40 @@ function drawSummary() {
   const share = (label, part, whole) => total(label, `${part} / ${whole}`, part < whole ? 'warning' : '');
   patch(byId('totals'), [
     share('Brokers', totals.brokers_up, totals.brokers),
-    quorum ? share('Controllers', quorum.caught_up, quorum.voters) : total('Controllers', '?', 'critical'),
-    total('Topics', count(totals.topics)), total('Partitions', count(totals.partitions)), total('Groups', count(totals.groups)),
-    total('Stored', totals.size === null ? '–' : bytes(totals.size))]);
+    quorum ? share('Controllers', quorum.caught_up, quorum.voters) : total('Controllers', totals.voters ? `${totals.voters_answering} / ${totals.voters}` : '?', 'critical'),
+    total('Topics', count(totals.topics)), total('Partitions', count(totals.partitions)),
+    total('Groups', atLeast(totals.groups, totals.groups_reported, count)), total('Stored', atLeast(totals.size, totals.size_reported, bytes))]);
   byId('source').textContent = `Live from node ${overview.node}`;
   byId('cluster').textContent = `Kraft ${overview.version} · cluster ${overview.cluster_id ?? '–'}`;
+}
+
+async function loadTopic(shown) {
+  const {rows: [row], collected: time} = await get('topics', {topic: shown.name});
+  if (shown !== topic) return;
+  if (row && row.bytes_in !== null && shown.traffic.at(-1)?.time !== time)
+    shown.traffic = [...shown.traffic, {...row, time}].filter(point => point.time > time - HISTORY_MS);
+  shown.silent = !row || row.bytes_in === null;
+  const fact = (value, format, label) => span('', el('b', {}, value === null ? '?' : format(value)), ` ${label}`);
+  patch(byId('facts'), !row ? [span('state critical', 'does not exist')] : [
+    state(row.state), fact(row.partitions, count, row.partitions === 1 ? 'partition' : 'partitions'),
+    fact(row.replication_factor, count, row.replication_factor === 1 ? 'replica' : 'replicas'),
+    fact(row.records, count, row.records === 1 ? 'record' : 'records'), fact(row.size, bytes, 'stored'),
+    ...shown.silent ? [] : [fact(row.bytes_in, rate, 'in'), fact(row.bytes_out, rate, 'out')]]);
 }
 
 const PLOTS = [['Produced', 'bytes_in', rate], ['Consumed', 'bytes_out', rate], ['Records', 'records_in', value => `${count(value)}/s`]];
 
 function plot([label, field, format]) {
-  const last = traffic.at(-1), length = Math.max(60000, last ? last.time - traffic[0].time : 0);
+  const points = (topic?.traffic ?? traffic).filter(point => point[field] !== null);
+  const last = points.at(-1), length = Math.max(60000, last ? last.time - points[0].time : 0);
   const x = point => 100 - 100 * (last.time - point.time) / length;
-  const picked = pointer === null ? null : traffic.find(point => x(point) >= pointer);
-  const picture = curve(traffic.map(point => [x(point), point[field]]));
+  const picked = pointer === null ? null : points.find(point => x(point) >= pointer);
+  const shown = picked ?? (topic?.silent ? null : last);
+  const picture = curve(points.map(point => [x(point), point[field]]));
   if (picked) picture.append(svg('path', {class: 'line cursor', d: `M${x(picked)} 0V100`}));
   const caption = el('figcaption', {},
     span('', label), span('', picked ? new Date(picked.time).toLocaleTimeString() : `last ${Math.round(length / 60000)} min`),
-    el('b', {}, last ? format((picked ?? last)[field]) : '–'), span('', `peak ${format(Math.max(0, ...traffic.map(point => point[field])))}`));
+    el('b', {}, shown ? atLeast(shown.partial ? null : shown[field], shown[field], format) : '–'), span('', `peak ${format(Math.max(0, ...points.map(point => point[field])))}`));
   return el('figure', {class: `plot ${field}`}, caption, picture);
 }
 
@@ -278,6 +324,7 @@ async function refresh() {
     traffic = [...traffic, ...overview.traffic.filter(point => point.time > newest)].filter(point => point.time > overview.time - HISTORY_MS);
     document.body.className = '';
     drawSummary();
+    if (topic) await loadTopic(topic);
     drawPlots();
     for (const card of cards) await card.load(); // one after the other, so that a page needs one connection
   } catch (error) {
@@ -287,23 +334,52 @@ async function refresh() {
   timer = setTimeout(refresh, POLL_MS);
 }
 
-const DETAILS = new Map([['topic', ['partitions', 'groups']], ['group', ['groups', 'offsets', 'members']]]);
+const TABS = {overview: ['partitions', 'groups', 'offsets'], records: [], config: ['configs']};
+const DETAILS = new Map([['topic', TABS.overview], ['group', ['groups', 'offsets', 'members']]]);
+
+function heading(page, name, tab) {
+  const title = el('h2', {class: 'title'}, span('soft', `${page === 'topic' ? 'Topic' : 'Group'} `), el('bdi', {}, name));
+  if (page !== 'topic') return [title];
+  const tabs = Object.keys(TABS).map(key => el('a', {href: hashOf({topic: name, tab: key === 'overview' ? undefined : key}), 'aria-current': key === tab},
+    key[0].toUpperCase() + key.slice(1)));
+  return [title, el('div', {id: 'facts'}), el('nav', {class: 'tabs', 'aria-label': 'Topic'}, ...tabs)];
+}
 
 function navigate() {
-  const [[page, name] = ['']] = new URLSearchParams(location.hash.slice(1));
-  const details = DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page);
+  const parameters = new URLSearchParams(location.hash.slice(1)), [[page, name] = ['']] = parameters;
+  const tab = Object.hasOwn(TABS, parameters.get('tab')) ? parameters.get('tab') : 'overview';
+  const details = page === 'topic' ? TABS[tab] : DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page);
   const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'moves', 'disks'] : [page]);
-  cards = names.map(table => new Card(table, details ? {[page]: name} : {}, brief));
-  byId('cards').replaceChildren(...cards.map(card => card.node));
-  if (details) byId('cards').prepend(el('h2', {class: 'title'}, span('soft', `${page === 'topic' ? 'Topic' : 'Group'} `), el('bdi', {}, name)));
+  topic = page !== 'topic' ? null : topic?.name === name ? topic : {name, traffic: []};
+  cards = names.map(table => new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
+  recordsPanel?.close();
+  recordsPanel = topic && tab === 'records' ? new RecordsPanel(name, parameters) : null;
+  byId('heading').replaceChildren(...details ? heading(page, name, tab) : []);
+  byId('cards').replaceChildren(...[...cards, recordsPanel].filter(Boolean).map(card => card.node));
   byId('cards').className = brief ? 'overview' : '';
-  byId('plots').hidden = !brief;
-  for (const a of document.querySelectorAll('nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
+  byId('plots').hidden = !brief && !(topic && tab === 'overview');
+  for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
   scrollTo(0, 0);
+  drawPlots();
   refresh();
+}
+
+function pressKey(event) {
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.target.matches('select, input:not([type=checkbox])')) {
+    if (event.key !== 'Escape') return;
+    event.preventDefault(); // it would clear a search
+    event.target.blur();
+  } else if (event.key === '/') {
+    event.preventDefault();
+    document.querySelector('#cards input[type=search]')?.select();
+  } else if (recordsPanel?.pressKey(event)) {
+    event.preventDefault();
+  }
 }
 
 byId('plots').onpointermove = byId('plots').onpointerleave = followPointer;
 document.onvisibilitychange = refresh;
-window.onhashchange = navigate;
+document.onkeydown = pressKey;
+window.onhashchange = viewer.onchange = navigate;
 navigate();

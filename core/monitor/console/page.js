@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// What all parts of the console use. Everything from the server is inserted as text, never as markup.
+'use strict';
+
+const TIMEOUT_MS = 15000;
+const byId = id => document.getElementById(id);
+
+function fill(node, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  node.append(...children);
+  return node;
+}
+const el = (tag, attributes = {}, ...children) => fill(document.createElement(tag), attributes, children);
+const svg = (tag, attributes, ...children) => fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
+const span = (className, ...children) => el('span', {class: className}, ...children);
+
+// Replaces only what has changed, so that selections and focus survive a refresh.
+function patch(parent, children) {
+  children.forEach((child, i) => {
+    const old = parent.children[i];
+    if (!old) parent.append(child);
+    else if (child.tagName === 'TR') patch(old, [...child.children]);
+    else if (!old.isEqualNode(child)) old.replaceWith(child);
+  });
+  while (parent.children.length > children.length) parent.lastChild.remove();
+}
+
+// The hash holds a page's whole state, so that its link can be shared.
+const hashOf = parameters => `#${new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined))}`;
+
+function button(label, action, attributes = {}) {
+  const node = el('button', {type: 'button', class: 'button', ...attributes}, label);
+  node.onclick = action;
+  return node;
+}
+
+// ---- requests
+
+// The node has answered, but not with what was asked for. `code` is the API's, or empty.
+class Refusal extends Error {
+  constructor(code, message) {
+    super(message);
+    this.code = code;
+  }
+}
+
+async function request(path, query, identity = viewer.identity()) {
+  const url = new URL(`api/v1/${path}?${new URLSearchParams(query)}`, location.origin + location.pathname);
+  const response = await fetch(url, {headers: {'Kraft-Viewer': identity}, signal: AbortSignal.timeout(TIMEOUT_MS)});
+  if (response.ok) return response;
+  if (response.headers.get('Content-Type') !== 'application/json') throw new Refusal('', await response.text());
+  const {error, message} = await response.json();
+  throw new Refusal(error, message);
+}
+const get = async (...args) => (await request(...args)).json();
+const explain = error => error instanceof Refusal ? error.message : 'This node does not answer.';
+
+// ---- values
+
+function scaled(value, units) {
+  let i = 0;
+  for (; value >= 999.5 && i < units.length - 1; i++) value /= 1000;
+  return (i ? value.toPrecision(3) : value) + units[i];
+}
+const count = value => value.toLocaleString('en');
+const bytes = value => scaled(value, [' B', ' kB', ' MB', ' GB', ' TB', ' PB']);
+const rate = value => `${bytes(value)}/s`;
+
+function duration(ms) {
+  const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
+  return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
+}
+const plural = (number, noun, nouns = `${noun}s`) => `${count(number)} ${number === 1 ? noun : nouns}`;

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// The viewer's login. The page keeps only the session's id, which its other tabs share; it sets no cookie.
+
+const viewer = {
+  onchange: null, // the user has logged in or out
+
+  login: null, // {session, user}
+
+  identity() {
+    return this.login ? `Session ${this.login.session}` : 'anonymous';
+  },
+
+  restore() {
+    try {
+      this.login = JSON.parse(localStorage.getItem('kraft-login'));
+    } catch {
+      this.login = null; // the browser may forbid storage
+    }
+    this.draw();
+  },
+
+  remember(login) {
+    this.login = login;
+    try {
+      if (login) localStorage.setItem('kraft-login', JSON.stringify(login));
+      else localStorage.removeItem('kraft-login');
+    } catch {
+      // The login then lasts as long as this page.
+    }
+    this.draw();
+  },
+
+  draw() {
+    byId('viewer').hidden = !this.login;
+    byId('viewer').replaceChildren(span('name', this.login?.user ?? ''), button('Log out', () => this.logOut(), {class: 'button small'}));
+  },
+
+  async logOut() {
+    await get('logout', {}).catch(() => {}); // a node that is gone has lost its sessions
+    this.remember(null);
+    this.onchange();
+  },
+
+  async logIn({user, password, token}) {
+    const basic = () => btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)));
+    const answer = await get('login', {}, token ? `Bearer ${token.replace(/[^!-~]/g, '')}` : `Basic ${basic()}`);
+    this.remember({session: answer.session, user: answer.user});
+    this.onchange();
+  },
+
+  form({password_login: byPassword, token_login: byToken}) {
+    const field = (label, name, type, autocomplete) =>
+      el('label', {}, label, el('input', {class: 'field', name, type, autocomplete, spellcheck: false, ...byPassword && byToken ? {} : {required: ''}}));
+    const problem = el('p', {class: 'critical', role: 'alert'}), submit = el('button', {class: 'button primary'}, 'Log in');
+    const form = el('form', {id: 'login'},
+      ...byPassword ? [field('User', 'user', 'text', 'username'), field('Password', 'password', 'password', 'current-password')] : [],
+      ...byToken ? [field(byPassword ? 'Or an OAuth token' : 'OAuth token', 'token', 'password', 'off')] : [], submit, problem);
+    form.onsubmit = async event => {
+      event.preventDefault();
+      submit.disabled = true;
+      await this.logIn(Object.fromEntries(new FormData(form))).catch(error => {
+        problem.textContent = error.code === 'malformed' ? 'Enter a user name and a password.' : explain(error);
+        form.querySelector('[type=password]').select();
+      });
+      submit.disabled = false;
+    };
+    return form;
+  },
+
+  isObstacle: error => ['login_required', 'login_impossible', 'denied', 'records_off', 'no_authorizer'].includes(error.code),
+
+  // What to show in place of `subject`.
+  obstacle(error, subject) {
+    const titles = {login_required: `Log in to see ${subject}`, denied: `You may not see ${subject}`, records_off: 'Records are turned off',
+      no_authorizer: 'Everybody may do everything'};
+    const expired = error.code === 'login_required' && this.login;
+    const node = el('div', {class: 'blank'}, el('h3', {}, titles[error.code] ?? `This node cannot show ${subject}`),
+      el('p', {}, expired ? 'Your session has ended.' : error.message));
+    if (expired) this.remember(null);
+    if (error.code === 'login_required') {
+      get('viewer', {}).then(ways => {
+        node.append(this.form(ways));
+        node.querySelector('input').focus();
+      }, failure => node.append(el('p', {}, explain(failure))));
+    }
+    return node;
+  },
+};
+
+viewer.restore();
+window.onstorage = () => { // from another tab
+  viewer.restore();
+  viewer.onchange();
+};

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// The person behind a console request, for the routes that obey ACLs.
+//
+// These routes need the header Kraft-Viewer. A page of another site cannot make a browser send it, so it can
+// neither use a viewer's rights nor time a search.
+//
+//   anonymous     where no listener of the cluster authenticates clients: the viewer is User:ANONYMOUS
+//   Session ID    after a login
+//   Basic BASE64  to log in with USER:PASSWORD, by SCRAM or PLAIN
+//   Bearer TOKEN  to log in by OAUTHBEARER
+#ifndef KRAFT_MONITOR_VIEWER_H
+#define KRAFT_MONITOR_VIEWER_H
+
+#include "core/base/base64.h"
+#include "core/monitor/monitor_priv.h"
+#include "core/security/sasl_server.h"
+
+#define VIEWER_SESSIONS_MAX 128
+#define VIEWER_ID_BYTES 24
+#define VIEWER_ADDRESS_SLOTS 256 // addresses that hash alike share an allowance of login attempts
+#define VIEWER_AUDIT_SLOTS 128
+
+struct viewer_session {
+    char id[BASE64_ENCODED_BYTES(VIEWER_ID_BYTES)];
+    struct slice user; // owned; null: the slot is free
+    enum sasl_mechanism mechanism;
+    uint8_t stored_key[SCRAM_KEY_BYTES_MAX]; // of SCRAM: the session ends when the user has another
+    mono_us used, end;
+};
+
+// Allocated for the first viewer.
+struct viewers {
+    struct viewer_session sessions[VIEWER_SESSIONS_MAX];
+    mono_us attempts_paid[VIEWER_ADDRESS_SLOTS]; // when an address has its whole allowance again
+    uint64_t seed;                               // of the keys in `audited`
+    unsigned logins;                             // in progress
+    struct log_limit failures;                   // of log lines
+    struct {
+        uint64_t key; // of the viewer, the address and the resource
+        mono_us time;
+    } audited[VIEWER_AUDIT_SLOTS];
+};
+
+// Whether the viewer may read a topic, or list the ACLs. False: the call was refused and answered.
+bool viewer_may_read(struct monitor *m, struct http_call *call, struct slice topic);
+bool viewer_may_list_acls(struct monitor *m, struct http_call *call);
+route_handler viewer_describe, viewer_log_in, viewer_log_out;
+void viewers_free(struct viewers *v); // NULL is allowed
+
+// For viewer_login.c.
+struct viewers *viewers_of(struct monitor *m);
+// The policy of the listener with this index if viewers log in by it, else NULL.
+const struct sasl_policy *viewer_policy(const struct monitor *m, uint32_t listener);
+bool viewer_may_log_in(struct monitor *m, struct http_call *call); // false: refused and answered
+// Starts a session for the user of an accepted exchange, and answers with its id. `image` held the credential.
+void viewer_begin_session(struct monitor *m, struct http_call *call, const struct sasl_server *login,
+                          const struct image *image);
+
+#endif

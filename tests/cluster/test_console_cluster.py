@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The console of three brokers: what it gathers from the others, and what it says when they are gone."""
+import signal
+import struct
+
+import group_wire
+import monitoring
+import viewing
+import wire
+from monitoring import get, rows, until
+from viewing import Viewer
+
+
+def classic_assignment(topic, *partitions):
+    return struct.pack('>h', 0) + wire.array([wire.string(topic) + wire.array([struct.pack('>i', p) for p in partitions])]) + wire.data(b'')
+
+
+def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster):
+    brokers = monitoring.trio(cluster, settings={**viewing.RECORDS_ON, 'offsets.topic.num.partitions': 3})
+    one, viewer = brokers[1], Viewer(brokers[1])
+    brokers.create_topic('shared', [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
+    brokers.create_topic('spread', [[1], [2], [3]])
+    for topic in ('shared', 'spread'):
+        for partition in range(3):
+            brokers.produce(topic, wire.batch([b'%d' % partition]), partition)
+    assert [viewer.values('spread', partition) for partition in range(3)] == [['0'], ['1'], ['2']]
+    assert [row['end_offset'] for row in viewer.ask('positions', topic='spread')['partitions']] == [1, 1, 1]
+
+    for group in ('old', 'new', 'junk'):
+        monitoring.commit(brokers.nodes, group, 'spread', 0, partitions=3)
+    with (group_wire.Member(group_wire.coordinator(brokers.nodes, 'old').port, 'old') as old,
+          group_wire.Member(group_wire.coordinator(brokers.nodes, 'junk').port, 'junk') as junk,
+          group_wire.Member(group_wire.coordinator(brokers.nodes, 'new').port, 'new', 'modern') as new):
+        old.join_alone(classic_assignment('spread', 0, 2), session_ms=600000)
+        junk.join_alone(b'not an assignment', session_ms=600000)
+        until('the assignment', lambda: new.beat('spread') == (wire.NONE, [0, 1, 2]))
+    until('the owners', lambda: [row['member_id'] for row in rows(one, 'offsets')] == [None] * 3 + ['modern'] * 3 + [old.id, None, old.id])
+    assert [(row['partitions'], row['assignment']) for row in rows(one, 'members')] == [(None, None), (3, 'spread 0, 1, 2'), (2, 'spread 0, 2')]
+    assert [(row['restart'], row['restart_offline']) for row in rows(one, 'brokers')] == [('safe', 1)] * 3
+    until('the totals', lambda: [(row['records'], row['records_in'], row['lag']) for row in rows(one, 'topics', topic='spread')] == [(3, 0, 3)])
+    assert get(one, '/api/v1/groups')['complete'] and get(one, '/api/v1/overview')['totals']['groups'] == 3
+
+    for node in brokers.nodes[1:]:
+        node.signal(signal.SIGSTOP)  # so that the second cannot help to fence the first
+    for node in brokers.nodes[1:]:
+        node.kill()
+    until('the silence', lambda: [row['restart'] for row in rows(one, 'brokers', sort='id')] == ['wait', 'start', 'start'])
+    assert [(row['topic'], row['records'], row['bytes_in'], row['groups']) for row in rows(one, 'topics', search='s', sort='topic')[1:]] == [
+        ('shared', 3, None, None), ('spread', None, None, None)]
+    overview, groups = get(one, '/api/v1/overview'), get(one, '/api/v1/groups')
+    assert overview['totals']['groups'] is overview['totals']['size'] is None and overview['totals']['size_reported'] > 0
+    assert overview['traffic'][-1]['partial'] and not groups['complete'] and all(row['lag'] is None for row in groups['rows'])
+    assert [(row['end_offset'], row['error']) for row in viewer.ask('positions', topic='spread')['partitions']] == [
+        (1, None), *((None, f'Broker {i} does not answer (connection refused).') for i in (2, 3))]
+    assert viewer.values('spread') == ['0'] and viewer.refusal('records', topic='spread', partition=1) == 'unavailable'
