@@ -26,8 +26,9 @@ static const struct config_key keys[] = {
      OURS,
      .value = "false",
      .type = CONFIG_BOOLEAN,
-     .doc = "Lets viewers log in to the console over plain HTTP although the listener is not on loopback. For "
-            "a proxy that ends TLS, or a container whose port is published on localhost only."},
+     .doc =
+         "Lets viewers log in to the console over plain HTTP although the listener is not on loopback. For "
+         "a proxy that ends TLS, or a container whose port is published on localhost only."},
     {.name = "kraft.http.metrics",
      OURS,
      .value = "open",

@@ -32,7 +32,8 @@ static bool take_assignment_bytes(struct group_summary *s, size_t bytes)
     return true;
 }
 
-static void list_consumer_assignment(const struct consumer_member *m, struct group_summary *s, member_row *row)
+static void list_consumer_assignment(const struct consumer_member *m, struct group_summary *s,
+                                     member_row *row)
 {
     int32_t count = 0;
     if (!take_assignment_bytes(s, (size_t)m->current.assigned.count * sizeof(partition_id)))

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/describe_broker_stats_response.h"
 #include "core/shard/shard.h"
 
-#define GROUP_SUMMARY_ROWS_MIN 20000 // groups that are listed however few offsets may be
+#define GROUP_SUMMARY_ROWS_MIN 20000                // groups that are listed however few offsets may be
 #define GROUP_SUMMARY_ASSIGNMENT_BYTES (512u << 10) // of all members' assignments together
 
 struct group_summary {
@@ -16,7 +16,7 @@ struct group_summary {
     int32_t offsets_left, members_left;            // how many more may be listed
     int32_t groups_max;                            // with members, and as many without
     int32_t groups_listed[2];                      // without members, and with
-    size_t assignment_bytes; // listed so far
+    size_t assignment_bytes;                       // listed so far
 };
 
 void group_summarize(struct shard *s, struct group_summary *summary); // changes nothing in the shard

@@ -79,7 +79,7 @@ static inline mono_us monitor_now(const struct monitor *m)
 
 // monitor.c
 void monitor_refresh_image(struct monitor *m);
-void monitor_surveyed(struct monitor *m); // a round has ended
+void monitor_surveyed(struct monitor *m);          // a round has ended
 struct node_pool *monitor_pool(struct monitor *m); // checks logins and unpacks records
 // The topic's min.insync.replicas, and what that demands of one partition.
 int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t);

@@ -7,17 +7,18 @@
 #include "core/monitor/viewer.h"
 #include "core/protocol/gen/errors.h"
 
-#define READINGS_MAX 4           // running
-#define WAIT_US (5 * SECOND_US)  // a request that has waited longer is refused
+#define READINGS_MAX 4          // running
+#define WAIT_US (5 * SECOND_US) // a request that has waited longer is refused
 
 bool reading_check(struct reading *r, struct monitor *m, struct http_call *call)
 {
     struct slice topic = slice_str(http_parameter(call, "topic", ""));
     int64_t partition = -1;
     if (!m->config->http.records) {
-        reply_error(call, 403, "records_off",
-                    "Records are turned off on this node. Set kraft.http.records=true (KRAFT_HTTP_RECORDS in a "
-                    "container) and restart it.");
+        reply_error(
+            call, 403, "records_off",
+            "Records are turned off on this node. Set kraft.http.records=true (KRAFT_HTTP_RECORDS in a "
+            "container) and restart it.");
         return false;
     }
     if (!viewer_may_read(m, call, topic) || !reply_read_number(call, "partition", INT32_MAX, &partition))
@@ -30,7 +31,8 @@ bool reading_check(struct reading *r, struct monitor *m, struct http_call *call)
     if (!r->topic)
         reply_error(call, 404, "not_found", "There is no such topic.");
     else if (partition >= 0 && !topic_partition(r->topic, r->partition))
-        reply_error(call, 404, "not_found", "The topic has partitions 0 to %d.", topic_partition_count(r->topic) - 1);
+        reply_error(call, 404, "not_found", "The topic has partitions 0 to %d.",
+                    topic_partition_count(r->topic) - 1);
     else
         return true;
     return false;
@@ -100,14 +102,17 @@ const char *reading_explain(struct reading *r, broker_id leader, int err, int16_
     if (leader == LEADER_NONE)
         return "The partition has no leader.";
     if (err == ERR_NOTFOUND)
-        return arena_printf(a, "Broker %d has no listener that this node can use. Open a broker's console.", leader);
+        return arena_printf(a, "Broker %d has no listener that this node can use. Open a broker's console.",
+                            leader);
     if (err == ERR_MALFORMED)
-        return arena_printf(a, "The response of broker %d is malformed or over %u MiB. Use kraft-admin consume.",
+        return arena_printf(a,
+                            "The response of broker %d is malformed or over %u MiB. Use kraft-admin consume.",
                             leader, LEADER_RESPONSE_BYTES_MAX >> 20);
     if (err != 0)
         return arena_printf(a, "Broker %d does not answer (%s).", leader, err_text(err));
     if (code == KE_TOPIC_AUTHORIZATION_FAILED)
-        return arena_printf(a, "Broker %d does not let this node read the topic. Grant the nodes' principal Read on it.",
-                            leader);
+        return arena_printf(
+            a, "Broker %d does not let this node read the topic. Grant the nodes' principal Read on it.",
+            leader);
     return arena_printf(a, "Broker %d answered %s.", leader, kafka_error_name(code));
 }

@@ -31,13 +31,14 @@ struct reading {
 
 // Checks the setting, the viewer and the parameters `topic` and `partition`. False: refused and answered.
 bool reading_check(struct reading *r, struct monitor *m, struct http_call *call);
-void reading_submit(struct reading *r); // `run` follows, unless the call is refused
-void reading_end(struct reading *r);    // after the reply; frees it
+void reading_submit(struct reading *r);        // `run` follows, unless the call is refused
+void reading_end(struct reading *r);           // after the reply; frees it
 void reading_refuse_memory(struct reading *r); // replies and ends
 
 // Prepares `call` to ask for offsets of `partitions`, whose timestamps the caller has set.
 void reading_prepare_offsets(struct reading *r, struct leader_call *call, bool committed,
-                             struct kp_list_offsets_request_list_offsets_partition *partitions, int32_t count);
+                             struct kp_list_offsets_request_list_offsets_partition *partitions,
+                             int32_t count);
 // A sentence for a failed leader call (`err`) or else for a Kafka error code, in the arena.
 const char *reading_explain(struct reading *r, broker_id leader, int err, int16_t code);
 

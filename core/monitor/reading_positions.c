@@ -22,11 +22,11 @@ struct position {
 
 struct positions {
     struct reading base;
-    time_ms time;          // -1: not asked
-    partition_id first;    // of `rows`
-    int32_t count;         // of `rows`
+    time_ms time;       // -1: not asked
+    partition_id first; // of `rows`
+    int32_t count;      // of `rows`
     struct position *rows;
-    unsigned outstanding;  // leaders
+    unsigned outstanding; // leaders
 };
 
 struct leader {
@@ -41,8 +41,8 @@ static json_t *row_json(const struct positions *p, int32_t i)
 {
     static const char *const names[QUESTIONS] = {"start_offset", "offset", "stable_offset", "end_offset"};
     const struct position *row = &p->rows[i];
-    json_t *out = json_pack("{s:i, s:o, s:s?}", "partition", p->first + i, "leader", reply_number(row->leader),
-                            "error", row->error);
+    json_t *out = json_pack("{s:i, s:o, s:s?}", "partition", p->first + i, "leader",
+                            reply_number(row->leader), "error", row->error);
     for (int q = 0; q < QUESTIONS; q++) {
         log_offset offset = q == ASK_TIME && row->offsets[q] < 0 ? row->offsets[ASK_END] : row->offsets[q];
         if (q != ASK_TIME || p->time >= 0)
@@ -58,8 +58,9 @@ static void count_done(struct positions *p)
     json_t *rows = json_array();
     for (int32_t i = 0; i < p->count; i++)
         json_array_append_new(rows, row_json(p, i));
-    reply_json(p->base.call, 200,
-               json_pack("{s:i, s:o}", "partition_count", topic_partition_count(p->base.topic), "partitions", rows));
+    reply_json(
+        p->base.call, 200,
+        json_pack("{s:i, s:o}", "partition_count", topic_partition_count(p->base.topic), "partitions", rows));
     reading_end(&p->base);
 }
 
@@ -96,7 +97,8 @@ static int take_offsets(struct leader *l, int16_t version, struct slice body)
         response.topics->partitions_count != l->count)
         return ERR_MALFORMED;
     for (int32_t i = 0; i < l->count; i++) {
-        const struct kp_list_offsets_response_list_offsets_partition_response *a = &response.topics->partitions[i];
+        const struct kp_list_offsets_response_list_offsets_partition_response *a =
+            &response.topics->partitions[i];
         if (a->partition_index < p->first || a->partition_index - p->first >= p->count)
             return ERR_MALFORMED;
         struct position *row = &p->rows[a->partition_index - p->first];

@@ -141,7 +141,8 @@ static void page_cb(struct node_job *job)
         call->status = 200;
         call->reply(call);
     } else {
-        reply_error(call, 404, "not_found", "There is no readable record at this offset, or this part of it is null.");
+        reply_error(call, 404, "not_found",
+                    "There is no readable record at this offset, or this part of it is null.");
     }
     json_decref(records);
     reading_end(&b->base);

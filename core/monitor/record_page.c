@@ -9,13 +9,13 @@
 #include "core/monitor/reply.h"
 #include "core/record/builder.h"
 
-#define PAGE_BYTES (256 << 10)          // a page ends once it shows this much ...
-#define SCAN_BYTES (32 << 20)           // ... or has looked at this much
-#define ITEM_BYTES 256                  // what a record or a header counts beyond its bytes
-#define JSON_GROWTH 8                   // from those counts to a tree and its text
-#define HEADER_SHARE_BYTES 32           // what a header takes of the preview beyond its bytes
-#define SMALL_RECORD_BYTES (1 << 20)    // unpacking a larger record needs more memory to be claimed
-#define LARGE_RECORD_BYTES (64 << 20)   // the most that is unpacked, and at most a quarter of the share
+#define PAGE_BYTES (256 << 10)        // a page ends once it shows this much ...
+#define SCAN_BYTES (32 << 20)         // ... or has looked at this much
+#define ITEM_BYTES 256                // what a record or a header counts beyond its bytes
+#define JSON_GROWTH 8                 // from those counts to a tree and its text
+#define HEADER_SHARE_BYTES 32         // what a header takes of the preview beyond its bytes
+#define SMALL_RECORD_BYTES (1 << 20)  // unpacking a larger record needs more memory to be claimed
+#define LARGE_RECORD_BYTES (64 << 20) // the most that is unpacked, and at most a quarter of the share
 #define SEARCH_WINDOW_BYTES 16384
 #define EXCERPT_BEFORE_BYTES 40
 #define EXCERPT_BYTES 400
@@ -134,7 +134,8 @@ static json_t *describe_headers(struct scan *s, struct slice rest)
 
 static json_t *describe_match(struct scan *s, const struct match *m)
 {
-    size_t start = character_start(m->bytes, m->position > EXCERPT_BEFORE_BYTES ? m->position - EXCERPT_BEFORE_BYTES : 0);
+    size_t start = character_start(
+        m->bytes, m->position > EXCERPT_BEFORE_BYTES ? m->position - EXCERPT_BEFORE_BYTES : 0);
     json_t *excerpt = describe_bytes(s, slice_of(m->bytes.data + start, m->bytes.len - start), EXCERPT_BYTES);
     return json_pack("{s:s, s:I, s:I, s:o}", "part", m->part, "position", (json_int_t)m->position,
                      "excerpt_position", (json_int_t)start, "excerpt", excerpt);
@@ -142,8 +143,8 @@ static json_t *describe_match(struct scan *s, const struct match *m)
 
 static json_t *add_entry(struct scan *s, log_offset offset, time_ms time, const char *kind)
 {
-    json_t *entry = json_pack("{s:I, s:o, s:s}", "offset", (json_int_t)offset, "timestamp", reply_number(time),
-                              "kind", kind);
+    json_t *entry = json_pack("{s:I, s:o, s:s}", "offset", (json_int_t)offset, "timestamp",
+                              reply_number(time), "kind", kind);
     json_array_append_new(s->page->records, entry);
     s->shown++;
     s->shown_bytes += ITEM_BYTES;
@@ -159,14 +160,15 @@ static const char *marker_name(struct slice key)
 static void show(struct scan *s, const struct record *r, const struct match *match)
 {
     const uint8_t *b = s->batch;
-    json_t *entry = add_entry(s, r->offset, r->timestamp, batch_is_control(b) ? marker_name(r->key) : s->kind);
+    json_t *entry =
+        add_entry(s, r->offset, r->timestamp, batch_is_control(b) ? marker_name(r->key) : s->kind);
     json_object_set_new(entry, "key", describe_bytes(s, r->key, s->query->preview));
     json_object_set_new(entry, "value", describe_bytes(s, r->value, s->query->preview));
     json_object_set_new(entry, "headers", describe_headers(s, r->headers));
-    json_object_update_new(entry, json_pack("{s:i, s:s, s:o, s:b, s:b}", "headers_count", r->headers_count, "codec",
-                                            codec_name(batch_codec(b)), "producer_id",
-                                            reply_number(batch_producer_id(b)), "transactional",
-                                            batch_is_transactional(b), "append_time", batch_is_append_time(b)));
+    json_object_update_new(
+        entry, json_pack("{s:i, s:s, s:o, s:b, s:b}", "headers_count", r->headers_count, "codec",
+                         codec_name(batch_codec(b)), "producer_id", reply_number(batch_producer_id(b)),
+                         "transactional", batch_is_transactional(b), "append_time", batch_is_append_time(b)));
     if (match->part)
         json_object_set_new(entry, "match", describe_match(s, match));
 }
@@ -184,8 +186,8 @@ static void copy_raw(struct scan *s, const struct record *r)
 
 static bool is_full(const struct scan *s)
 {
-    return s->shown >= s->query->limit || s->shown_bytes >= PAGE_BYTES || s->page->scanned_bytes >= SCAN_BYTES ||
-           s->page->next >= s->query->end || s->page->out_of_memory;
+    return s->shown >= s->query->limit || s->shown_bytes >= PAGE_BYTES ||
+           s->page->scanned_bytes >= SCAN_BYTES || s->page->next >= s->query->end || s->page->out_of_memory;
 }
 
 static void note_time(struct record_page *page, time_ms time)
@@ -210,7 +212,8 @@ static void take_record(struct scan *s, const struct record *r)
 // ERR_NOTFOUND: the batch has no more records in the range. 0: the page is full.
 static int take_records(struct scan *s, struct errmsg *msg)
 {
-    struct record_limits limits = {.record_bytes_max = batch_codec(s->batch) == CODEC_NONE ? 0 : s->record_bytes_max};
+    struct record_limits limits = {.record_bytes_max =
+                                       batch_codec(s->batch) == CODEC_NONE ? 0 : s->record_bytes_max};
     struct record_iter it;
     struct record r;
     int err = 0;
@@ -247,7 +250,8 @@ static void take_batch(struct scan *s, log_offset end)
     if (err == 0 || s->page->next >= end)
         return;
     if (err != ERR_NOTFOUND) {
-        log_offset first = batch_base_offset(s->batch) > s->page->next ? batch_base_offset(s->batch) : s->page->next;
+        log_offset first =
+            batch_base_offset(s->batch) > s->page->next ? batch_base_offset(s->batch) : s->page->next;
         json_object_update_new(add_entry(s, first, batch_max_timestamp(s->batch), "unreadable"),
                                json_pack("{s:I, s:o}", "last_offset", (json_int_t)(end - 1), "error",
                                          reply_string(slice_str(msg.text[0] ? msg.text : err_text(err)))));
@@ -264,7 +268,8 @@ static void leave_out(struct scan *s, log_offset end, int64_t *count)
 
 static int by_first_offset(const void *a, const void *b)
 {
-    log_offset x = ((const aborted_transaction *)a)->first_offset, y = ((const aborted_transaction *)b)->first_offset;
+    log_offset x = ((const aborted_transaction *)a)->first_offset,
+               y = ((const aborted_transaction *)b)->first_offset;
     return (x > y) - (x < y);
 }
 
@@ -299,11 +304,14 @@ static void walk(struct scan *s, struct kp_fetch_response_partition_data *from, 
 }
 
 void record_page_make(struct record_page *page, const struct record_query *query,
-                      struct kp_fetch_response_partition_data *from, bool undecided, struct memory_claim *memory)
+                      struct kp_fetch_response_partition_data *from, bool undecided,
+                      struct memory_claim *memory)
 {
     struct scan s = {.page = page, .query = query, .memory = memory, .record_bytes_max = SMALL_RECORD_BYTES};
-    *page = (struct record_page){.records = json_array(), .next = query->offset, .first_time = -1, .last_time = -1};
-    page->out_of_memory = !memory_claim_add(memory, SMALL_RECORD_BYTES + JSON_GROWTH * (PAGE_BYTES + 4 * query->preview));
+    *page = (struct record_page){
+        .records = json_array(), .next = query->offset, .first_time = -1, .last_time = -1};
+    page->out_of_memory =
+        !memory_claim_add(memory, SMALL_RECORD_BYTES + JSON_GROWTH * (PAGE_BYTES + 4 * query->preview));
     fold_case(s.needle, query->search.data, query->search.len);
     if (from->aborted_transactions_count > 1)
         qsort(from->aborted_transactions, (size_t)from->aborted_transactions_count,

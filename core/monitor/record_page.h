@@ -40,18 +40,19 @@ struct record_query {
 };
 
 struct record_page {
-    json_t *records;               // the caller's reference
-    struct strbuf raw;             // the caller's
-    bool raw_found;                // the record exists, and the part is not null
-    bool out_of_memory;            // the page ends early for that reason
-    log_offset next;               // everything below it has been looked at
+    json_t *records;                // the caller's reference
+    struct strbuf raw;              // the caller's
+    bool raw_found;                 // the record exists, and the part is not null
+    bool out_of_memory;             // the page ends early for that reason
+    log_offset next;                // everything below it has been looked at
     int64_t scanned, scanned_bytes; // records, and their unpacked size
-    int64_t aborted, markers;      // left out
-    time_ms first_time, last_time; // of what was looked at; -1: nothing
+    int64_t aborted, markers;       // left out
+    time_ms first_time, last_time;  // of what was looked at; -1: nothing
 };
 
 // `from` answers a read_committed fetch, or a read_uncommitted one if `undecided`. Its list is reordered.
 void record_page_make(struct record_page *page, const struct record_query *query,
-                      struct kp_fetch_response_partition_data *from, bool undecided, struct memory_claim *memory);
+                      struct kp_fetch_response_partition_data *from, bool undecided,
+                      struct memory_claim *memory);
 
 #endif

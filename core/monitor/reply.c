@@ -36,7 +36,8 @@ void reply_error(struct http_call *call, unsigned status, const char *code, cons
     va_start(args, fmt);
     json_t *message = json_vsprintf(fmt, args); // NULL unless it is UTF-8
     va_end(args);
-    reply_json(call, status, json_pack("{s:s, s:o}", "error", code, "message", message ? message : json_string(code)));
+    reply_json(call, status,
+               json_pack("{s:s, s:o}", "error", code, "message", message ? message : json_string(code)));
 }
 
 json_t *reply_string(struct slice text)

@@ -12,8 +12,8 @@ void reply_json(struct http_call *call, unsigned status, json_t *value);    // t
 // {"error": code, "message": text}. The code is for programs and the text for people.
 void reply_error(struct http_call *call, unsigned status, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-json_t *reply_string(struct slice text);                                    // null unless it is UTF-8
-json_t *reply_number(int64_t number);                                       // null if negative
+json_t *reply_string(struct slice text); // null unless it is UTF-8
+json_t *reply_number(int64_t number);    // null if negative
 
 // Reads a query parameter from 0 to `max`; leaves *out alone if it is absent. False: the call was refused.
 bool reply_read_number(struct http_call *call, const char *name, int64_t max, int64_t *out);

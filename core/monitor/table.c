@@ -154,6 +154,8 @@ void table_serve(const struct table_type *type, struct view *v, struct http_call
     for (int64_t i = offset; i < count && i < offset + limit; i++)
         json_array_append_new(rows, row_json(type, found[i]));
     arena_fini(&arena);
-    reply_json(call, 200, json_pack("{s:I, s:b, s:I, s:o}", "total", (json_int_t)count, "complete", is_complete(v, type->source),
- "collected", (json_int_t)v->round->time, "rows", rows));
+    reply_json(call, 200,
+               json_pack("{s:I, s:b, s:I, s:o}", "total", (json_int_t)count, "complete",
+                         is_complete(v, type->source), "collected", (json_int_t)v->round->time, "rows",
+                         rows));
 }

@@ -22,7 +22,9 @@ static void fill_acls(struct table *table)
 }
 
 static const struct table_type table_acls = {
-    fill_acls, {"principal", "resource_type", "resource", "pattern", "operation", "permission", "host"}, SOURCE_METADATA};
+    fill_acls,
+    {"principal", "resource_type", "resource", "pattern", "operation", "permission", "host"},
+    SOURCE_METADATA};
 
 void acls_serve(struct monitor *m, struct http_call *call)
 {

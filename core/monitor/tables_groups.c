@@ -49,7 +49,9 @@ static void fill_groups(struct table *t)
 }
 
 const struct table_type table_groups = {
-    fill_groups, {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms"}, SOURCE_GROUPS};
+    fill_groups,
+    {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms"},
+    SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".
 static struct slice assignment_text(struct table *t, const member_stats *m, int64_t *partitions)
@@ -78,8 +80,12 @@ static void add_members(struct table *t, const struct group_lag *g)
         const member_stats *m = &g->stats->members[i];
         int64_t partitions = 0;
         struct slice assignment = assignment_text(t, m, &partitions);
-        struct cell row[] = {cell_slice(g->stats->name), cell_slice(m->client_id), cell_slice(m->client_host),
-                             cell_slice(m->name), cell_number(partitions > 0 ? partitions : UNKNOWN), cell_slice(assignment)};
+        struct cell row[] = {cell_slice(g->stats->name),
+                             cell_slice(m->client_id),
+                             cell_slice(m->client_host),
+                             cell_slice(m->name),
+                             cell_number(partitions > 0 ? partitions : UNKNOWN),
+                             cell_slice(assignment)};
         TABLE_ADD(t, 0, row);
     }
 }
@@ -89,7 +95,8 @@ static void fill_members(struct table *t)
     each_group(t, add_members);
 }
 
-const struct table_type table_members = {fill_members, {"group", "client_id", "host", "member_id", "partitions", "assignment"}, SOURCE_GROUPS};
+const struct table_type table_members = {
+    fill_members, {"group", "client_id", "host", "member_id", "partitions", "assignment"}, SOURCE_GROUPS};
 
 static uint64_t partition_key(struct uuid topic, partition_id index)
 {
@@ -116,7 +123,8 @@ static void add_offsets(struct table *t, const struct group_lag *g)
         struct cell row[] = {cell_slice(g->stats->name), cell_slice(topic_name(o->topic)),
                              cell_number(o->index),      cell_number(o->committed),
                              cell_number(o->end),        cell_number(o->lag),
-                             cell_number(o->lag_ms), cell_slice(m->client_id), cell_slice(m->client_host), cell_slice(m->name)};
+                             cell_number(o->lag_ms),     cell_slice(m->client_id),
+                             cell_slice(m->client_host), cell_slice(m->name)};
         if (passes(t->topic, topic_name(o->topic)))
             TABLE_ADD(t, 0, row);
     }
@@ -128,5 +136,7 @@ static void fill_offsets(struct table *t)
     each_group(t, add_offsets);
 }
 
-const struct table_type table_offsets = {
-    fill_offsets, {"group", "topic", "partition", "committed", "end_offset", "lag", "lag_ms", "client_id", "host", "member_id"}, SOURCE_GROUPS};
+const struct table_type table_offsets = {fill_offsets,
+                                         {"group", "topic", "partition", "committed", "end_offset", "lag",
+                                          "lag_ms", "client_id", "host", "member_id"},
+                                         SOURCE_GROUPS};

@@ -54,9 +54,9 @@ static void fill_brokers(struct table *t)
             cell_number(scrubs ? r->stats.repairs : UNKNOWN),
             cell_number(scrubs ? r->stats.scrub_percent : UNKNOWN),
             cell_number(scrubs && r->stats.scrub_completed_ms > 0 ? r->stats.scrub_completed_ms : UNKNOWN),
- cell_text(restart_advice(v, b, restart.blocked)),
- cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
- cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR])};
+            cell_text(restart_advice(v, b, restart.blocked)),
+            cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
+            cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR])};
         TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
@@ -64,7 +64,9 @@ static void fill_brokers(struct table *t)
 const struct table_type table_brokers = {fill_brokers,
                                          {"id", "state", "address", "rack", "leaders", "replicas", "bytes_in",
                                           "bytes_out", "size", "free", "can_restart", "damaged_replicas",
-                                          "repairs", "scrub_percent", "scrub_completed", "restart", "restart_offline", "restart_under_min_isr"}, SOURCE_METADATA};
+                                          "repairs", "scrub_percent", "scrub_completed", "restart",
+                                          "restart_offline", "restart_under_min_isr"},
+                                         SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)
 {
@@ -99,8 +101,8 @@ static void fill_quorum(struct table *t)
     }
 }
 
-const struct table_type table_quorum = {fill_quorum,
-                                        {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms"}, SOURCE_METADATA};
+const struct table_type table_quorum = {
+    fill_quorum, {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms"}, SOURCE_METADATA};
 
 static void fill_disks(struct table *t)
 {
@@ -120,4 +122,5 @@ static void fill_disks(struct table *t)
     }
 }
 
-const struct table_type table_disks = {fill_disks, {"broker", "path", "state", "size", "free", "capacity"}, SOURCE_DISKS};
+const struct table_type table_disks = {
+    fill_disks, {"broker", "path", "state", "size", "free", "capacity"}, SOURCE_DISKS};

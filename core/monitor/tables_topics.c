@@ -27,7 +27,8 @@ static void fill_topics(struct table *table)
                              cell_number(t->bytes_out),
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
-                             cell_number(t->lag), cell_number(t->records_in)};
+                             cell_number(t->lag),
+                             cell_number(t->records_in)};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
@@ -35,7 +36,8 @@ static void fill_topics(struct table *table)
 const struct table_type table_topics = {fill_topics,
                                         {"topic", "state", "partitions", "unhealthy_partitions",
                                          "replication_factor", "records", "size", "bytes_in", "bytes_out",
-                                         "groups", "slowest_group", "lag", "records_in"}, SOURCE_METADATA};
+                                         "groups", "slowest_group", "lag", "records_in"},
+                                        SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)
 {
@@ -80,7 +82,8 @@ static void fill_configs(struct table *table)
     }
 }
 
-const struct table_type table_configs = {fill_configs, {"name", "value", "source", "description"}, SOURCE_METADATA};
+const struct table_type table_configs = {
+    fill_configs, {"name", "value", "source", "description"}, SOURCE_METADATA};
 
 static void add_partitions(struct table *table, const struct topic_view *t, enum partition_health at_least)
 {
@@ -118,7 +121,8 @@ static void fill_partitions(struct table *table)
 
 const struct table_type table_partitions = {
     fill_partitions,
-    {"topic", "partition", "state", "leader", "replicas", "isr", "start_offset", "end_offset", "size"}, SOURCE_METADATA};
+    {"topic", "partition", "state", "leader", "replicas", "isr", "start_offset", "end_offset", "size"},
+    SOURCE_METADATA};
 
 static void add_reassignment(struct table *table, const struct image_walk *w)
 {
@@ -165,5 +169,5 @@ static void fill_moves(struct table *table)
             add_disk_moves(table, r->broker, &r->stats.topics[i]);
 }
 
-const struct table_type table_moves = {fill_moves,
-                                       {"topic", "partition", "kind", "from", "to", "copied", "size"}, SOURCE_METADATA};
+const struct table_type table_moves = {
+    fill_moves, {"topic", "partition", "kind", "from", "to", "copied", "size"}, SOURCE_METADATA};

@@ -20,6 +20,6 @@ static void fill_transactions(struct table *table)
 
 const struct table_type table_transactions = {fill_transactions,
                                               {"transactional_id", "state", "producer_id", "producer_epoch",
-                                               "coordinator", "open_ms", "timeout_ms", "idle_ms", "partitions",
-                                               "topics"},
+                                               "coordinator", "open_ms", "timeout_ms", "idle_ms",
+                                               "partitions", "topics"},
                                               SOURCE_TRANSACTIONS};

@@ -137,7 +137,8 @@ static void judge_sources(struct view *v)
         if (!r->answered && image_set_count(v->image, IMAGE_SET_REPLICA, r->broker->id) > 0)
             v->complete[SOURCE_DISKS] = false;
     v->complete[SOURCE_GROUPS] = coordinators_have_reported(v->round, &group_shard_type, SOURCE_GROUPS);
-    v->complete[SOURCE_TRANSACTIONS] = coordinators_have_reported(v->round, &txn_shard_type, SOURCE_TRANSACTIONS);
+    v->complete[SOURCE_TRANSACTIONS] =
+        coordinators_have_reported(v->round, &txn_shard_type, SOURCE_TRANSACTIONS);
 }
 
 struct view *view_of(struct monitor *m)

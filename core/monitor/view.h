@@ -43,7 +43,7 @@ void view_drop(struct monitor *m);
 
 enum partition_health view_partition_health(const struct topic_view *t, const struct image_partition *p);
 const replica_stats *view_replica(const struct view *v, broker_id broker, const struct image_topic *t,
-                                  partition_id index);                        // NULL: not reported
+                                  partition_id index); // NULL: not reported
 // That of the leader, or else of another in-sync replica.
 const replica_stats *view_partition(const struct view *v, const struct image_topic *t, partition_id index);
 bool view_is_unreachable(const struct view *v, const struct image_broker *b); // unfenced, but sent no report

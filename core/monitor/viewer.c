@@ -69,7 +69,8 @@ const struct sasl_policy *viewer_policy(const struct monitor *m, uint32_t listen
 
 static bool asks_for_certificates(const struct server_config *c, const struct config_endpoint *e)
 {
-    struct slice auth = config_trim(config_listener_get(&c->values, (const char *)e->name.data, "ssl.client.auth"));
+    struct slice auth =
+        config_trim(config_listener_get(&c->values, (const char *)e->name.data, "ssl.client.auth"));
     return e->security == SECURITY_SSL && !server_config_is_controller_listener(c, e->name) && auth.len > 0 &&
            !text_equal_fold(auth, "none");
 }
@@ -102,8 +103,9 @@ static enum viewer_access access_of(struct monitor *m)
 static bool refuse_obstacles(struct http_call *call, enum viewer_access access)
 {
     if (!call->viewer)
-        reply_error(call, 400, "header_required",
-                    "Send the header \"Kraft-Viewer: anonymous\", or \"Kraft-Viewer: Session ID\" after a login.");
+        reply_error(
+            call, 400, "header_required",
+            "Send the header \"Kraft-Viewer: anonymous\", or \"Kraft-Viewer: Session ID\" after a login.");
     else if (access == NOT_READY)
         reply_error(call, 503, "unavailable", "%s", obstacles[access]);
     else if (obstacles[access])
@@ -127,7 +129,8 @@ static struct slice stored_key(const struct image *image, const struct viewer_se
 {
     const struct image_scram *credential =
         sasl_is_scram(s->mechanism) ? image_scram(image_visible(image), (int8_t)s->mechanism, s->user) : NULL;
-    return credential && credential->stored_key.len <= sizeof s->stored_key ? credential->stored_key : SLICE_NULL;
+    return credential && credential->stored_key.len <= sizeof s->stored_key ? credential->stored_key
+                                                                            : SLICE_NULL;
 }
 
 static bool is_over(const struct monitor *m, const struct viewer_session *s)
@@ -192,10 +195,11 @@ void viewer_begin_session(struct monitor *m, struct http_call *call, const struc
     if (login->expires > 0 && credential_ms < lifetime_ms)
         lifetime_ms = credential_ms > 0 ? credential_ms : 0;
     struct viewer_session *s = vacate_session(viewers_of(m), login->user);
-    *s = (struct viewer_session){.user = slice_of(mem_dup(login->user.data, login->user.len), login->user.len),
-                                 .mechanism = login->mechanism,
-                                 .used = monitor_now(m),
-                                 .end = monitor_now(m) + (mono_us)lifetime_ms * 1000};
+    *s =
+        (struct viewer_session){.user = slice_of(mem_dup(login->user.data, login->user.len), login->user.len),
+                                .mechanism = login->mechanism,
+                                .used = monitor_now(m),
+                                .end = monitor_now(m) + (mono_us)lifetime_ms * 1000};
     uint8_t random[VIEWER_ID_BYTES];
     node_random(m->opts.node, random, sizeof random);
     (void)base64_encode(BASE64_URL, slice_of(random, sizeof random), s->id);
@@ -214,7 +218,8 @@ void viewer_log_out(struct monitor *m, struct http_call *call)
     struct viewer_session *s = session_of(m, call);
     if (s) {
         struct request_context ctx = context_of(m, call, s);
-        audit_change(m->server->log, &ctx, "console logout", "mechanism=%s", sasl_mechanism_name(s->mechanism));
+        audit_change(m->server->log, &ctx, "console logout", "mechanism=%s",
+                     sasl_mechanism_name(s->mechanism));
         end_session(s);
     }
     reply_json(call, 200, json_object());
@@ -258,7 +263,8 @@ static bool identify(struct monitor *m, struct http_call *call, struct request_c
         return false;
     struct viewer_session *s = access == ADMIT_BY_LOGIN ? session_of(m, call) : NULL;
     if (access == ADMIT_BY_LOGIN && !s) { // 401 would make the browser ask for the console's token
-        reply_error(call, 403, "login_required", "Log in as a SASL user of this cluster. That user's rights then apply.");
+        reply_error(call, 403, "login_required",
+                    "Log in as a SASL user of this cluster. That user's rights then apply.");
         return false;
     }
     if (s)

@@ -52,7 +52,8 @@ struct viewers *viewers_of(struct monitor *m);
 // The policy of the listener with this index if viewers log in by it, else NULL.
 const struct sasl_policy *viewer_policy(const struct monitor *m, uint32_t listener);
 bool viewer_may_log_in(struct monitor *m, struct http_call *call); // false: refused and answered
-// Starts a session for the user of an accepted exchange, and answers with its id. `image` held the credential.
+// Starts a session for the user of an accepted exchange, and answers with its id. `image` held the
+// credential.
 void viewer_begin_session(struct monitor *m, struct http_call *call, const struct sasl_server *login,
                           const struct image *image);
 

@@ -40,7 +40,8 @@ static enum sasl_step step(struct attempt *a, struct slice message)
 
 static bool try_scram(struct attempt *a)
 {
-    struct scram_exchange client = {.arena = &a->arena, .mechanism = (enum scram_mechanism)a->exchange.mechanism};
+    struct scram_exchange client = {.arena = &a->arena,
+                                    .mechanism = (enum scram_mechanism)a->exchange.mechanism};
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     struct slice proof;
     return step(a, scram_write_client_first(&client, a->user, SLICE_LIT("console"))) == SASL_CONTINUE &&
@@ -127,8 +128,9 @@ static void checked_cb(struct node_job *job)
     }
     if (log_limit_allow(&m->viewers->failures, now, ATTEMPT_US, FAILURE_LINES_MAX, &suppressed))
         log_warn(m->server->log, "sasl", "authentication failed",
-                 "listener=" HTTP_LISTENER_NAME " client=%s user=%s reason=\"%s\" suppressed=%u", a->call->client,
-                 a->known_user.len > 0 ? AUDIT_TEXT(a->known_user) : "-", a->refusal, suppressed);
+                 "listener=" HTTP_LISTENER_NAME " client=%s user=%s reason=\"%s\" suppressed=%u",
+                 a->call->client, a->known_user.len > 0 ? AUDIT_TEXT(a->known_user) : "-", a->refusal,
+                 suppressed);
     node_timer_start(m->loop, &a->delay, due > now ? (due - now) / 1000 : 0);
 }
 

@@ -21,7 +21,8 @@ static void list_topics(const struct txn *t, struct arena *arena,
     for (int32_t i = 0; i < t->partitions.count; i++) {
         row->partitions += t->partitions.topics[i].partition_ids_count;
         if (names.len < TOPICS_BYTES)
-            strbuf_printf(&names, "%s" SLICE_FMT, named++ ? ", " : "", SLICE_ARG(t->partitions.topics[i].topic));
+            strbuf_printf(&names, "%s" SLICE_FMT, named++ ? ", " : "",
+                          SLICE_ARG(t->partitions.topics[i].topic));
     }
     if (named < t->partitions.count)
         strbuf_printf(&names, " and %d more", t->partitions.count - named);
@@ -42,8 +43,10 @@ void txn_summarize(struct shard *s, time_ms now, struct txn_summary *summary)
         }
         summary->listed[is_open]++;
         if (!out->transactions)
-            out->transactions = arena_alloc(summary->arena, 2 * TXN_SUMMARY_ROWS_MAX * sizeof *out->transactions);
-        struct kp_describe_broker_stats_response_transaction *row = &out->transactions[out->transactions_count++];
+            out->transactions =
+                arena_alloc(summary->arena, 2 * TXN_SUMMARY_ROWS_MAX * sizeof *out->transactions);
+        struct kp_describe_broker_stats_response_transaction *row =
+            &out->transactions[out->transactions_count++];
         *row = (struct kp_describe_broker_stats_response_transaction){
             .name = printable(summary->arena, txn_id(t)),
             .state = slice_str(txn_state_name(t->state)),

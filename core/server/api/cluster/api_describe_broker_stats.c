@@ -177,7 +177,8 @@ static void advance(struct collection *c)
 static void visit_cb(struct node_task *t)
 {
     struct collection *c = LIST_ENTRY(t, struct collection, visit);
-    struct shard *s = coordinator_peek(c->in_transactions ? c->broker->transactions : c->broker->groups, c->shard);
+    struct shard *s =
+        coordinator_peek(c->in_transactions ? c->broker->transactions : c->broker->groups, c->shard);
     if (!s)
         *(c->in_transactions ? &c->transactions_loading : &c->out.groups_loading) = true;
     else if (c->in_transactions)
