@@ -25,6 +25,19 @@ struct checkpoint_info {
     uint64_t size;            // bytes of the file (reading)
 };
 
+// An index for the entry that ends at `end_offset`, where no count is known. The entries before it have room,
+// since a batch has at least one record, and a formatted directory gets its usual 2.
+static inline raft_index checkpoint_index_for(log_offset end_offset)
+{
+    return (raft_index)end_offset + 2;
+}
+// Sets index, term and configuration index from the end offset and the epoch alone.
+static inline void checkpoint_renumber(struct checkpoint_info *info)
+{
+    info->index = info->conf_index = checkpoint_index_for(info->end_offset);
+    info->term = info->end_offset > 0 ? (raft_term)info->epoch : 1;
+}
+
 #define CHECKPOINT_NAME_BYTES 64
 void checkpoint_name(log_offset end_offset, leader_epoch epoch, const char *suffix,
                      char out[CHECKPOINT_NAME_BYTES]);

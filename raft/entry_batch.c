@@ -18,37 +18,41 @@ static bool is_noop_value(struct slice v)
     return v.len >= 2 && v.data && v.data[0] == 1 && v.data[1] == METADATA_NO_OP;
 }
 
+static int take_voters(struct entry_batch *e, struct slice value, struct errmsg *msg)
+{
+    bool configuration = false;
+    struct voter_set *set = voter_set_decode_record(value, &configuration);
+    if (!set || (configuration && voter_set_voters(set) == 0)) {
+        voter_set_unref(set);
+        return err_set(msg, ERR_MALFORMED, "KRAFT_VOTERS record at offset %lld is malformed",
+                       (long long)e->base);
+    }
+    if (e->type == RAFT_BARRIER && !configuration) { // the first barrier repeats the formatted voters
+        voter_set_unref(set);
+        return 0;
+    }
+    e->voters = set;
+    e->type = configuration ? RAFT_CHANGE : RAFT_COMMAND;
+    e->carries_voters = !configuration;
+    return 0;
+}
+
 static int control_entry(struct entry_batch *e, struct record_iter *rest, const struct record *first,
                          struct errmsg *msg)
 {
-    bool configuration = false;
-    struct record second;
-    if (control_type_of(first->key) == CONTROL_KRAFT_VERSION && record_iter_next(rest, &second, msg) == 0 &&
-        control_type_of(second.key) == CONTROL_KRAFT_VOTERS)
-        first = &second;
-    switch (control_type_of(first->key)) {
-    case CONTROL_LEADER_CHANGE:
-        e->type = RAFT_BARRIER;
-        return 0;
-    case CONTROL_KRAFT_VOTERS:
-        e->voters = voter_set_decode_record(first->value, &configuration);
-        if (!e->voters || (configuration && voter_set_voters(e->voters) == 0)) {
-            voter_set_unref(e->voters);
-            e->voters = NULL;
-            return err_set(msg, ERR_MALFORMED, "KRAFT_VOTERS record at offset %lld is malformed",
-                           (long long)e->base);
-        }
-        e->type = configuration ? RAFT_CHANGE : RAFT_COMMAND;
-        e->carries_voters = !configuration;
-        return 0;
-    case CONTROL_KRAFT_VERSION:
-        e->type = RAFT_COMMAND;
-        return 0;
-    default:
+    struct record r = *first;
+    bool barrier = control_type_of(r.key) == CONTROL_LEADER_CHANGE;
+    if (!barrier && control_type_of(r.key) != CONTROL_KRAFT_VERSION &&
+        control_type_of(r.key) != CONTROL_KRAFT_VOTERS)
         return err_set(msg, ERR_MALFORMED,
                        "a control batch at offset %lld that does not belong in the metadata log",
                        (long long)e->base);
-    }
+    e->type = barrier ? RAFT_BARRIER : RAFT_COMMAND;
+    do {
+        if (control_type_of(r.key) == CONTROL_KRAFT_VOTERS)
+            return take_voters(e, r.value, msg);
+    } while (record_iter_next(rest, &r, NULL) == 0);
+    return 0;
 }
 
 static int find_type(struct entry_batch *e, struct errmsg *msg)

@@ -6,6 +6,7 @@
 //   LEADER_CHANGE control record                   RAFT_BARRIER (the first of a term)
 //   NoOpRecord as the only record                  RAFT_BARRIER (a later one)
 //   KRAFT_VOTERS with the configuration tag        RAFT_CHANGE
+//   any, if Kafka put KRAFT_VOTERS in the batch    RAFT_CHANGE
 //   anything else                                  RAFT_COMMAND
 //
 // libraft is given the bytes that it knows itself (8 zero bytes, or its encoded configuration) in front of

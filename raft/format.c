@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "raft/checkpoint.h"
+#include "raft/found.h"
 
 int raft_make_directory(struct vfs *fs, const char *dir, struct errmsg *msg)
 {
@@ -58,7 +59,8 @@ static int is_ours(void *data, const char *name, bool is_dir)
 
 bool raft_format_exists(struct vfs *fs, const char *dir)
 {
-    return fs->ops->list(fs, dir, is_ours, NULL) == ERR_EXISTS;
+    int err = fs->ops->list(fs, dir, is_ours, NULL);
+    return err == ERR_EXISTS || (err == 0 && raft_found_is_unfinished(fs, dir));
 }
 
 int raft_format_check_place(struct vfs *fs, const char *const *log_dirs, uint32_t count,

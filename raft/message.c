@@ -6,7 +6,7 @@
 #include "raft/cursor.h"
 #include "raft/limits.h"
 
-#define TERM_MAX ((raft_term)INT32_MAX / 2) // a term is a leader epoch; what is above was never counted up to
+#define TERM_MAX ((raft_term)RAFT_TERM_MAX)
 #define INDEX_MAX ((raft_index)1 << 62)     // far above any log, far below an overflow
 
 // ---- writing
@@ -50,7 +50,9 @@ void wire_put_hello(struct rope *out, enum wire_kind kind, const struct wire_hel
     strbuf_add(&b, h->directory.b, 16);
     put_u64(&b, h->id);
     put_u64(&b, h->expected);
-    put_u8(&b, (uint8_t)((h->dynamic ? 1 : 0) | (h->replaced ? 2 : 0)));
+    put_u8(&b, (uint8_t)((h->dynamic ? 1 : 0) | (h->replaced ? 2 : 0) | (h->imported ? 4 : 0) | (h->generation ? 8 : 0)));
+    if (h->generation)
+        put_u64(&b, (uint64_t)h->generation);
     end(&b, out, 0);
 }
 
@@ -219,9 +221,12 @@ bool wire_get_hello(struct slice body, struct wire_hello *out)
         memcpy(out->directory.b, dir, 16);
     out->id = cursor_u64(&c);
     out->expected = cursor_u64(&c);
-    uint8_t flags = get_flags(&c, 3);
+    uint8_t flags = get_flags(&c, 15);
     out->dynamic = (flags & 1) != 0;
     out->replaced = (flags & 2) != 0;
+    out->imported = (flags & 4) != 0;
+    if (flags & 8)
+        out->generation = (leader_epoch)get_term(&c, false);
     return cursor_done(&c) && out->id != 0 && out->node >= 0;
 }
 

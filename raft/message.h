@@ -7,7 +7,8 @@
 //
 //   HELLO, WELCOME     u16 protocol, text16 cluster id, i32 node id, 16 directory id, u64 Raft id, u64 Raft
 //   id expected at the other end
-//                      (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced)
+//                      (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced, 4 imported, 8 a u64
+//                      generation follows)
 //   REFUSED            u8 reason (enum refuse_reason), text16 words
 //   APPEND             u64 term, u64 prev index, u64 prev term, u64 leader commit, u32 entries, then the
 //   batches APPEND_RESULT      u8 version, u64 term, u64 rejected, u64 last index, u16 features, u16 capacity
@@ -46,6 +47,7 @@ enum refuse_reason {
     REFUSE_IDENTITY,     // not whom the dialler expected, or our own id
     REFUSE_KIND,         // static and dynamic quorum
     REFUSE_DIRECTORY,    // another directory id is on record for that node id
+    REFUSE_GENERATION, // the quorum was recovered, and the other end is of the time before
 };
 
 struct wire_hello {
@@ -57,6 +59,8 @@ struct wire_hello {
     raft_id expected;                    // whom it means to talk to; 0 any
     bool dynamic;                        // kind of quorum
     bool replaced;                       // its disk was replaced on purpose
+    bool imported; // its Raft indexes are its own, so the link carries positions (positions.c)
+    leader_epoch generation; // of its quorum (generation.h)
 };
 struct wire_refused {
     uint8_t reason;  // enum refuse_reason

@@ -104,6 +104,8 @@ static int take_entry(struct scan *s, struct mlog_segment *seg, uint64_t pos, co
     seg->size = pos + e->bytes.len;
     m->end = s->next;
     if (s->next == s->base.offset) {
+        if (m->opts.imported)
+            s->index = s->base.index;
         s->at_base = true;
         s->disagrees = s->index != s->base.index || e->epoch != s->base.epoch;
     }
@@ -243,7 +245,9 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
     struct mlog *m = s->m;
     char path[MLOG_PATH_BYTES];
     raft_index first = s->index + 1;
-    int side = mlog__read_sidecar(m, s->bases[i], &first);
+    if (i == 0 && m->opts.imported) // right if it begins at the snapshot; else take_entry corrects the count there
+        first = s->base.index + 1;
+    int side = m->opts.imported ? 0 : mlog__read_sidecar(m, s->bases[i], &first);
     if (i == 0 && side != 0 && count_to_base(s, &first) != 0) {
         if (s->bases[0] < s->mark)
             return err_set(

@@ -16,6 +16,7 @@
 #include "core/base/node.h"
 #include "core/base/strbuf.h"
 #include "raft/checkpoint.h"
+#include "raft/kafka_voter.h"
 #include "raft/limits.h"
 #include "raft/message.h"
 #include "raft/metadata_log.h"
@@ -177,6 +178,7 @@ struct quorum {
     // disk
     struct mlog *log_store;    // the log
     struct quorum_state state; // term and vote on disk
+    leader_epoch generation; // as on disk (generation.h)
     raft_term term_to_store;   // set_term remembered it; 0: none (rule 24)
     struct set_at *sets;       // configurations of the log, ascending; [0] is the snapshot's
     uint32_t sets_count, sets_cap;
@@ -234,6 +236,8 @@ struct quorum {
     raft_id takeover_leader; // whose process died
     int takeover_tries;      // so far
     struct leader_watch watch;
+    struct kafka_roll roll;
+    uint64_t append_position; // what the AppendEntries being delivered named as its previous entry; else 0
 
     // proposals
     struct list proposals; // in libraft, by index
@@ -298,6 +302,7 @@ void quorum__note_space(struct quorum *q);
 
 // ---- raft_io.c, raft_fsm.c ----
 void quorum__io_init(struct quorum *q);
+void quorum__store_state(struct quorum *q, const struct quorum_state *s); // or stops the node
 void quorum__fsm_init(struct quorum *q);
 void quorum__timeout_now_settle(struct quorum *q); // after each bracket
 void quorum__image_catch_up(struct quorum *q);     // ends the builder: quorum.image is that of last_applied
@@ -340,6 +345,15 @@ struct voter_set *quorum__upgraded_voters(struct quorum *q); // a new set; after
 bool quorum__snapshot_lacks_upgrade(const struct quorum *q); // it is applied, and the snapshot still static
 // Whether a peer's kind of quorum, id and directory go with ours. 0, or the reason with `why` set.
 enum refuse_reason quorum__check_kind(struct quorum *q, const struct wire_hello *h, struct errmsg *why);
+
+// ---- positions.c: between local indexes and the positions on a link with `by_position` ----
+// The first two return false if an entry is no longer known, and the message must be dropped.
+bool quorum__append_to_positions(const struct quorum *q, struct wire_append *w);
+bool quorum__small_to_positions(const struct quorum *q, struct raft_message *m);
+void quorum__small_from_positions(const struct quorum *q, struct raft_message *m);
+// These return false if the message is malformed or contradicts what is committed.
+bool quorum__append_from_positions(const struct quorum *q, struct wire_append *w);
+bool quorum__offer_from_positions(const struct quorum *q, struct wire_install *offer); // may be repeated
 
 // ---- take_over.c ----
 void quorum__announce_commit(struct quorum *q);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Start: reads a metadata directory into what libraft's load callback hands over once.
 //
-//   1. leftovers of a crash (`.part`, `.tmp`, `.deleted`) are removed
-//   2. quorum-state: term and vote; a file that cannot be read is never taken for a fresh node
+//   1. quorum-state: term and vote; a file that cannot be read is never taken for a fresh node. Before it an
+//   interrupted recovery is completed, and after it a directory that Kafka wrote last is imported
+//   2. leftovers of a crash (`.part`, `.tmp`, `.deleted`) are removed
 //   3. the newest snapshot that is complete; a damaged one is set aside and reported if an older one and the
 //   log cover it
 //   4. the log from there on: every entry goes to libraft (it never applies past a gap), with a block of its
@@ -15,6 +16,9 @@
 #include "core/record/batch.h"
 #include "raft/advice.h"
 #include "raft/format.h"
+#include "raft/found.h"
+#include "raft/generation.h"
+#include "raft/kafka_quorum.h"
 #include "raft/quorum_impl.h"
 
 struct found {
@@ -114,10 +118,14 @@ static int load_snapshots(struct quorum *q, struct found *f, struct errmsg *msg)
         int err = 0;
         if (q->current.index == 0) {
             err = checkpoint_read_image(q->opts.fs, path, &info, &image, &why);
-            if (!err && info.voters) {
+            if (!err && q->state.imported)
+                checkpoint_renumber(&info);
+            // Kafka's snapshots of a static quorum name no voters, and a broker's have no index.
+            if (!err && info.index > 0 && (info.voters || (q->state.imported && info.end_offset > 0))) {
                 use_snapshot(q, &f->names[i], &info, image);
                 quorum__snapshots_add(q, &q->current);
             } else if (!err) {
+                voter_set_unref(info.voters);
                 image_unref(image); // formatted to be added later: no configuration yet
             }
         } else if (f->names[i].end_offset > 0) {
@@ -177,6 +185,8 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
     if (err && !listed && q->current.index == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
+    if (q->dynamic && listed && q->state.imported) // Kafka allows the key to stay
+        return 0;
     if (formatted_dynamic && listed)
         return err_set(msg, ERR_INVALID,
                        "%s was formatted for a dynamic quorum, but controller.quorum.voters is set: use "
@@ -262,8 +272,10 @@ static int static_base(struct quorum *q, struct errmsg *msg)
         voter_set_unref(set);
         return 0;
     }
-    q->current = (struct snapshot_file){{0, 0, 0}, 2, 1, 0};
+    if (q->current.index == 0) {
+ q->current = (struct snapshot_file){{0, 0, 0}, 2, 1, 0};
     q->current_conf_index = 2;
+}
     q->current_set = set;
     return 0;
 }
@@ -310,7 +322,7 @@ static int load_log(struct quorum *q, struct errmsg *msg)
                           .fs = q->opts.fs,
                           .dir = q->dir,
                           .segment_bytes = q->opts.segment_bytes ? q->opts.segment_bytes : 1u << 30,
-                          .log = q->log};
+                          .log = q->log, .imported = q->state.imported};
     struct mlog_base base = {q->current.index, (leader_epoch)q->current.term, q->current.manifest.end_offset};
     if (q->current_set)
         quorum__sets_push(q, q->current_conf_index, true, q->current_set);
@@ -335,6 +347,25 @@ static int store_state(struct quorum *q, struct errmsg *msg)
                               msg);
 }
 
+static int lost_vote(const struct quorum *q, struct errmsg *msg)
+{
+    return err_set(msg, ERR_CORRUPT,
+                   "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
+                   "its vote. " ADVICE_REPLACE,
+                   q->dir);
+}
+
+static int finish_import(struct quorum *q, struct errmsg *msg)
+{
+    q->state.kafkas = false;
+    q->roll.imported_term = (raft_term)q->state.term;
+    int err = store_state(q, msg);
+    if (!err)
+        log_info(q->log, "raft", "took over the metadata log of Apache Kafka", "snapshot_end=%lld log_end=%lld epoch=%d kraft_version=%d",
+                 (long long)q->current.manifest.end_offset, (long long)q->log_store->end, (int)q->state.term, (int)q->dynamic);
+    return err;
+}
+
 static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
 {
     leader_epoch last = mlog_last_epoch(q->log_store);
@@ -343,40 +374,57 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     const struct voter_set *set = quorum__voters(q);
     bool sole = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
                 voter_set_find(set, q->self)->role == RAFT_VOTER;
+    if (q->state.kafkas && q->log_store->end == 0 && q->state.term < last) // Kafka's epochs begin at 0
+        q->state.term = last;
     if (had_file && q->state.term < last)
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state has term %d, but the log has entries of term %d: the file is of an "
                        "older time. " ADVICE_REPLACE,
                        q->dir, (int)q->state.term, (int)last);
-    if (!had_file && q->log_store->end > 0) // all of it in a snapshot, too
-        return err_set(msg, ERR_CORRUPT,
-                       "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
-                       "its vote. " ADVICE_REPLACE,
-                       q->dir);
+    if (!had_file && q->log_store->end > 0) 
+        return lost_vote(q, msg);
     if (q->state.term < last)
         q->state = (struct quorum_state){.term = last, .voted = -1};
-    if (!sole)
-        return 0;
+    int err = q->state.kafkas ? finish_import(q, msg) : 0;
+    if (err || !sole)
+        return err;
     q->state = (struct quorum_state){.term = q->state.term + 1,
                                      .voted = q->opts.id,
-                                     .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO};
+                                     .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO, .elected = true, .imported = q->state.imported};
     return store_state(q, msg);
+}
+
+static int load_state(struct quorum *q, bool *had_file, struct errmsg *msg)
+{
+    struct vfs *fs = q->opts.fs;
+    int err = raft_make_directory(fs, q->dir, msg);
+    if (!err)
+        err = raft_found_finish(fs, q->dir, msg);
+    if (!err)
+        err = generation_read(fs, q->dir, &q->generation, msg);
+    if (err)
+        return err;
+    err = quorum_state_read(fs, q->dir, &q->state, msg);
+    *had_file = err == 0;
+    if (!err && q->state.kafkas)
+        return kafka_quorum_import(fs, q->dir, node_wall(q->opts.node), msg);
+    return err == ERR_NOTFOUND ? 0 : err;
 }
 
 int quorum__load(struct quorum *q, struct errmsg *msg)
 {
     struct found f = {.q = q};
-    int err = raft_make_directory(q->opts.fs, q->dir, msg);
+    bool had_state = false;
+    int err = load_state(q, &had_state, msg);
     if (!err)
         err = q->opts.fs->ops->list(q->opts.fs, q->dir, found_name, &f);
     if (!err) {
         remove_stale(&f);
-        err = quorum_state_read(q->opts.fs, q->dir, &q->state, msg);
-    }
-    bool had_state = err == 0;
-    if (err == 0 || err == ERR_NOTFOUND)
         err = load_snapshots(q, &f, msg);
+    }
     mem_free(f.names);
+    if (!err && !had_state && q->current.manifest.end_offset > 0) // before a log is judged by its indexes
+        err = lost_vote(q, msg);
     if (!err)
         err = load_bootstrap(q, msg);
     if (!err && !q->dynamic)

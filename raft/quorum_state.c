@@ -13,6 +13,7 @@
 #define SPARE_BYTES 4096    // more than the text ever has, but for a static quorum of hundreds of voters
 #define SPARE_BYTES_MIN 512 // enough for the text of most
 #define STATE_BYTES_MAX 65536
+#define IMPORTED_KEY ",\"imported\":true"
 #define CHECKSUM_KEY ",\"crc32c\":" // its value is the checksum of all the text but this key and its value
 
 static int write_and_sync(struct vfs *fs, const char *path, struct slice text, struct errmsg *msg)
@@ -165,9 +166,17 @@ static bool find_int(const char *text, const char *key, int32_t *out)
     return true;
 }
 
+// Releases that do not know this key would trust the Raft indexes on disk and discard the log. They refuse to
+// start instead, because the checksum of such a file is inverted.
+static bool says_imported(const char *text)
+{
+    return strstr(text, IMPORTED_KEY) != NULL;
+}
+
 static uint32_t checksum(const char *before, size_t before_len, const char *after)
 {
-    return crc32c_extend(crc32c(before, before_len), after, strlen(after));
+    uint32_t crc = crc32c_extend(crc32c(before, before_len), after, strlen(after));
+    return says_imported(before) ? ~crc : crc;
 }
 
 // Files of Apache Kafka have no checksum: they are taken as they are.
@@ -183,7 +192,7 @@ static bool checksum_fits(const char *text)
 
 static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
 {
-    int32_t version, voted = -1;
+    int32_t version, voted = -1, leader = -1;
     const char *start = text + strspn(text, " \n\r\t");
     const char *end = strrchr(text, '}');
     if (*start != '{' || !end || !find_int(text, "data_version", &version))
@@ -194,7 +203,12 @@ static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
         return err_set(msg, ERR_UNSUPPORTED, "data_version %d is not known", (int)version);
     if (!find_int(text, "leaderEpoch", &out->term) || out->term < 0 || !find_int(text, "votedId", &voted))
         return err_set(msg, ERR_CORRUPT, "leaderEpoch or votedId is missing");
-    out->voted = voted;
+    // Kafka may drop the vote once it knows the leader. Nobody else can win that term.
+    (void)find_int(text, "leaderId", &leader);
+    out->voted = voted < 0 ? leader : voted;
+    out->elected = leader >= 0 && leader == out->voted;
+    out->kafkas = !strstr(text, CHECKSUM_KEY);
+    out->imported = out->kafkas || says_imported(text);
     if (version == 0)
         return 0;
     const char *dir = find_value(text, "votedDirectoryId");
@@ -253,24 +267,27 @@ int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char
                        const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg)
 {
     struct strbuf b;
+    int leader = state->elected ? state->voted : -1;
     strbuf_init(&b);
     if (dynamic) {
         char directory[UUID_TEXT_BYTES];
         uuid_format(state->voted_directory, directory);
-        strbuf_printf(&b, "{\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%s\"",
-                      (int)state->term, (int)state->voted, directory);
+        strbuf_printf(&b, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%s\"",
+                      leader, (int)state->term, (int)state->voted, directory);
     } else {
         strbuf_add_str(&b, "{\"clusterId\":\"");
         for (const unsigned char *c = (const unsigned char *)cluster_id; *c; c++)
             strbuf_printf(&b, *c < ' ' || *c == '"' || *c == '\\' ? "\\u%04x" : "%c", *c);
         strbuf_printf(&b,
-                      "\",\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":%d,"
+                      "\",\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,"
                       "\"appliedOffset\":0,\"currentVoters\":[",
-                      (int)state->term, (int)state->voted);
+                      leader, (int)state->term, (int)state->voted);
         for (uint32_t i = 0; voters && i < voters->count; i++)
             strbuf_printf(&b, "%s{\"voterId\":%d}", i ? "," : "", (int)voters->servers[i].voter.id);
         strbuf_add_str(&b, "]");
     }
+    if (state->imported)
+        strbuf_add_str(&b, IMPORTED_KEY);
     const char *end = dynamic ? ",\"data_version\":1}" : ",\"data_version\":0}";
     uint32_t crc = checksum(strbuf_text(&b), strlen(strbuf_text(&b)), end);
     strbuf_printf(&b, CHECKSUM_KEY "%u%s", (unsigned)crc, end);

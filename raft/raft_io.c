@@ -70,20 +70,25 @@ static void vote_identity(struct quorum *q, raft_id id, struct quorum_state *s)
         s->voted_directory = UUID_ZERO;
 }
 
+void quorum__store_state(struct quorum *q, const struct quorum_state *s)
+{
+    struct errmsg msg = {{0}};
+    // A voter that has missed the upgrade can vote for one that was added after it.
+    bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
+    int err = quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, &msg);
+    if (err)
+        node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
+    q->state = *s;
+}
+
 static int io_set_vote(struct raft_io *io, raft_id id)
 {
     struct quorum *q = quorum_of_io(io);
-    struct errmsg msg = {{0}};
     MUST(q->term_to_store != 0);
-    struct quorum_state s = {.term = (leader_epoch)q->term_to_store};
+    struct quorum_state s = {.term = (leader_epoch)q->term_to_store, .imported = q->state.imported};
     vote_identity(q, id, &s);
     q->term_to_store = 0;
-    // A voter that has missed the upgrade can vote for one that was added after it.
-    bool dynamic = q->dynamic || !uuid_is_zero(s.voted_directory);
-    int err = quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), &s, &msg);
-    if (err)
-        node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
-    q->state = s;
+    quorum__store_state(q, &s);
     return 0;
 }
 
@@ -215,9 +220,12 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
             bytes += b.len;
             i++;
         }
+        struct wire_append sent = w;
+        if (p->by_position && !quorum__append_to_positions(q, &sent))
+            return;
         struct rope frame;
         rope_init(&frame);
-        wire_put_append(&frame, &w, batches);
+        wire_put_append(&frame, &sent, batches);
         if (!transport_send(p, &frame))
             return; // the rest would only be rejected
         if (w.count) {
@@ -258,6 +266,8 @@ static void send_install(struct quorum *q, struct peer *p, const struct raft_ins
         .term = s->term, .last_term = s->last_term, .last_index = s->last_index, .conf_index = s->conf_index};
     struct rope frame;
     MUST(manifest_decode(slice_of(s->data.base, s->data.len), &w.manifest));
+    if (p->by_position)
+        w.last_index = w.conf_index = checkpoint_index_for(w.manifest.end_offset);
     w.voters = voter_set_from_configuration(&s->conf, q->current_set, NULL);
     rope_init(&frame);
     wire_put_install(&frame, &w);
@@ -279,6 +289,8 @@ static void send_small(struct quorum *q, struct peer *p, const struct raft_messa
         raft_index last = raft_last_index(&q->raft), below = m->append_entries_result.rejected - 1;
         copy.append_entries_result.last_log_index = last < below ? last : below;
     }
+    if (p->by_position && !quorum__small_to_positions(q, &copy))
+        return;
     rope_init(&frame);
     wire_put_small(&frame, &copy);
     (void)transport_send(p, &frame);
@@ -474,6 +486,7 @@ static void tick_fire(struct node_timer *t)
     quorum__replaced_settle(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
+    kafka_voters_tick(q);
     bool promotee_is_away = quorum__promotee_is_away(q);
     quorum__enter(q);
     raft_set_heartbeat_timeout(&q->raft, 1);

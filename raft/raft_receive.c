@@ -195,6 +195,9 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
     if (w.prev_index == 0 && w.term < q->raft.current_term)
         return 0; // the library's answer to an old term would read as a success with an index that it never
                   // set
+    uint64_t position = l->by_position ? w.prev_index : 0;
+    if (l->by_position && !quorum__append_from_positions(q, &w))
+        return ERR_MALFORMED;
     struct arena arena;
     arena_init(&arena);
     struct incoming all = {.term = w.term,
@@ -215,8 +218,10 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
             quorum__watch_heard(q, l->peer);
         }
     }
+    q->append_position = position;
     if (!err)
         deliver_append(q, &in, l->peer->id);
+    q->append_position = 0;
     for (uint32_t i = 0; i < all.count; i++)
         voter_set_unref(all.entries[i].voters);
     arena_fini(&arena);
@@ -293,10 +298,14 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
     memset(&m, 0, sizeof m);
     if (!wire_get_small(kind, body, &m))
         return ERR_MALFORMED;
+    if (l->by_position)
+        quorum__small_from_positions(q, &m);
     raft_id from = l->peer->id;
     if (kind == WIRE_VOTE) {
         if (m.request_vote.candidate_id != from)
             return ERR_MALFORMED;
+        if (m.request_vote.last_log_term < (raft_term)q->generation)
+            return 0; // empty members of a recovered quorum must not elect one another
         quorum__watch_candidate(q, &m.request_vote);
         receive_vote(q, &m, from);
         return 0;

@@ -129,8 +129,8 @@ static void check_done(struct node_job *j)
     struct quorum *q = f->q;
     // The library would answer an offer of an old term as a success, with an index that it never set.
     bool over = f->offer.term < q->raft.current_term || quorum__leads_in(q, f->offer.term);
-    bool ours = !f->err && f->link && f->info.index == f->offer.last_index && !over && !library_is_busy(q) &&
-                !q->closing;
+    bool ours = !f->err && f->link && !over && !library_is_busy(q) && !q->closing &&
+                (f->link->by_position ? quorum__offer_from_positions(q, &f->offer) : f->info.index == f->offer.last_index);
     if (f->err)
         log_error(q->log, "raft", "fetched snapshot is not good", "why=\"%s\"", f->msg.text);
     if (!f->err)
@@ -281,12 +281,25 @@ static int open_part(struct quorum *q, const struct manifest *m)
     return err;
 }
 
+// The index in that file is the sender's, so from now on this member's indexes are its own too.
+static void become_imported(struct quorum *q)
+{
+    struct quorum_state s = q->state;
+    s.imported = true;
+    quorum__store_state(q, &s);
+    transport_close_counting(q);
+}
+
 int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *offer)
 {
     struct snapshot_fetch *f = &q->fetch;
     if (offer->term < q->raft.current_term) { // as at the end of the check
         voter_set_unref(offer->voters);
         return 0;
+    }
+    if (l->by_position && !quorum__offer_from_positions(q, offer)) {
+        voter_set_unref(offer->voters);
+        return ERR_MALFORMED;
     }
     if (needs_no_file(q, offer)) {
         if (!library_is_busy(q))
@@ -301,6 +314,8 @@ int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *o
         voter_set_unref(offer->voters);
         return 0;
     }
+    if (l->by_position && !q->state.imported)
+        become_imported(q);
     quorum__fetch_drop(q);
     f->offer = *offer;
     f->link = l;

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/image.h"
+#include "core/metadata/replay.h"
 #include "raft/quorum_impl.h"
 
 #define SNAPSHOT_BYTES_DEFAULT (20u << 20)
@@ -73,6 +74,9 @@ bool quorum__snapshot_allowed(struct quorum *q)
 {
     struct raft *r = &q->raft;
     const struct set_at *change = quorum__change_at(q, r->commit_index);
+    // Kafka may have left a transaction open, and its end could not be replayed on a snapshot.
+    if (image_in_transaction(q->builder ? image_builder_peek(q->builder) : q->image))
+        return false;
     return !q->closing && q->take.image == NULL && q->fetch.state == FETCH_NONE && !q->fetch.write &&
            r->last_applied == r->commit_index && r->configuration_committed_index <= r->last_applied &&
            r->last_stored >= r->commit_index && r->commit_index >= 2 && r->commit_index > q->current.index &&

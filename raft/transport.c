@@ -9,6 +9,7 @@
 #include "raft/transport.h"
 
 #include "core/base/mem.h"
+#include "raft/generation.h"
 #include "raft/quorum_impl.h"
 
 static const struct node_conn_ops link_ops;
@@ -52,6 +53,7 @@ static void retry_later(struct peer *p)
 // A peer that may have just died is dialled at the same address again, since a refusal there proves it.
 static void dial_failed(struct peer *p)
 {
+    p->kafka.suspected = p->kafka.suspected || p->q->state.imported; // Kafka may be what answers next
     if (!p->gone_suspected && voter_search_next(p)) {
         node_timer_start(p->q->opts.loop, &p->retry, RAFT_DIAL_RETRY_MS_MIN);
         return;
@@ -100,6 +102,7 @@ static struct peer *peer_get(struct quorum *q, raft_id id)
     p->node_id = -1;
     p->last_contact = p->last_caught_up = -1;
     p->retry.fire = retry_fire;
+    p->kafka.suspected = q->state.imported;
     list_add_tail(&q->transport.peers, &p->node);
     return p;
 }
@@ -137,6 +140,15 @@ static void close_ready_links(struct peer *p)
         transport_close_link(p->out);
 }
 
+const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v)
+{
+    for (uint32_t i = 0; i < v->endpoints_count; i++) { // Kafka lists them in no particular order
+        if (strcmp(v->endpoints[i].name, q->opts.endpoint.name) == 0)
+            return &v->endpoints[i];
+    }
+    return &v->endpoints[0];
+}
+
 void transport_update(struct quorum *q)
 {
     struct voter_set *set = quorum__voters(q);
@@ -153,7 +165,7 @@ void transport_update(struct quorum *q)
         p->member = true;
         p->node_id = s->voter.id;
         if (s->voter.endpoints_count)
-            p->endpoint = s->voter.endpoints[0];
+            p->endpoint = *transport_endpoint(q, &s->voter);
         if (q->dynamic && !uuid_equal(p->directory, s->voter.directory_id))
             close_ready_links(p); // it was admitted by its node id alone, while the quorum was static
         if (!p->out && !p->dialing && !node_timer_running(&p->retry))
@@ -164,6 +176,8 @@ void transport_update(struct quorum *q)
         struct peer *p = LIST_ENTRY(it, struct peer, node);
         if (!p->member && p->out)
             transport_close_link(p->out); // it may still reach us by its own
+        if (!p->member)
+            kafka_voter_close(p);
     }
 }
 
@@ -206,6 +220,16 @@ void transport_close_link(struct link *l)
     node_conn_close(l->conn, true);
 }
 
+void transport_close_counting(struct quorum *q)
+{
+    LIST_FOR_EACH(it, &q->transport.links)
+    {
+        struct link *l = LIST_ENTRY(it, struct link, node);
+        if (!l->by_position)
+            transport_close_link(l);
+    }
+}
+
 void transport_send_link(struct link *l, struct rope *frame)
 {
     if (!l->closing) {
@@ -233,6 +257,7 @@ static void link_closed(struct node_conn *c, int reason)
     struct quorum *q = l->q;
     struct peer *p = l->peer;
     bool was_ready = l->ready, refused = l->refused;
+    bool unanswered = !l->closing && !l->ready; // as Kafka treats the magic number
     list_remove(&l->node);
     node_timer_stop(q->opts.loop, &l->hello);
     quorum__fetch_link_lost(q, l);
@@ -253,6 +278,7 @@ static void link_closed(struct node_conn *c, int reason)
         } else if (p->member && !q->transport.closed) {
             p->refused = p->refused || (refused && p->guess == 0);
             p->gone_suspected = p->gone_suspected && !refused;
+            p->kafka.suspected = p->kafka.suspected || unanswered;
             dial_failed(p);
         }
     }
@@ -271,7 +297,7 @@ static void put_self(struct quorum *q, enum wire_kind kind, raft_id expected, st
                            .id = q->self,
                            .expected = expected,
                            .dynamic = q->dynamic,
-                           .replaced = q->opts.disk_replaced};
+                           .replaced = q->opts.disk_replaced, .imported = q->state.imported, .generation = q->generation};
     struct rope out;
     size_t n = strlen(q->cluster_id);
     n = n < sizeof h.cluster_id ? n : sizeof h.cluster_id - 1;
@@ -337,6 +363,24 @@ static bool note_other_id(struct link *l, const struct wire_hello *h)
     return true;
 }
 
+// A member without entries has nothing that a recovery could have replaced. Its other links are of the old
+// generation.
+static void adopt_generation(struct link *l, leader_epoch generation)
+{
+    struct quorum *q = l->q;
+    struct errmsg msg = {{0}};
+    if (generation_write(q->opts.fs, q->dir, generation, &msg) != 0)
+        node_stop(q->opts.node, "the quorum's generation could not be written: %s", msg.text);
+    q->generation = generation;
+    log_info(q->log, "raft", "joining a recovered quorum", "generation=%d", (int)generation);
+    LIST_FOR_EACH(it, &q->transport.links)
+    {
+        struct link *other = LIST_ENTRY(it, struct link, node);
+        if (other != l)
+            transport_close_link(other);
+    }
+}
+
 // Checks who is at the other end. True: it may talk to us. Else it was refused.
 static bool identity_ok(struct link *l, const struct wire_hello *h)
 {
@@ -346,6 +390,10 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
         return refuse(l, REFUSE_PROTOCOL, "another version of the quorum protocol"), false;
     if (strcmp(h->cluster_id, q->cluster_id) != 0)
         return refuse(l, REFUSE_CLUSTER, "another cluster id: this node belongs to another cluster"), false;
+    if (h->generation < q->generation)
+        return refuse(l, REFUSE_GENERATION, "the quorum was recovered since the connecting node was a member"), false;
+    if (h->generation > q->generation && q->log_store->end > 0)
+        return refuse(l, REFUSE_IDENTITY, "this controller's metadata log is from before the recovery: stop it and run kraft-format rejoin"), false;
     if (!is_meant(q, h->expected))
         return refuse_other_address(l, h->expected), false;
     enum refuse_reason reason = quorum__check_kind(q, h, &msg);
@@ -367,6 +415,8 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     }
     if (err)
         node_stop(q->opts.node, "voter memory: %s", msg.text);
+    if (h->generation > q->generation)
+        adopt_generation(l, h->generation);
     return true;
 }
 
@@ -378,6 +428,12 @@ static void link_is_ready(struct link *l, const struct wire_hello *h)
     if (*slot && *slot != l)
         transport_close_link(*slot); // a newer one counts
     *slot = l;
+    p->by_position = l->by_position = h->imported || l->q->state.imported;
+    struct link *other = l->outgoing ? p->in : p->out;
+    if (other && other->ready && other->by_position != l->by_position) // of the peer's earlier life
+        transport_close_link(other);
+    p->kafka.suspected = p->kafka.confirmed = false;
+    kafka_voter_close(p);
     link_names(l, p);
     l->ready = true;
     node_timer_stop(l->q->opts.loop, &l->hello);
@@ -406,6 +462,12 @@ static int handle_refused(struct link *l, struct slice body)
     bool voter = l->peer && voter_set_find(quorum__voters(q), l->peer->id);
     if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
         node_stop(q->opts.node, "a voter of the quorum refused this one: %s", r.words);
+    if (r.reason == REFUSE_GENERATION && q->log_store->end == 0) { // that one dials us, and we adopt its generation
+        transport_close_link(l);
+        return 0;
+    }
+    if (r.reason == REFUSE_GENERATION && voter && l->outgoing)
+        node_stop(q->opts.node, "the quorum was recovered without this controller, whose metadata log in %s is obsolete: run kraft-format rejoin --config FILE (recovery.md)", q->dir);
     l->refused = true;
     bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
     if (!wrong_guess)
@@ -455,6 +517,18 @@ static const struct node_conn_ops link_ops = {.frame = link_frame, .closed = lin
 
 // ---- dialling
 // --------------------------------------------------------------------------------------------------
+void transport_asked(struct peer *p)
+{
+    struct quorum *q = p->q;
+    p->dialing = false;
+    if (!p->kafka.suspected)
+        dial(p);
+    else if (p->member && !q->transport.closed)
+        dial_failed(p);
+    if (q->closing)
+        quorum__close_settle(q);
+}
+
 static void dial_done(struct node_conn *c, int err, void *data)
 {
     struct peer *p = data;
@@ -472,10 +546,16 @@ static void dial_done(struct node_conn *c, int err, void *data)
     if (err) {
         if (err == ERR_REFUSED && p->gone_suspected)
             quorum__leader_process_gone(q, p->id);
+        
         if (err != ERR_RESET) // a dying process may still accept a dial, and then resets it
             p->gone_suspected = false;
         if (p->member)
             dial_failed(p);
+        return;
+    }
+    if (p->kafka.asking) {
+        p->dialing = true;
+        kafka_voter_connected(p, c);
         return;
     }
     struct link *l = link_new(q, c, true);
@@ -494,10 +574,11 @@ static void dial(struct peer *p)
     const struct quorum_endpoint *at = voter_search_address(p);
     node_timer_stop(q->opts.loop, &p->retry);
     p->dialing = true;
+    p->kafka.asking = p->kafka.suspected;
     node_dial_peer(q->opts.loop, &(struct node_dial){.host = at->host,
                                                      .port = at->port,
                                                      .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
-                                                     .magic = QUORUM_MAGIC,
+                                                     .magic = p->kafka.asking ? 0 : QUORUM_MAGIC,
                                                      .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
                                                      .security = q->opts.security,
                                                      .done = dial_done,
@@ -531,6 +612,7 @@ void transport_close(struct quorum *q)
     {
         struct peer *p = LIST_ENTRY(it, struct peer, node);
         node_timer_stop(q->opts.loop, &p->retry);
+        kafka_voter_close(p);
     }
     LIST_FOR_EACH(it, &q->transport.links)
     transport_close_link(LIST_ENTRY(it, struct link, node));

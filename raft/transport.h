@@ -11,6 +11,7 @@
 #include <raft.h>
 #include "core/base/list.h"
 #include "core/base/node.h"
+#include "raft/kafka_voter.h"
 #include "raft/message.h"
 #include "raft/voter_set.h"
 
@@ -26,6 +27,7 @@ struct link {
     bool ready;              // hand-shake done
     bool closing;            // node_conn_close was called
     bool refused;            // the other end refused us: no hurry to come again
+    bool by_position; // one of the two ends is imported (positions.c)
     struct node_timer hello; // closes it when the hand-shake does not come
 };
 struct peer {
@@ -41,6 +43,8 @@ struct peer {
     bool member;                     // in the newest configuration: keep a link to it
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
+    bool by_position; // as in those of the two that are ready
+    struct kafka_voter kafka;
     unsigned links;                  // that name it, also while they close
     uint32_t retry_ms;               // pause before the next dial
     struct node_timer retry;         // of it
@@ -75,6 +79,11 @@ bool transport_connected(const struct peer *p);
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_send_link(struct link *l, struct rope *frame);
 void transport_close_link(struct link *l);
+void transport_close_counting(struct quorum *q); // closes the links that are not `by_position`
+// The connection that asked a peer for its API versions has closed.
+void transport_asked(struct peer *p);
+// Where a member is dialled: at the listener that this node has too, or else at its first one.
+const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v);
 
 // ---- voter_search.c: voters that are not at the address that the configuration has ----
 const struct quorum_endpoint *voter_search_address(const struct peer *p); // where it is dialled

@@ -302,6 +302,14 @@ static struct voter_set *decode_plain_voters(const struct kp_voters_record *r)
     return NULL;
 }
 
+static bool is_kafkas(const struct kp_voters_record *r)
+{
+    const struct kp_unknown_tag *tag = r->voters_count > 0 ? r->voters[0].unknown_tags.first : NULL;
+    while (tag && tag->tag != TAG_VOTER_RAFT_ID)
+        tag = tag->next;
+    return r->voters_count > 0 && !tag;
+}
+
 struct voter_set *voter_set_decode_record(struct slice value, bool *configuration)
 {
     struct arena arena;
@@ -316,7 +324,7 @@ struct voter_set *voter_set_decode_record(struct slice value, bool *configuratio
         const struct kp_unknown_tag *tag = r.unknown_tags.first;
         while (tag && tag->tag != TAG_CONFIGURATION)
             tag = tag->next;
-        *configuration = tag != NULL;
+        *configuration = tag != NULL || is_kafkas(&r);
         s = tag ? voter_set_decode(tag->bytes) : decode_plain_voters(&r);
     }
     arena_fini(&arena);

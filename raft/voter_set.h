@@ -62,8 +62,8 @@ struct voter_set *voter_set_decode(struct slice bytes);
 // record then carries a tagged field with all servers in libraft's order. Each voter carries its Raft id in a
 // tagged field.
 void voter_set_encode_record(const struct voter_set *s, bool configuration, struct strbuf *out);
-// Reads one. `*configuration` tells whether the tag is there. Voters without a tag get their Raft id by
-// quorum_raft_id (dynamic). NULL: malformed.
+// Reads one. `*configuration` is set if the record has that tag, and also if Kafka wrote it: then the voters
+// have no tags and get their Raft ids by quorum_raft_id (dynamic). NULL: malformed.
 struct voter_set *voter_set_decode_record(struct slice value, bool *configuration);
 // `base` with the endpoints and ranges that `newer` has for the same Raft ids, or for the same node ids if it
 // makes a static set dynamic; a new set.

@@ -19,9 +19,6 @@ static const struct {
     [FOREIGN_TIERED] = {"has its oldest records in Apache Kafka's remote storage, which Kraft cannot read",
                         "Serve it with Kafka, or turn tiering off there first. If the topic is not tiered, "
                         "delete its leader-epoch-checkpoint and restart"},
-    [FOREIGN_QUORUM] =
-        {"is the metadata log of an Apache Kafka controller, which Kraft cannot take over",
-         "Do not format it. Keep Kafka on the controllers; Kraft's brokers can run under them"},
 };
 
 int foreign_error(struct errmsg *msg, enum foreign_kind kind, const char *path)

@@ -11,7 +11,6 @@ enum foreign_kind {
     FOREIGN_NEWER_FORMAT, // a batch or file of an unknown version
     FOREIGN_WIDE_SEGMENT, // offsets or positions that an index cannot hold
     FOREIGN_TIERED,       // the oldest records are in Kafka's remote storage
-    FOREIGN_QUORUM,       // the metadata log of a Kafka controller
 };
 
 // Returns ERR_UNSUPPORTED with a message that says what `path` holds and what the operator can do.

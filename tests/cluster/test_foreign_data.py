@@ -154,11 +154,11 @@ def test_a_tiered_partition_stays_offline_and_untouched(cluster):
 
 @pytest.mark.skipif(not KAFKA_DIRS.exists(), reason=f'{KAFKA_DIRS} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('quorum', ['dynamic', 'pruned static', 'no quorum-state'])
-def test_a_kafka_controllers_directory_is_refused(cluster, quorum):
+def test_a_kafka_controllers_directory_is_taken_over(cluster, quorum):
     subprocess.run(['tar', '-C', cluster.root, '-xf', KAFKA_DIRS], check=True)
     root = Path(cluster.root, 'clean')
     metadata = root / 'd1' / '__cluster_metadata-0'
-    node = cluster.add(1, extra={'log.dirs': f'{root}/d1,{root}/d2'})
+    node = cluster.add(1, extra={'log.dirs': f'{root}/d1,{root}/d2', 'log.retention.ms': -1})
     if quorum == 'pruned static':
         node.extra |= {'controller.quorum.bootstrap.servers': None, 'controller.quorum.voters': f'1@{node.bootstrap}'}
         newest = max(metadata.glob('*.checkpoint'))
@@ -173,10 +173,20 @@ def test_a_kafka_controllers_directory_is_refused(cluster, quorum):
         newest.write_bytes(b''.join(parts))
         segment(metadata, int(newest.name[:20])).touch()
         (metadata / 'quorum-state').write_text('{"leaderId":1,"leaderEpoch":4,"votedId":1,"data_version":0}')
-    elif quorum == 'no quorum-state':
+    elif quorum == 'dynamic':
+        for path in sorted(metadata.glob('*.checkpoint'))[2:]:  # the topics are younger than what remains
+            path.unlink()
+    else:
         (metadata / 'quorum-state').unlink()
     node.write_config()
-    assert re.search('Apache Kafka controller.*Do not format', refusal(node, root))
+    if quorum == 'no quorum-state':
+        assert re.search('quorum-state is missing.*left untouched', refusal(node, root))
+        return
+    for _ in range(2):
+        node.start()
+        assert replicated.Brokers([node]).produce('trimmed', wire.batch()) >= 5000
+        node.stop()
+        assert not list(root.glob('*/*-stray'))
 
 
 @pytest.mark.skipif(not KAFKA_DIRS.exists(), reason=f'{KAFKA_DIRS} is missing; set KRAFT_SHARED')

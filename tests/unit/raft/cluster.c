@@ -111,6 +111,23 @@ static int accept_magic(struct node_conn *conn, void *data)
     return s->q ? quorum_accept(s->q, conn) : ERR_STATE;
 }
 
+// Members here serve none of Kafka's APIs.
+static int request_frame(struct node_conn *conn, uint8_t *data, size_t len)
+{
+    return ERR_UNSUPPORTED;
+}
+
+static void request_closed(struct node_conn *conn, int reason)
+{
+}
+
+static int accept_requests(struct node_conn *conn, void *data)
+{
+    static const struct node_conn_ops ops = {.frame = request_frame, .closed = request_closed};
+    node_conn_set_ops(conn, &ops);
+    return 0;
+}
+
 static void start_inside(void *data)
 {
     struct server *s = data;
@@ -168,7 +185,7 @@ static void start_inside(void *data)
                                   .loops_count = 1,
                                   .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
                                   .magic = QUORUM_MAGIC,
-                                  .accept_magic = accept_magic,
+                                  .accept = accept_requests, .accept_magic = accept_magic,
                                   .data = s};
     assert_int_equal(node_listen(n, &lo, &l, NULL), 0);
 }
@@ -277,8 +294,15 @@ static void on_send(void *data, struct world_host *from, struct world_host *to, 
     struct cluster *c = data;
     struct server *s = server_of(c, from), *other = server_of(c, to);
     (void)conn;
-    if (!s || !s->q)
+    if (!s || !s->q || (len > 4 && bytes[4] == 0)) // the latter is a request of Kafka's protocol
         return;
+    c->frame_by_position = s->q->state.imported;
+    LIST_FOR_EACH(it, &s->q->transport.peers)
+    {
+        const struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (other && p->node_id == (node_id)other->number && transport_connected(p))
+            c->frame_by_position = p->by_position;
+    }
     cluster_check_frame(s, bytes, len);
     cluster_watch_frame(s, bytes, len);
     cluster_rules_frame(s, other, bytes, len);
@@ -432,9 +456,13 @@ static void propose_inside(void *data)
     size_t size = metadata_record_size(&r);
     uint8_t *value = malloc(size);
     assert_int_equal(metadata_record_encode_into(&r, value), 0);
-    struct slice v = slice_of(value, size);
+    struct slice v[8];
+    uint32_t count = a->c->opts.records_max ? 1 + a->id % a->c->opts.records_max : 1;
+    assert_true(count <= sizeof v / sizeof v[0]);
+    for (uint32_t i = 0; i < count; i++)
+        v[i] = slice_of(value, size);
     a->expected = quorum_next_offset(a->s->q);
-    a->err = quorum_propose(a->s->q, &v, 1, answered, a);
+    a->err = quorum_propose(a->s->q, v, count, answered, a);
     free(value);
     free(text);
 }

@@ -104,6 +104,7 @@ struct cluster_opts {
     uint32_t segment_bytes;  // 0: default
     uint32_t trailing_bytes; // 0: default
     uint32_t append_bytes;   // 0: default
+    uint32_t records_max; // of a proposal, so that offsets and indexes drift apart; 0: one
     bool search;             // every member is given the present addresses of all
     uint32_t silence_ms;     // 0: the election timeout alone replaces a silent leader
 };
@@ -138,6 +139,7 @@ struct cluster {
     unsigned appends_count;                      // ever kept
     struct world_host *stranger_host;            // whence it dials; NULL: not yet
     struct sent_batch sent[CLUSTER_SENT];        // by offset, from the first one on again
+    bool frame_by_position; // the frame that is being checked has positions for indexes
     bool loud;                                   // print what happens
     // Replayed batches whose configuration was compared with the one before, and the last configuration.
     size_t ruled;
@@ -190,6 +192,8 @@ void cluster_check_start(struct server *s); // a member that started against wha
 void cluster_check_keep(struct server *s);  // remembers what it said, before it goes
 // Every frame that a member sends: what it promises must be on its disk, safe from a power cut.
 void cluster_check_frame(struct server *s, const uint8_t *frame, size_t len);
+// The index at server `s` for an index field of the frame that is being checked; 0: it has no such entry.
+raft_index cluster_frame_index(const struct server *s, uint64_t field);
 void cluster_check_free(struct cluster *c);
 
 // ---- cluster_rules.c: what a member keeps to, asked at the same times

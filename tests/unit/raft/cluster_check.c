@@ -309,7 +309,7 @@ static void check_snapshot(struct server *s)
     if ((b->low | b->high) && (h.low != b->low || h.high != b->high))
         cluster_fail("snapshot-equals-replay", "server %u: the snapshot at %lld holds another image",
                      s->number, (long long)info.end_offset);
-    if (info.index != FIRST_INDEX - 1 + upto)
+    if (!s->q->state.imported && info.index != FIRST_INDEX - 1 + upto)
         cluster_fail("snapshot-equals-replay", "server %u: the snapshot at %lld has index %llu", s->number,
                      (long long)info.end_offset, info.index);
     check_configuration(s, &info, upto);
@@ -425,6 +425,18 @@ static void keep_append(struct cluster *c, const uint8_t *frame, size_t len)
     memcpy(k->bytes, frame, len);
 }
 
+raft_index cluster_frame_index(const struct server *s, uint64_t field)
+{
+    const struct mlog *m = s->q->log_store;
+    if (!s->c->frame_by_position)
+        return field;
+    for (raft_index i = mlog_last_index(m); i >= m->base.index && i > 0; i--) {
+        if ((uint64_t)mlog_end_of_index(m, i) + 2 == field)
+            return i;
+    }
+    return 0;
+}
+
 void cluster_check_frame(struct server *s, const uint8_t *frame, size_t len)
 {
     struct raft_message m;
@@ -446,7 +458,7 @@ void cluster_check_frame(struct server *s, const uint8_t *frame, size_t len)
              !m.request_vote_result.pre_vote)
         check_vote(s, m.request_vote_result.term);
     else if (kind == WIRE_APPEND_RESULT && m.append_entries_result.rejected == 0)
-        check_stored(s, m.append_entries_result.last_log_index);
+        check_stored(s, cluster_frame_index(s, m.append_entries_result.last_log_index));
 }
 
 // ---- what reaches the library

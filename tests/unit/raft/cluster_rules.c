@@ -82,6 +82,8 @@ static void check_vote_request(const struct server *s)
 static void check_successor(const struct server *s, raft_id of, raft_term term)
 {
     int leader = number_of(s->q, of);
+    if (leader >= 0 && transport_peer(s->q, of)->kafka.confirmed)
+        return; // a leader that takes a term above this voter's
     bool denied = s->q->raft.voted_for == 0 && term > 0 && s->c->heard_in_term[term - 1] == leader + 1;
     if (leader >= 0 && s->c->heard_in_term[term] != leader + 1 && !denied)
         cluster_fail("successors-follow-a-leader",
@@ -258,7 +260,7 @@ static void check_timeout_now(const struct server *s, const struct server *to,
                               const struct raft_timeout_now *t)
 {
     const struct raft *r = to && to->q ? &to->q->raft : NULL;
-    if (r && r->current_term <= t->term && !r->snapshot.installing && r->last_stored < t->last_log_index)
+    if (r && r->current_term <= t->term && !r->snapshot.installing && r->last_stored < cluster_frame_index(to, t->last_log_index))
         cluster_fail("transferee-has-everything", "server %u tells %u to stand, which has %llu of %llu",
                      s->number, to->number, r->last_stored, t->last_log_index);
 }
@@ -280,7 +282,7 @@ void cluster_rules_frame(struct server *s, const struct server *to, const uint8_
         if (s->told[to->number].offered_term == 0)
             s->told[to->number].offered_at = world_now(s->c->w);
         s->told[to->number].offered_term = cursor_u64(&offer);
-        s->told[to->number].offered = cursor_u64(&offer);
+        s->told[to->number].offered = cluster_frame_index(s, cursor_u64(&offer));
     }
 }
 

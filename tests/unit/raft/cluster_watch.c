@@ -184,7 +184,7 @@ void cluster_watch_frame(struct server *s, const uint8_t *frame, size_t len)
         check_candidate(s, &m.request_vote);
     } else if (kind == WIRE_APPEND_RESULT && wire_get_small(kind, body, &m) &&
                m.append_entries_result.rejected == 0) {
-        check_installed(s, m.append_entries_result.last_log_index);
+        check_installed(s, cluster_frame_index(s, m.append_entries_result.last_log_index));
     }
 }
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-raft_cluster_lib = static_library('raft_cluster', files('cluster.c', 'cluster_check.c', 'cluster_watch.c', 'cluster_rules.c', 'raw_peer.c', 'feed.c', 'strangers.c', 'returns.c', 'late.c', 'turns.c'), include_directories: root_inc,
+raft_cluster_lib = static_library('raft_cluster', files('cluster.c', 'cluster_check.c', 'cluster_watch.c', 'cluster_rules.c', 'raw_peer.c', 'feed.c', 'strangers.c', 'returns.c', 'late.c', 'turns.c', 'kafka_files.c'), include_directories: root_inc,
   dependencies: [raft_room_dep, world_dep, cmocka_dep])
 raft_cluster_dep = declare_dependency(link_with: raft_cluster_lib, dependencies: [raft_room_dep, world_dep, cmocka_dep])
 
@@ -24,6 +24,11 @@ test('raft random returns', raft_random, args: ['returns', '2', '20'], suite: 'l
 test('raft random late', raft_random, args: ['late', '2', '8'], suite: 'quick')
 test('raft random turns', raft_random, args: ['turns', '2', '8'], suite: 'long')
 test('raft random upgrade', raft_random, args: ['upgrade', '2', '8'], suite: 'long')
+test('raft random kafka', raft_random, args: ['kafka', '2', '6'], suite: 'long', timeout: 180)
+foreach name : ['import', 'kafka_voter', 'found']
+  test('raft ' + name, executable('test_raft_' + name, 'test_' + name + '.c', include_directories: root_inc,
+    dependencies: raft_cluster_dep), suite: 'quick')
+endforeach
 test('raft upgrade', executable('test_raft_upgrade', 'test_upgrade.c', include_directories: root_inc, dependencies: raft_cluster_dep),
   suite: 'quick')
 test('raft voter search', executable('test_raft_voter_search', 'test_voter_search.c', include_directories: root_inc,

@@ -4,7 +4,7 @@
 //
 // Usage: test_raft_random [MODE [FIRST [COUNT]]]
 //   MODE: static3 dynamic3 static5 members heavy disks sole storm power wild rough grow wild5 strangers
-//   returns late alone turns upgrade all
+//   returns late alone turns upgrade kafka all
 // A failing seed prints itself and the check that failed; run it again with KRAFT_TEST_LOUD=1.
 #include <setjmp.h>
 #include <signal.h>
@@ -20,6 +20,7 @@
 
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/raft/kafka_files.h"
 #include "tests/unit/raft/late.h"
 #include "tests/unit/raft/returns.h"
 #include "tests/unit/raft/strangers.h"
@@ -42,6 +43,7 @@ struct mode {
     bool alone;             // the only voter loses what a member without a vote has kept
     bool turns;             // leaders change while a member fetches a snapshot; odd seeds as above
     bool upgrade;           // a static quorum becomes dynamic amid the faults, and then changes its voters
+    bool kafka; // members come back from a stay with Kafka; odd seeds have a dynamic quorum
 };
 static const struct mode modes[] = {
     {.name = "static3", .voters = 3, .servers = 3},
@@ -75,6 +77,7 @@ static const struct mode modes[] = {
     {.name = "alone", .voters = 1, .servers = 2, .dynamic = true, .alone = true},
     {.name = "turns", .voters = 3, .servers = 3, .snapshots = true, .turns = true},
     {.name = "upgrade", .voters = 3, .servers = 4, .change_weight = 20, .wild = true, .upgrade = true},
+    {.name = "kafka", .voters = 3, .servers = 3, .wild = true, .kafka = true},
 };
 static const char *chosen = "all";
 static uint64_t first_seed = 1;
@@ -312,13 +315,28 @@ static void finish_upgrade(struct cluster *c)
     }
 }
 
+// The member's next start imports its directory, and may crash in the midst of that.
+static void stay_with_kafka(struct cluster *c)
+{
+    unsigned i = (unsigned)world_between(c->w, 0, c->count - 1);
+    struct world_host *host = c->servers[i].host;
+    if (!world_host_node(host))
+        return;
+    cluster_crash(c, i, false);
+    kafka_files_imitate(&c->servers[i]);
+    if (world_between(c->w, 0, 1))
+        world_crash_at_call(host, world_between(c->w, 1, 30), world_between(c->w, 0, 1));
+    restart(c, i);
+}
+
 static void one_run(const struct mode *m, uint64_t seed)
 {
     struct cluster_opts o = {.voters = m->voters,
                              .servers = m->servers,
                              .dynamic =
-                                 m->dynamic || ((m->strangers || m->returns || m->turns) && seed % 2 != 0)};
-    if (m->returns && o.dynamic)
+                                 m->dynamic || ((m->strangers || m->returns || m->turns || m->kafka) && seed % 2 != 0)};
+    o.records_max = m->kafka ? 5 : 0;
+    if ((m->returns || m->kafka) && o.dynamic)
         o.servers++; // one that is no voter
     uint64_t s = seed * 0x9e3779b97f4a7c15u;
     o.snapshot_bytes = s % 8 == 0 ? 0 : (uint32_t)(300 + s % 5000);
@@ -374,6 +392,10 @@ static void one_run(const struct mode *m, uint64_t seed)
             fault(&r);
         if (m->upgrade && world_between(c->w, 0, 8) == 0)
             upgrade_under_fire(c);
+        if (m->kafka && world_between(c->w, 0, 40) == 0)
+            stay_with_kafka(c);
+        if (m->kafka && o.dynamic && world_between(c->w, 0, 20) == 0)
+            (world_between(c->w, 0, 2) ? cluster_add : cluster_remove)(c, (unsigned)world_between(c->w, 0, c->count - 1));
         if (m->strangers && world_between(c->w, 0, 8) == 0)
             strangers_act(c);
         if (late && world_between(c->w, 0, 8) == 0)
