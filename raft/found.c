@@ -134,7 +134,8 @@ static int finish(struct vfs *fs, const char *dir, char **kept, struct errmsg *m
     err = err == ERR_NOTFOUND ? 0 : err ? err : clear(fs, dir);
     if (!err && exists(fs, dir, FILLING))
         err = fill(fs, dir, kept);
-    return err ? err_set(msg, err, "%s: cannot put the recovered metadata in place: %s", dir, err_text(err)) : 0;
+    return err ? err_set(msg, err, "%s: cannot put the recovered metadata in place: %s", dir, err_text(err))
+               : 0;
 }
 
 bool raft_found_is_unfinished(struct vfs *fs, const char *dir)
@@ -155,7 +156,8 @@ static int check_voters(const struct raft_founding *f, struct errmsg *msg)
     for (uint32_t i = 0; i < f->voters_count; i++) {
         const struct quorum_voter *v = &f->voters[i];
         if (v->id < 0 || (f->dynamic && (uuid_is_zero(v->directory_id) || v->endpoints_count == 0)))
-            return err_set(msg, ERR_INVALID, "voter %d lacks a node id, a directory id or an address", (int)v->id);
+            return err_set(msg, ERR_INVALID, "voter %d lacks a node id, a directory id or an address",
+                           (int)v->id);
         for (uint32_t k = 0; k < i; k++) {
             if (f->voters[k].id == v->id)
                 return err_set(msg, ERR_INVALID, "voter %d is named twice", (int)v->id);
@@ -172,7 +174,8 @@ static int check_founding(const struct raft_founding *f, struct errmsg *msg)
     if (!f->image)
         return 0;
     if (f->end_offset <= 0 || f->end_offset <= image_offset(f->image) || f->end_offset >= RAFT_OFFSET_MAX)
-        return err_set(msg, ERR_INVALID, "offset %lld is below the log's end or too high", (long long)f->end_offset);
+        return err_set(msg, ERR_INVALID, "offset %lld is below the log's end or too high",
+                       (long long)f->end_offset);
     return check_voters(f, msg);
 }
 
@@ -222,7 +225,8 @@ static int stage(struct vfs *fs, const char *dir, const struct raft_founding *f,
     return err ? err_set(msg, err, "%s: %s", dir, err_text(err)) : 0;
 }
 
-int raft_found(struct vfs *fs, const char *dir, const struct raft_founding *f, char **kept, struct errmsg *msg)
+int raft_found(struct vfs *fs, const char *dir, const struct raft_founding *f, char **kept,
+               struct errmsg *msg)
 {
     char *path = NULL;
     int err = check_founding(f, msg);

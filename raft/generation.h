@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The generation of a quorum: the term in which it was last founded by a recovery, or 0.
 //
-// `raft-generation` holds one line, "TERM CRC", where CRC is the CRC-32C of the digits of TERM. It is a file of
-// its own so that it outlasts a stay with Apache Kafka, which rewrites quorum-state.
+// `raft-generation` holds one line, "TERM CRC", where CRC is the CRC-32C of the digits of TERM. It is a file
+// of its own so that it outlasts a stay with Apache Kafka, which rewrites quorum-state.
 #ifndef KRAFT_RAFT_GENERATION_H
 #define KRAFT_RAFT_GENERATION_H
 

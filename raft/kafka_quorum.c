@@ -23,12 +23,16 @@
 static int judge(const struct raft_copy *copy, const char *dir, struct errmsg *msg)
 {
     if (copy->zk_migration_state != ZK_MIGRATION_NONE && copy->zk_migration_state != ZK_MIGRATION_FINISHED)
-        return err_set(msg, ERR_UNSUPPORTED,
-                       "%s belongs to a cluster that is still migrating from ZooKeeper (ZkMigrationState %d). It "
-                       "is left untouched. Finish that migration with Apache Kafka first",
-                       dir, (int)copy->zk_migration_state);
+        return err_set(
+            msg, ERR_UNSUPPORTED,
+            "%s belongs to a cluster that is still migrating from ZooKeeper (ZkMigrationState %d). It "
+            "is left untouched. Finish that migration with Apache Kafka first",
+            dir, (int)copy->zk_migration_state);
     if (copy->writer == RAFT_WRITER_NONE && copy->end_offset > 0)
-        return err_set(msg, ERR_CORRUPT, "%s/quorum-state is missing beside a log that has entries: this voter has forgotten its vote. The directory is left untouched. " ADVICE_REPLACE, dir);
+        return err_set(msg, ERR_CORRUPT,
+                       "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
+                       "its vote. The directory is left untouched. " ADVICE_REPLACE,
+                       dir);
     if (copy->damage.text[0])
         return err_set(msg, ERR_CORRUPT,
                        "%s. The directory is left untouched. Run Apache Kafka on it until it has caught up "
@@ -52,7 +56,8 @@ int kafka_quorum_check(struct vfs *fs, const char *metadata_dir, struct errmsg *
 {
     char *dir = path_join(metadata_dir, "__cluster_metadata-0");
     struct raft_copy copy = {0};
-    bool kafkas = raft_format_exists(fs, dir) && !raft_found_is_unfinished(fs, dir) && quorum_state_is_kafkas(fs, dir);
+    bool kafkas =
+        raft_format_exists(fs, dir) && !raft_found_is_unfinished(fs, dir) && quorum_state_is_kafkas(fs, dir);
     int err = kafkas ? inspect(fs, dir, &copy, msg) : 0;
     raft_copy_fini(&copy);
     mem_free(dir);

@@ -12,7 +12,8 @@
 int kafka_quorum_check(struct vfs *fs, const char *metadata_dir, struct errmsg *msg);
 
 // Prepares `dir`, a __cluster_metadata-0 that Kafka wrote last, for loading. Kafka can still run on it
-// afterwards, and it may be repeated. The import is complete once the caller has rewritten quorum-state. Blocks.
+// afterwards, and it may be repeated. The import is complete once the caller has rewritten quorum-state.
+// Blocks.
 int kafka_quorum_import(struct vfs *fs, const char *dir, time_ms now, struct errmsg *msg);
 
 #endif

@@ -2,10 +2,11 @@
 // Asks a peer that may be Apache Kafka for its API versions, and sends BeginQuorumEpoch to one that is.
 //
 //   connected -> ApiVersions -> Kraft: closed, and the transport dials again with the magic number
-//                            -> Kafka: stays open; while this member is active, BeginQuorumEpoch again and again
+//                            -> Kafka: stays open; while this member is active, BeginQuorumEpoch again and
+//                            again
 //
-// A Kafka voter that was alone may have raised its epoch above our term, and ignores us then. The leader takes
-// a higher term and is elected again at once.
+// A Kafka voter that was alone may have raised its epoch above our term, and ignores us then. The leader
+// takes a higher term and is elected again at once.
 #include "raft/kafka_voter.h"
 
 #include "core/protocol/gen/api_versions_request.h"
@@ -91,7 +92,8 @@ void kafka_voters_announce(struct quorum *q)
         struct peer *p = LIST_ENTRY(it, struct peer, node);
         const struct kafka_voter *k = &p->kafka;
         if (k->conn && !k->closing && k->awaited == NO_API &&
-            (k->announced != (leader_epoch)q->raft.current_term || node_clock(q->opts.node) >= k->announce_at))
+            (k->announced != (leader_epoch)q->raft.current_term ||
+             node_clock(q->opts.node) >= k->announce_at))
             announce(p);
     }
 }
@@ -118,8 +120,8 @@ static void outbid(struct peer *p, leader_epoch epoch)
     struct quorum *q = p->q;
     if (epoch >= RAFT_TERM_MAX - RAFT_OUTBID_TERMS - 1 || !may_outbid(q))
         return;
-    log_info(q->log, "raft", "a Kafka voter has a higher epoch, taking a new term", "node=%d epoch=%d term=%llu",
-             (int)p->node_id, (int)epoch, q->raft.current_term);
+    log_info(q->log, "raft", "a Kafka voter has a higher epoch, taking a new term",
+             "node=%d epoch=%d term=%llu", (int)p->node_id, (int)epoch, q->raft.current_term);
     raft_term term = (raft_term)epoch + RAFT_OUTBID_TERMS;
     struct raft_message higher = {.type = RAFT_APPEND_ENTRIES_RESULT};
     higher.append_entries_result = (struct raft_append_entries_result){.term = term, .rejected = 1};
@@ -175,8 +177,8 @@ static int take_versions(struct peer *p, struct kp_reader *reader)
     bool is_kafka = lists(&r, KP_API_BEGIN_QUORUM_EPOCH) && !lists(&r, KP_API_ROLL_CALL);
     bool is_the_voter = is_kafka && p->guess == 0; // ApiVersions does not say who is at a guessed address
     if (is_the_voter && !k->confirmed)
-        log_info(p->q->log, "raft", "a voter runs Apache Kafka and does not count towards a majority", "node=%d",
-                 (int)p->node_id);
+        log_info(p->q->log, "raft", "a voter runs Apache Kafka and does not count towards a majority",
+                 "node=%d", (int)p->node_id);
     k->suspected = is_kafka;
     k->confirmed = is_the_voter;
     k->announce_at = 0;
@@ -220,7 +222,7 @@ static void closed_cb(struct node_conn *c, int reason)
 {
     struct peer *p = node_conn_data(c);
     struct kafka_voter *k = &p->kafka;
-    
+
     if (k->awaited == KP_API_API_VERSIONS && !k->closing) // Kafka would have answered
         k->suspected = false;
     node_timer_stop(p->q->opts.loop, &k->timer);

@@ -29,8 +29,8 @@ struct kafka_voter {
 // Part of a quorum.
 struct kafka_roll {
     uint64_t imported_term; // Kafka's, if this start imported the directory and no election has begun; else 0
-    bool had_majority;    // connected, at the last tick
-    mono_us outbid_at;    // when the term was last raised above a Kafka voter's epoch
+    bool had_majority;      // connected, at the last tick
+    mono_us outbid_at;      // when the term was last raised above a Kafka voter's epoch
     uint32_t outbid_pause_ms; // before that may happen again
 };
 

@@ -7,7 +7,7 @@
 #include "raft/limits.h"
 
 #define TERM_MAX ((raft_term)RAFT_TERM_MAX)
-#define INDEX_MAX ((raft_index)1 << 62)     // far above any log, far below an overflow
+#define INDEX_MAX ((raft_index)1 << 62) // far above any log, far below an overflow
 
 // ---- writing
 // ---------------------------------------------------------------------------------------------------
@@ -50,7 +50,8 @@ void wire_put_hello(struct rope *out, enum wire_kind kind, const struct wire_hel
     strbuf_add(&b, h->directory.b, 16);
     put_u64(&b, h->id);
     put_u64(&b, h->expected);
-    put_u8(&b, (uint8_t)((h->dynamic ? 1 : 0) | (h->replaced ? 2 : 0) | (h->imported ? 4 : 0) | (h->generation ? 8 : 0)));
+    put_u8(&b, (uint8_t)((h->dynamic ? 1 : 0) | (h->replaced ? 2 : 0) | (h->imported ? 4 : 0) |
+                         (h->generation ? 8 : 0)));
     if (h->generation)
         put_u64(&b, (uint64_t)h->generation);
     end(&b, out, 0);

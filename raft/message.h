@@ -47,7 +47,7 @@ enum refuse_reason {
     REFUSE_IDENTITY,     // not whom the dialler expected, or our own id
     REFUSE_KIND,         // static and dynamic quorum
     REFUSE_DIRECTORY,    // another directory id is on record for that node id
-    REFUSE_GENERATION, // the quorum was recovered, and the other end is of the time before
+    REFUSE_GENERATION,   // the quorum was recovered, and the other end is of the time before
 };
 
 struct wire_hello {
@@ -59,7 +59,7 @@ struct wire_hello {
     raft_id expected;                    // whom it means to talk to; 0 any
     bool dynamic;                        // kind of quorum
     bool replaced;                       // its disk was replaced on purpose
-    bool imported; // its Raft indexes are its own, so the link carries positions (positions.c)
+    bool imported;           // its Raft indexes are its own, so the link carries positions (positions.c)
     leader_epoch generation; // of its quorum (generation.h)
 };
 struct wire_refused {

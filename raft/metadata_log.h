@@ -90,7 +90,7 @@ struct mlog_opts {
     const char *dir;        // directory; copied
     uint32_t segment_bytes; // roll before an append that would pass this
     struct log_sink *log;   // may be NULL
-    bool imported; // indexes are counted from the snapshot, whatever the sidecars say
+    bool imported;          // indexes are counted from the snapshot, whatever the sidecars say
 };
 struct mlog {
     struct mlog_opts opts;          // with `dir` copied

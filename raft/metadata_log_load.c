@@ -245,7 +245,8 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
     struct mlog *m = s->m;
     char path[MLOG_PATH_BYTES];
     raft_index first = s->index + 1;
-    if (i == 0 && m->opts.imported) // right if it begins at the snapshot; else take_entry corrects the count there
+    if (i == 0 &&
+        m->opts.imported) // right if it begins at the snapshot; else take_entry corrects the count there
         first = s->base.index + 1;
     int side = m->opts.imported ? 0 : mlog__read_sidecar(m, s->bases[i], &first);
     if (i == 0 && side != 0 && count_to_base(s, &first) != 0) {

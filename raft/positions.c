@@ -146,7 +146,8 @@ void quorum__small_from_positions(const struct quorum *q, struct raft_message *m
         raft_index rejected = index_at(q, r->rejected);
         r->rejected = r->rejected != 0 && rejected == 0 ? 1 : rejected;
         r->last_log_index = index_at(q, r->last_log_index);
-    } else if (m->type == RAFT_REQUEST_VOTE) { // compared with our last index only if the last terms are equal
+    } else if (m->type ==
+               RAFT_REQUEST_VOTE) { // compared with our last index only if the last terms are equal
         m->request_vote.last_log_index = index_at(q, m->request_vote.last_log_index);
     } else if (m->type == RAFT_TIMEOUT_NOW) {
         m->timeout_now.last_log_index = index_at(q, m->timeout_now.last_log_index);

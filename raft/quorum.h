@@ -135,7 +135,7 @@ node_id quorum_leader(const struct quorum *q); // -1 none known
 bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
-bool quorum_has_kafka_voter(const struct quorum *q); // one of the voters was last seen running Apache Kafka
+bool quorum_has_kafka_voter(const struct quorum *q);  // one of the voters was last seen running Apache Kafka
 int16_t quorum_kraft_version(const struct quorum *q); // as committed: 0 static, 1 dynamic
 leader_epoch quorum_term(const struct quorum *q);     // current term
 log_offset quorum_high_watermark(

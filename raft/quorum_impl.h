@@ -178,7 +178,7 @@ struct quorum {
     // disk
     struct mlog *log_store;    // the log
     struct quorum_state state; // term and vote on disk
-    leader_epoch generation; // as on disk (generation.h)
+    leader_epoch generation;   // as on disk (generation.h)
     raft_term term_to_store;   // set_term remembered it; 0: none (rule 24)
     struct set_at *sets;       // configurations of the log, ascending; [0] is the snapshot's
     uint32_t sets_count, sets_cap;

@@ -273,9 +273,9 @@ static int static_base(struct quorum *q, struct errmsg *msg)
         return 0;
     }
     if (q->current.index == 0) {
- q->current = (struct snapshot_file){{0, 0, 0}, 2, 1, 0};
-    q->current_conf_index = 2;
-}
+        q->current = (struct snapshot_file){{0, 0, 0}, 2, 1, 0};
+        q->current_conf_index = 2;
+    }
     q->current_set = set;
     return 0;
 }
@@ -322,7 +322,8 @@ static int load_log(struct quorum *q, struct errmsg *msg)
                           .fs = q->opts.fs,
                           .dir = q->dir,
                           .segment_bytes = q->opts.segment_bytes ? q->opts.segment_bytes : 1u << 30,
-                          .log = q->log, .imported = q->state.imported};
+                          .log = q->log,
+                          .imported = q->state.imported};
     struct mlog_base base = {q->current.index, (leader_epoch)q->current.term, q->current.manifest.end_offset};
     if (q->current_set)
         quorum__sets_push(q, q->current_conf_index, true, q->current_set);
@@ -361,8 +362,10 @@ static int finish_import(struct quorum *q, struct errmsg *msg)
     q->roll.imported_term = (raft_term)q->state.term;
     int err = store_state(q, msg);
     if (!err)
-        log_info(q->log, "raft", "took over the metadata log of Apache Kafka", "snapshot_end=%lld log_end=%lld epoch=%d kraft_version=%d",
-                 (long long)q->current.manifest.end_offset, (long long)q->log_store->end, (int)q->state.term, (int)q->dynamic);
+        log_info(q->log, "raft", "took over the metadata log of Apache Kafka",
+                 "snapshot_end=%lld log_end=%lld epoch=%d kraft_version=%d",
+                 (long long)q->current.manifest.end_offset, (long long)q->log_store->end, (int)q->state.term,
+                 (int)q->dynamic);
     return err;
 }
 
@@ -381,7 +384,7 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
                        "%s/quorum-state has term %d, but the log has entries of term %d: the file is of an "
                        "older time. " ADVICE_REPLACE,
                        q->dir, (int)q->state.term, (int)last);
-    if (!had_file && q->log_store->end > 0) 
+    if (!had_file && q->log_store->end > 0)
         return lost_vote(q, msg);
     if (q->state.term < last)
         q->state = (struct quorum_state){.term = last, .voted = -1};
@@ -390,7 +393,9 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
         return err;
     q->state = (struct quorum_state){.term = q->state.term + 1,
                                      .voted = q->opts.id,
-                                     .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO, .elected = true, .imported = q->state.imported};
+                                     .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO,
+                                     .elected = true,
+                                     .imported = q->state.imported};
     return store_state(q, msg);
 }
 

@@ -78,7 +78,8 @@ bool quorum_endpoint_of(const struct quorum *q, node_id id, struct quorum_endpoi
     if (!s || s->voter.endpoints_count == 0)
         return false;
     // We may have moved, and the quorum does not know it yet.
-    *out = id == q->opts.id && q->opts.endpoint.port != 0 ? q->opts.endpoint : *transport_endpoint(q, &s->voter);
+    *out =
+        id == q->opts.id && q->opts.endpoint.port != 0 ? q->opts.endpoint : *transport_endpoint(q, &s->voter);
     return true;
 }
 

@@ -16,9 +16,9 @@ struct quorum_state {
     leader_epoch term;           // 0: the file is not there
     node_id voted;               // node id that this node voted for in `term`; -1 none
     struct uuid voted_directory; // its directory id (dynamic quorum)
-    bool elected; // `voted` is known to lead `term`. Kafka must not lead a term again that this node has led
+    bool elected;  // `voted` is known to lead `term`. Kafka must not lead a term again that this node has led
     bool imported; // the Raft indexes on disk mean nothing, since Kafka has written here (positions.c)
-    bool kafkas; // Kafka wrote the file; `imported` is set too
+    bool kafkas;   // Kafka wrote the file; `imported` is set too
 };
 
 // ERR_NOTFOUND: no file (term 0, no vote). ERR_CORRUPT (also where the checksum does not fit),

@@ -130,7 +130,8 @@ static void check_done(struct node_job *j)
     // The library would answer an offer of an old term as a success, with an index that it never set.
     bool over = f->offer.term < q->raft.current_term || quorum__leads_in(q, f->offer.term);
     bool ours = !f->err && f->link && !over && !library_is_busy(q) && !q->closing &&
-                (f->link->by_position ? quorum__offer_from_positions(q, &f->offer) : f->info.index == f->offer.last_index);
+                (f->link->by_position ? quorum__offer_from_positions(q, &f->offer)
+                                      : f->info.index == f->offer.last_index);
     if (f->err)
         log_error(q->log, "raft", "fetched snapshot is not good", "why=\"%s\"", f->msg.text);
     if (!f->err)

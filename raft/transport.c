@@ -297,7 +297,9 @@ static void put_self(struct quorum *q, enum wire_kind kind, raft_id expected, st
                            .id = q->self,
                            .expected = expected,
                            .dynamic = q->dynamic,
-                           .replaced = q->opts.disk_replaced, .imported = q->state.imported, .generation = q->generation};
+                           .replaced = q->opts.disk_replaced,
+                           .imported = q->state.imported,
+                           .generation = q->generation};
     struct rope out;
     size_t n = strlen(q->cluster_id);
     n = n < sizeof h.cluster_id ? n : sizeof h.cluster_id - 1;
@@ -391,9 +393,14 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     if (strcmp(h->cluster_id, q->cluster_id) != 0)
         return refuse(l, REFUSE_CLUSTER, "another cluster id: this node belongs to another cluster"), false;
     if (h->generation < q->generation)
-        return refuse(l, REFUSE_GENERATION, "the quorum was recovered since the connecting node was a member"), false;
+        return refuse(l, REFUSE_GENERATION,
+                      "the quorum was recovered since the connecting node was a member"),
+               false;
     if (h->generation > q->generation && q->log_store->end > 0)
-        return refuse(l, REFUSE_IDENTITY, "this controller's metadata log is from before the recovery: stop it and run kraft-format rejoin"), false;
+        return refuse(l, REFUSE_IDENTITY,
+                      "this controller's metadata log is from before the recovery: stop it and run "
+                      "kraft-format rejoin"),
+               false;
     if (!is_meant(q, h->expected))
         return refuse_other_address(l, h->expected), false;
     enum refuse_reason reason = quorum__check_kind(q, h, &msg);
@@ -462,12 +469,16 @@ static int handle_refused(struct link *l, struct slice body)
     bool voter = l->peer && voter_set_find(quorum__voters(q), l->peer->id);
     if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
         node_stop(q->opts.node, "a voter of the quorum refused this one: %s", r.words);
-    if (r.reason == REFUSE_GENERATION && q->log_store->end == 0) { // that one dials us, and we adopt its generation
+    if (r.reason == REFUSE_GENERATION &&
+        q->log_store->end == 0) { // that one dials us, and we adopt its generation
         transport_close_link(l);
         return 0;
     }
     if (r.reason == REFUSE_GENERATION && voter && l->outgoing)
-        node_stop(q->opts.node, "the quorum was recovered without this controller, whose metadata log in %s is obsolete: run kraft-format rejoin --config FILE (recovery.md)", q->dir);
+        node_stop(q->opts.node,
+                  "the quorum was recovered without this controller, whose metadata log in %s is obsolete: "
+                  "run kraft-format rejoin --config FILE (recovery.md)",
+                  q->dir);
     l->refused = true;
     bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
     if (!wrong_guess)
@@ -546,7 +557,7 @@ static void dial_done(struct node_conn *c, int err, void *data)
     if (err) {
         if (err == ERR_REFUSED && p->gone_suspected)
             quorum__leader_process_gone(q, p->id);
-        
+
         if (err != ERR_RESET) // a dying process may still accept a dial, and then resets it
             p->gone_suspected = false;
         if (p->member)

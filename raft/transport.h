@@ -27,7 +27,7 @@ struct link {
     bool ready;              // hand-shake done
     bool closing;            // node_conn_close was called
     bool refused;            // the other end refused us: no hurry to come again
-    bool by_position; // one of the two ends is imported (positions.c)
+    bool by_position;        // one of the two ends is imported (positions.c)
     struct node_timer hello; // closes it when the hand-shake does not come
 };
 struct peer {
@@ -43,19 +43,19 @@ struct peer {
     bool member;                     // in the newest configuration: keep a link to it
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
-    bool by_position; // as in those of the two that are ready
+    bool by_position;                // as in those of the two that are ready
     struct kafka_voter kafka;
-    unsigned links;                  // that name it, also while they close
-    uint32_t retry_ms;               // pause before the next dial
-    struct node_timer retry;         // of it
-    bool gone_suspected;             // its link broke: a refused dial means that its process is gone
-    raft_index commit_sent;          // by quorum__announce_commit
-    unsigned short capacity;         // KiB free, from its answers
-    bool answered;                   // capacity is known
-    mono_us heard_at;                // monotonic time of its last answer; 0: never
-    time_ms last_contact;            // wall clock of its last answer; -1
-    time_ms last_caught_up;          // the same, when it had everything; -1
-    mono_us snapshot_sent_at;        // first of the offers that it has not caught up from yet; 0: none
+    unsigned links;           // that name it, also while they close
+    uint32_t retry_ms;        // pause before the next dial
+    struct node_timer retry;  // of it
+    bool gone_suspected;      // its link broke: a refused dial means that its process is gone
+    raft_index commit_sent;   // by quorum__announce_commit
+    unsigned short capacity;  // KiB free, from its answers
+    bool answered;            // capacity is known
+    mono_us heard_at;         // monotonic time of its last answer; 0: never
+    time_ms last_contact;     // wall clock of its last answer; -1
+    time_ms last_caught_up;   // the same, when it had everything; -1
+    mono_us snapshot_sent_at; // first of the offers that it has not caught up from yet; 0: none
 };
 struct transport {
     struct list links;                 // link

@@ -117,9 +117,7 @@ static int request_frame(struct node_conn *conn, uint8_t *data, size_t len)
     return ERR_UNSUPPORTED;
 }
 
-static void request_closed(struct node_conn *conn, int reason)
-{
-}
+static void request_closed(struct node_conn *conn, int reason) {}
 
 static int accept_requests(struct node_conn *conn, void *data)
 {
@@ -185,7 +183,8 @@ static void start_inside(void *data)
                                   .loops_count = 1,
                                   .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
                                   .magic = QUORUM_MAGIC,
-                                  .accept = accept_requests, .accept_magic = accept_magic,
+                                  .accept = accept_requests,
+                                  .accept_magic = accept_magic,
                                   .data = s};
     assert_int_equal(node_listen(n, &lo, &l, NULL), 0);
 }

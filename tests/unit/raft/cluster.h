@@ -104,7 +104,7 @@ struct cluster_opts {
     uint32_t segment_bytes;  // 0: default
     uint32_t trailing_bytes; // 0: default
     uint32_t append_bytes;   // 0: default
-    uint32_t records_max; // of a proposal, so that offsets and indexes drift apart; 0: one
+    uint32_t records_max;    // of a proposal, so that offsets and indexes drift apart; 0: one
     bool search;             // every member is given the present addresses of all
     uint32_t silence_ms;     // 0: the election timeout alone replaces a silent leader
 };
@@ -139,7 +139,7 @@ struct cluster {
     unsigned appends_count;                      // ever kept
     struct world_host *stranger_host;            // whence it dials; NULL: not yet
     struct sent_batch sent[CLUSTER_SENT];        // by offset, from the first one on again
-    bool frame_by_position; // the frame that is being checked has positions for indexes
+    bool frame_by_position;                      // the frame that is being checked has positions for indexes
     bool loud;                                   // print what happens
     // Replayed batches whose configuration was compared with the one before, and the last configuration.
     size_t ruled;

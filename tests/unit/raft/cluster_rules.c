@@ -260,7 +260,8 @@ static void check_timeout_now(const struct server *s, const struct server *to,
                               const struct raft_timeout_now *t)
 {
     const struct raft *r = to && to->q ? &to->q->raft : NULL;
-    if (r && r->current_term <= t->term && !r->snapshot.installing && r->last_stored < cluster_frame_index(to, t->last_log_index))
+    if (r && r->current_term <= t->term && !r->snapshot.installing &&
+        r->last_stored < cluster_frame_index(to, t->last_log_index))
         cluster_fail("transferee-has-everything", "server %u tells %u to stand, which has %llu of %llu",
                      s->number, to->number, r->last_stored, t->last_log_index);
 }

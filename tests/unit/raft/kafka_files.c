@@ -175,7 +175,8 @@ void kafka_log_settings(struct kafka_log *log, const char *name, unsigned record
 
 bool kafka_has_setting(const struct image *image, const char *name)
 {
-    return !slice_is_null(image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT("100"), slice_str(name)));
+    return !slice_is_null(
+        image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT("100"), slice_str(name)));
 }
 
 // ---- files ----
@@ -196,7 +197,8 @@ static void put_state(const struct server *s, const struct quorum_state *state, 
     char directory[UUID_TEXT_BYTES];
     uuid_format(state->voted_directory, directory);
     strbuf_init(&text);
-    strbuf_printf(&text, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,", leader, state->term, state->voted);
+    strbuf_printf(&text, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,", leader, state->term,
+                  state->voted);
     if (s->c->opts.dynamic)
         strbuf_printf(&text, "\"votedDirectoryId\":\"%s\",\"data_version\":1}", directory);
     for (unsigned i = 0; !s->c->opts.dynamic && i < s->c->opts.voters; i++)
@@ -214,7 +216,8 @@ static void put_snapshot(const struct server *s, const struct kafka_log *log, lo
     struct slice voters = SLICE_NULL;
     leader_epoch epoch = 0;
     begin(&b, 0, 0, false);
-    for (struct batch_iter it = batch_iter_of(strbuf_slice(&log->bytes)); batch_iter_next(&it) && batch_base_offset(it.batch) < end;) {
+    for (struct batch_iter it = batch_iter_of(strbuf_slice(&log->bytes));
+         batch_iter_next(&it) && batch_base_offset(it.batch) < end;) {
         struct record_iter records;
         struct record r;
         epoch = batch_leader_epoch(it.batch);

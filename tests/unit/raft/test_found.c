@@ -25,12 +25,17 @@ static struct vfs *disk(const struct cluster *c, unsigned i)
 // A quorum of three that has committed and pruned, and is down.
 static struct cluster *lost_quorum(bool dynamic)
 {
-    struct cluster *c = cluster_new(1, &(struct cluster_opts){.voters = 3, .dynamic = dynamic, .snapshot_bytes = 2000, .segment_bytes = 1000, .retention_bytes = 1, .records_max = 3});
+    struct cluster *c = cluster_new(1, &(struct cluster_opts){.voters = 3,
+                                                              .dynamic = dynamic,
+                                                              .snapshot_bytes = 2000,
+                                                              .segment_bytes = 1000,
+                                                              .retention_bytes = 1,
+                                                              .records_max = 3});
     cluster_start_all(c);
     for (unsigned round = 0; round < 5; round++) {
-assert_true(cluster_commit(c, 8, 10000));
-cluster_run(c, 300);
-}
+        assert_true(cluster_commit(c, 8, 10000));
+        cluster_run(c, 300);
+    }
     cluster_settle(c, 10000);
     for (unsigned i = 0; i < 3; i++)
         cluster_crash(c, i, false);
@@ -92,7 +97,8 @@ static void an_inspection_reads_everything_and_writes_nothing(void **state)
         raft_copy_fini(&snapshot);
         assert_int_equal(vfs_faulty_corrupt(world_host_disk(c->servers[0].host), path, 300, 1), 0);
         assert_int_equal(raft_inspect(disk(c, 0), path, &snapshot, NULL, NULL), ERR_CORRUPT);
-        assert_int_equal(raft_inspect(disk(c, 0), CLUSTER_DIR, &snapshot, NULL, NULL), 0); // from the older one
+        assert_int_equal(raft_inspect(disk(c, 0), CLUSTER_DIR, &snapshot, NULL, NULL),
+                         0); // from the older one
         assert_true(snapshot.snapshot_end < copy.snapshot_end && snapshot.end_offset == copy.end_offset);
         raft_copy_fini(&snapshot);
         raft_copy_fini(&copy);
@@ -154,8 +160,8 @@ static void old_voters_stop_and_rejoin_empty(void **state)
         for (unsigned i = 1; i < 3; i++) {
             assert_non_null(strstr(world_host_stopped(c->servers[i].host), "kraft-format rejoin"));
             world_host_forget_stop(c->servers[i].host);
-}
-for (unsigned i = 1; i < 3; i++) {
+        }
+        for (unsigned i = 1; i < 3; i++) {
             rejoin(c, i, i == 1 ? GENERATION : 0);
             if (dynamic) {
                 cluster_add(c, i);

@@ -35,10 +35,12 @@ static struct kafka_log history(const struct cluster *c, log_offset ends[4])
     return log;
 }
 
-static void give(struct cluster *c, unsigned i, const struct kafka_log *log, log_offset snapshot, log_offset start)
+static void give(struct cluster *c, unsigned i, const struct kafka_log *log, log_offset snapshot,
+                 log_offset start)
 {
-    kafka_files_write(&c->servers[i], log,
-                      &(struct kafka_dir){.snapshot_end = snapshot, .log_start = start, .leader = -1, .voted = -1});
+    kafka_files_write(
+        &c->servers[i], log,
+        &(struct kafka_dir){.snapshot_end = snapshot, .log_start = start, .leader = -1, .voted = -1});
 }
 
 static bool has(const struct cluster *c, unsigned i, const char *name)
@@ -287,7 +289,8 @@ static void a_torn_end_is_cut_and_everything_else_refused(void **state)
 static struct quorum_state stored(const struct cluster *c, unsigned i)
 {
     struct quorum_state s;
-    assert_int_equal(quorum_state_read(vfs_faulty_fs(world_host_disk(c->servers[i].host)), CLUSTER_DIR, &s, NULL), 0);
+    assert_int_equal(
+        quorum_state_read(vfs_faulty_fs(world_host_disk(c->servers[i].host)), CLUSTER_DIR, &s, NULL), 0);
     return s;
 }
 
@@ -314,7 +317,8 @@ static void a_leader_is_named_in_its_quorum_state(void **state)
         cluster_settle(c, 10000);
         for (unsigned i = 0; i < count; i++) {
             char expected[32];
-            (void)snprintf(expected, sizeof expected, "{\"leaderId\":%d,", cluster_active(c) == (int)i ? (int)i : -1);
+            (void)snprintf(expected, sizeof expected, "{\"leaderId\":%d,",
+                           cluster_active(c) == (int)i ? (int)i : -1);
             assert_memory_equal(file(c, i, CLUSTER_DIR "/quorum-state").data, expected, strlen(expected));
             assert_false(stored(c, i).imported);
         }
@@ -340,7 +344,11 @@ static void positions_that_name_no_entry_change_nothing(void **state)
         struct rope frame;
         struct raft_message m;
         rope_init(&frame);
-        wire_put_append(&frame, &(struct wire_append){.term = 5, .prev_term = 3, .prev_index = positions[i], .leader_commit = positions[i]}, NULL);
+        wire_put_append(
+            &frame,
+            &(struct wire_append){
+                .term = 5, .prev_term = 3, .prev_index = positions[i], .leader_commit = positions[i]},
+            NULL);
         raw_peer_send(p, &frame);
         assert_true(raw_peer_hear(p, WIRE_APPEND_RESULT, 1000, &body));
         assert_true(wire_get_small(WIRE_APPEND_RESULT, body, &m));

@@ -92,9 +92,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     return 0;
 }
 
-static void closed_cb(struct node_conn *conn, int reason)
-{
-}
+static void closed_cb(struct node_conn *conn, int reason) {}
 
 static int accept_cb(struct node_conn *conn, void *data)
 {
@@ -116,9 +114,14 @@ static void listen_inside(void *data)
     struct node *n = world_host_node(k->c->servers[2].host);
     struct node_listener *listener;
     k->loop = node_loop_create(n, "kafka");
-    struct node_listen_opts opts = {.port = CLUSTER_PORT, .loops = &k->loop, .loops_count = 1,
-                                    .limits = {.frame_bytes_max = 4096}, .magic = QUORUM_MAGIC,
-                                    .accept = accept_cb, .accept_magic = magic_cb, .data = k};
+    struct node_listen_opts opts = {.port = CLUSTER_PORT,
+                                    .loops = &k->loop,
+                                    .loops_count = 1,
+                                    .limits = {.frame_bytes_max = 4096},
+                                    .magic = QUORUM_MAGIC,
+                                    .accept = accept_cb,
+                                    .accept_magic = magic_cb,
+                                    .data = k};
     assert_int_equal(node_listen(n, &opts, &listener, NULL), 0);
 }
 

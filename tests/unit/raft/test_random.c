@@ -43,7 +43,7 @@ struct mode {
     bool alone;             // the only voter loses what a member without a vote has kept
     bool turns;             // leaders change while a member fetches a snapshot; odd seeds as above
     bool upgrade;           // a static quorum becomes dynamic amid the faults, and then changes its voters
-    bool kafka; // members come back from a stay with Kafka; odd seeds have a dynamic quorum
+    bool kafka;             // members come back from a stay with Kafka; odd seeds have a dynamic quorum
 };
 static const struct mode modes[] = {
     {.name = "static3", .voters = 3, .servers = 3},
@@ -331,10 +331,10 @@ static void stay_with_kafka(struct cluster *c)
 
 static void one_run(const struct mode *m, uint64_t seed)
 {
-    struct cluster_opts o = {.voters = m->voters,
-                             .servers = m->servers,
-                             .dynamic =
-                                 m->dynamic || ((m->strangers || m->returns || m->turns || m->kafka) && seed % 2 != 0)};
+    struct cluster_opts o = {
+        .voters = m->voters,
+        .servers = m->servers,
+        .dynamic = m->dynamic || ((m->strangers || m->returns || m->turns || m->kafka) && seed % 2 != 0)};
     o.records_max = m->kafka ? 5 : 0;
     if ((m->returns || m->kafka) && o.dynamic)
         o.servers++; // one that is no voter
@@ -395,7 +395,8 @@ static void one_run(const struct mode *m, uint64_t seed)
         if (m->kafka && world_between(c->w, 0, 40) == 0)
             stay_with_kafka(c);
         if (m->kafka && o.dynamic && world_between(c->w, 0, 20) == 0)
-            (world_between(c->w, 0, 2) ? cluster_add : cluster_remove)(c, (unsigned)world_between(c->w, 0, c->count - 1));
+            (world_between(c->w, 0, 2) ? cluster_add
+                                       : cluster_remove)(c, (unsigned)world_between(c->w, 0, c->count - 1));
         if (m->strangers && world_between(c->w, 0, 8) == 0)
             strangers_act(c);
         if (late && world_between(c->w, 0, 8) == 0)

@@ -8,6 +8,7 @@ server_sources += files(
   'api_alter_replica_log_dirs.c',
   'api_assign_replicas_to_dirs.c',
   'api_await_probe.c',
+  'api_begin_quorum_epoch.c',
   'api_broker_heartbeat.c',
   'api_broker_registration.c',
   'api_controller_registration.c',
@@ -23,6 +24,7 @@ server_sources += files(
   'api_describe_replicas.c',
   'api_describe_topic_partitions.c',
   'api_elect_leaders.c',
+  'api_end_quorum_epoch.c',
   'api_envelope.c',
   'api_list_partition_reassignments.c',
   'api_manage_set_aside.c',
@@ -37,5 +39,6 @@ server_sources += files(
   'api_update_features.c',
   'api_update_raft_voter.c',
   'api_verify_replicas.c',
+  'api_vote.c',
   'loopback_warning.c',
 )

@@ -14,6 +14,11 @@
 //  - the fetched epoch at that offset is not the committed one: no error, the diverging epoch; or the newest
 //  snapshot's id, where that epoch is older than all that we know;
 //  - the offset is above our high watermark (another controller was ahead): waits as if at its end.
+//
+// Kafka's replicas name their epoch, and store batches that may not be committed. Beyond our high watermark
+// such a fetcher gets none, which it would apply to a tail that nobody has compared, and the active
+// controller tells it where that tail diverges. While a voter runs Kafka, only the leader serves them: a
+// Kafka voter starts no election for as long as its fetches succeed.
 #include "core/server/api/data/fetch_metadata.h"
 
 #include "core/base/mem.h"
@@ -34,6 +39,12 @@ struct metadata_fetch {
     const struct kp_fetch_request_fetch_partition *part; // the one partition
     bool waited;                                         // answer now, whatever there is
 };
+
+static bool is_ahead_unchecked(const struct metadata_fetch *f)
+{
+    return f->part->current_leader_epoch >= 0 &&
+           f->part->fetch_offset > quorum_high_watermark(controller_node_quorum(f->cn));
+}
 
 static void init_response(struct metadata_fetch *f, struct kp_fetch_response *out)
 {
@@ -87,7 +98,7 @@ static void answer(struct metadata_fetch *f, enum kafka_error error, struct rope
     out.responses_count = 1;
     p.partition_index = f->part->partition;
     p.error_code = (int16_t)error;
-    p.high_watermark = error == KE_NONE ? quorum_high_watermark(q) : -1;
+    p.high_watermark = error == KE_NONE && !is_ahead_unchecked(f) ? quorum_high_watermark(q) : -1;
     p.last_stable_offset = p.high_watermark;
     p.log_start_offset = quorum_log_start(q);
     p.records.bytes = SLICE_LIT("");
@@ -107,7 +118,10 @@ static void answer(struct metadata_fetch *f, enum kafka_error error, struct rope
 
 static enum kafka_error check_epoch(struct metadata_fetch *f)
 {
-    leader_epoch theirs = f->part->current_leader_epoch, ours = quorum_term(controller_node_quorum(f->cn));
+    const struct quorum *q = controller_node_quorum(f->cn);
+    leader_epoch theirs = f->part->current_leader_epoch, ours = quorum_term(q);
+    if (theirs == ours && !quorum_is_active(q) && quorum_has_kafka_voter(q))
+        return KE_NOT_LEADER_OR_FOLLOWER;
     if (theirs < 0 || theirs == ours)
         return KE_NONE;
     return theirs < ours ? KE_FENCED_LEADER_EPOCH : KE_UNKNOWN_LEADER_EPOCH;
@@ -165,9 +179,11 @@ static void serve(struct metadata_fetch *f)
         answer(f, KE_NONE, NULL, &snapshot, -1, -1);
         return;
     }
-    if (from > 0 && from <= end && f->part->last_fetched_epoch >= 0) {
+    bool whole_log_counts = is_ahead_unchecked(f) && quorum_is_active(q);
+    if (from > 0 && (from <= end || whole_log_counts) && f->part->last_fetched_epoch >= 0) {
         leader_epoch epoch = -1;
-        if (quorum_epoch_at(q, from) >= 0 && quorum_epoch_at(q, from) != f->part->last_fetched_epoch) {
+        if (from > quorum_log_end(q) ||
+            (quorum_epoch_at(q, from) >= 0 && quorum_epoch_at(q, from) != f->part->last_fetched_epoch)) {
             log_offset at = quorum_end_offset_of_epoch(q, f->part->last_fetched_epoch, &epoch);
             if (at < 0 && quorum_latest_snapshot(q, &snapshot))
                 answer(f, KE_NONE, NULL, &snapshot, -1, -1);
