@@ -2,9 +2,9 @@
 // Own snapshots: when one is due, when it may be taken, writing it on the pool, and what goes once it is
 // there.
 //
-// poll (bytes or time) -> the library's threshold is set to 1 -> fsm->snapshot (allowed? pins the image) ->
-// snapshot_put -> checkpoint_write on the pool -> done: the library is told, the table is trimmed, the
-// segment rolled, old segments and snapshots pruned. A failed write is reported and asked again.
+// poll (bytes, entries or time) -> the library's threshold is set to 1 -> fsm->snapshot (allowed? pins the
+// image) -> snapshot_put -> checkpoint_write on the pool -> done: the library is told, the table is trimmed,
+// the segment rolled, old segments and snapshots pruned. A failed write is reported and asked again.
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/image.h"
@@ -14,6 +14,12 @@
 #define SNAPSHOT_BYTES_DEFAULT (20u << 20)
 #define SNAPSHOT_STAGGER 8 // each rank waits this part of the limit longer, so that not all write at once
 #define SNAPSHOTS_KEPT 2   // should the newest be damaged, the one before and the log cover it
+#define SNAPSHOT_SPACING_MS (3600 * 1000) // between the older snapshots that are kept
+#define ENTRY_MEMORY_BYTES 256            // what an entry costs in memory beyond its batch
+#define CROWDED_ENTRIES_MIN 1024          // eight minutes of an idle quorum's no-ops
+#define CROWDED_AGE_MS 60000              // a burst of changes does not write one snapshot after another
+#define TRAILING_MS 120000                // a peer that lags less than this needs no snapshot
+#define TRAILING_ENTRIES_MIN 128
 #define RETENTION_BYTES_DEFAULT (100ll << 20)
 #define RETENTION_MS_DEFAULT (7ll * 24 * 3600 * 1000)
 
@@ -26,6 +32,25 @@ static uint32_t own_rank(const struct quorum *q)
     return rank;
 }
 
+static uint64_t snapshot_age_ms(const struct quorum *q)
+{
+    return (node_clock(q->opts.node) - q->snapshot_at) / 1000;
+}
+
+static uint64_t entries_since_snapshot(const struct quorum *q, raft_index index)
+{
+    return index > q->current.index ? index - q->current.index : 0;
+}
+
+// Entries stay in memory until a snapshot covers them. An hour of no-ops would outweigh a small cluster's
+// image.
+static bool is_crowded(const struct quorum *q)
+{
+    uint64_t entries = entries_since_snapshot(q, q->raft.last_applied);
+    return entries >= CROWDED_ENTRIES_MIN && entries * ENTRY_MEMORY_BYTES >= q->current.manifest.size &&
+           snapshot_age_ms(q) >= CROWDED_AGE_MS;
+}
+
 void quorum__snapshot_poll(struct quorum *q)
 {
     bool upgraded = quorum__snapshot_lacks_upgrade(q);
@@ -33,10 +58,9 @@ void quorum__snapshot_poll(struct quorum *q)
         node_clock(q->opts.node) < q->snapshot_not_before)
         return;
     uint64_t limit = q->opts.snapshot_bytes ? q->opts.snapshot_bytes : SNAPSHOT_BYTES_DEFAULT;
-    uint64_t age_ms = (node_clock(q->opts.node) - q->snapshot_at) / 1000;
     limit += limit / SNAPSHOT_STAGGER * own_rank(q);
-    if (q->bytes_since_snapshot < limit && q->damaged == 0 && !upgraded &&
-        (q->opts.snapshot_interval_ms == 0 || age_ms < q->opts.snapshot_interval_ms))
+    if (q->bytes_since_snapshot < limit && q->damaged == 0 && !upgraded && !is_crowded(q) &&
+        (q->opts.snapshot_interval_ms == 0 || snapshot_age_ms(q) < q->opts.snapshot_interval_ms))
         return;
     q->snapshot_wanted = true;
     raft_set_snapshot_threshold(&q->raft, 1);
@@ -86,12 +110,14 @@ bool quorum__snapshot_allowed(struct quorum *q)
            peers_caught_up(q);
 }
 
-// Entries that the library keeps before a snapshot: by bytes, at least one.
+// Entries that the library keeps before the snapshot that follows q->current: by time and bytes, at least
+// one.
 static unsigned trailing_entries(struct quorum *q, raft_index index)
 {
+    uint64_t recent = entries_since_snapshot(q, index) * TRAILING_MS / (snapshot_age_ms(q) + 1);
     unsigned n = 0;
     size_t bytes = 0, most = q->opts.trailing_bytes ? q->opts.trailing_bytes : RAFT_TRAILING_BYTES;
-    while (n < RAFT_TRAILING_ENTRIES_MAX && index > n) {
+    while (n < RAFT_TRAILING_ENTRIES_MAX && (n < recent || n < TRAILING_ENTRIES_MIN) && index > n) {
         const struct mlog_entry *e = mlog_entry_at(q->log_store, index - n);
         if (!e || (n > 0 && bytes + e->bytes > most))
             break;
@@ -169,8 +195,22 @@ static void replace_damaged(struct quorum *q)
     q->damaged = 0;
 }
 
+// Keeps the number of files small however often snapshots are taken.
+static void thin_out(struct quorum *q)
+{
+    if (q->snapshots_count < SNAPSHOTS_KEPT + 2)
+        return;
+    struct snapshot_file *f = &q->snapshots[q->snapshots_count - SNAPSHOTS_KEPT - 1];
+    if (f->written - f[-1].written >= SNAPSHOT_SPACING_MS)
+        return;
+    remove_snapshot(q, f);
+    memmove(f, f + 1, SNAPSHOTS_KEPT * sizeof *f);
+    q->snapshots_count--;
+}
+
 static void prune(struct quorum *q)
 {
+    thin_out(q);
     int64_t limit = q->opts.retention_bytes ? q->opts.retention_bytes : RETENTION_BYTES_DEFAULT;
     int64_t age = q->opts.retention_ms ? q->opts.retention_ms : RETENTION_MS_DEFAULT;
     uint64_t keep = limit < 0 ? UINT64_MAX : (uint64_t)limit;
@@ -244,6 +284,7 @@ static void take_work(struct node_job *j)
 static void take_finished(struct quorum *q)
 {
     struct snapshot_take *t = &q->take;
+    raft_set_snapshot_trailing(&q->raft, trailing_entries(q, t->info.index));
     q->current = (struct snapshot_file){{t->info.end_offset, t->info.epoch, t->info.size},
                                         t->info.index,
                                         t->info.term,
@@ -254,7 +295,6 @@ static void take_finished(struct quorum *q)
     quorum__snapshots_add(q, &q->current);
     q->bytes_since_snapshot = 0;
     q->snapshot_at = node_clock(q->opts.node);
-    raft_set_snapshot_trailing(&q->raft, trailing_entries(q, t->info.index));
 }
 
 static void take_done(struct node_job *j)

@@ -34,7 +34,9 @@ static void watch_taking(struct server *s)
     uint64_t limit = q->opts.snapshot_bytes ? q->opts.snapshot_bytes : SNAPSHOT_BYTES_DEFAULT;
     if (q->raft.legacy.snapshot_taking && q->raft.snapshot.installing)
         cluster_fail("one-snapshot-at-a-time", "server %u installs a snapshot while it takes one", s->number);
-    if (taking && !w->taking && q->bytes_since_snapshot < limit && q->damaged == 0 &&
+    bool crowded = q->raft.last_applied >= q->current.index + 1024 &&
+                   node_clock(q->opts.node) - q->snapshot_at >= 60000000;
+    if (taking && !w->taking && q->bytes_since_snapshot < limit && q->damaged == 0 && !crowded &&
         !quorum__snapshot_lacks_upgrade(q))
         cluster_fail("snapshots-are-rare", "server %u takes a snapshot after %llu bytes", s->number,
                      (unsigned long long)q->bytes_since_snapshot);

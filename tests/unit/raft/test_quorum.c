@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
 
 // A sole voter becomes active by itself and commits.
@@ -469,6 +470,23 @@ static void an_idle_quorum_does_not_grow(void **state)
     cluster_free(c);
 }
 
+// Two no-ops a second for an hour, with the default limits.
+static void no_ops_do_not_pile_up_in_memory(void **state)
+{
+    struct cluster *c = cluster_new(14, &(struct cluster_opts){.voters = 1, .dynamic = true});
+    cluster_start_all(c);
+    assert_true(cluster_wait_active(c, 10000));
+    struct server *s = &c->servers[0];
+    uint64_t memory = world_host_memory(s->host);
+    for (int i = 0; i < 7200; i++) {
+        (void)world_call(world_host_node(s->host), noop_inside, s->q);
+        cluster_run(c, 500);
+        assert_true(world_host_memory(s->host) < memory + (600 << 10));
+    }
+    assert_in_range(s->q->snapshots_count, 2, 3);
+    cluster_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -492,6 +510,7 @@ int main(void)
         cmocka_unit_test(a_leader_hands_over_at_its_stop_each_time_it_leads),
         cmocka_unit_test(a_change_that_is_under_way_at_the_stop_is_answered_before),
         cmocka_unit_test(an_idle_quorum_does_not_grow),
+        cmocka_unit_test(no_ops_do_not_pile_up_in_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
