@@ -152,7 +152,8 @@ static int take_epoch_response(struct peer *p, struct kp_reader *reader)
         log_warn(p->q->log, "raft", "a Kafka voter does not accept this leader", "node=%d error=%s",
                  (int)p->node_id, kafka_error_name(error));
     p->kafka.error = error;
-    if (error == KE_FENCED_LEADER_EPOCH && partition && partition->leader_epoch > quorum_term(p->q))
+    // If it names a leader of that epoch, Kafka has the majority again.
+    if (error == KE_FENCED_LEADER_EPOCH && partition && partition->leader_id < 0 && partition->leader_epoch > quorum_term(p->q))
         outbid(p, partition->leader_epoch);
     return 0;
 }

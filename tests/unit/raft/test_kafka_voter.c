@@ -193,6 +193,18 @@ static void the_leader_takes_a_term_above_kafkas_epoch(void **state)
     cluster_free(k.c);
 }
 
+static void a_leader_of_kafkas_is_not_outbid(void **state)
+{
+    struct kafka k = moving_cluster(500);
+    k.leader = 2;
+    run_kafka(&k);
+    cluster_start(k.c, 0);
+    cluster_start(k.c, 1);
+    cluster_run(k.c, 5000);
+    assert_true(k.announcements == 0 && quorum_term(k.c->servers[0].q) < 500);
+    cluster_free(k.c);
+}
+
 static void a_restless_kafka_voter_causes_few_elections(void **state)
 {
     struct kafka k = moving_cluster(2);
@@ -224,7 +236,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_kafka_voter_is_told_who_leads_and_never_counted),
         cmocka_unit_test(the_leader_takes_a_term_above_kafkas_epoch),
-        cmocka_unit_test(a_restless_kafka_voter_causes_few_elections),
+        cmocka_unit_test(a_leader_of_kafkas_is_not_outbid),
+cmocka_unit_test(a_restless_kafka_voter_causes_few_elections),
         cmocka_unit_test(a_voter_that_goes_back_to_kafka_is_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
