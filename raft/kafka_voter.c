@@ -153,7 +153,8 @@ static int take_epoch_response(struct peer *p, struct kp_reader *reader)
                  (int)p->node_id, kafka_error_name(error));
     p->kafka.error = error;
     // If it names a leader of that epoch, Kafka has the majority again.
-    if (error == KE_FENCED_LEADER_EPOCH && partition && partition->leader_id < 0 && partition->leader_epoch > quorum_term(p->q))
+    if (error == KE_FENCED_LEADER_EPOCH && partition && partition->leader_id < 0 &&
+        partition->leader_epoch > quorum_term(p->q))
         outbid(p, partition->leader_epoch);
     return 0;
 }

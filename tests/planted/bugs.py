@@ -19,6 +19,9 @@ FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
 RAFT_STRANGERS = 'tests/unit/raft/test_raft_random strangers 1 16'
+RAFT_KAFKA = 'tests/unit/raft/test_raft_random kafka 1 12'
+RAFT_IMPORT = 'tests/unit/raft/test_raft_import'
+RAFT_FOUND = 'tests/unit/raft/test_raft_found'
 BROKERS = 'tests/unit/core/model/core_model --model brokers --seeds 50'
 ANSWERS = 'tests/unit/core/model/core_model --model answers --seeds 50'
 STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
@@ -70,7 +73,7 @@ BUGS = [
 
     # Raft terms
     Bug('raft-term-not-stored', 'raft/raft_io.c',
-        'quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &s, &msg)', '0', RAFT_WILD),
+        'quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, &msg)', '0', RAFT_WILD),
     Bug('raft-term-unbounded', 'raft/message.c', 't > TERM_MAX ||', '', RAFT_STRANGERS),
     Bug('raft-entry-term-unchecked', 'raft/raft_receive.c', 'e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0', 'false', RAFT_STRANGERS),
     Bug('raft-old-append-answered', 'raft/raft_receive.c', 'w.prev_index == 0 && w.term < q->raft.current_term', 'false', RAFT_STRANGERS),
@@ -78,6 +81,14 @@ BUGS = [
     Bug('raft-older-state-accepted', 'raft/quorum_load.c', 'had_file && q->state.term < last', 'false', RAFT_MODEL),
     Bug('deposed-controller-answers', 'core/server/active/controller_node.c', 'op->rq && !op->type->unconfirmed', 'false', ANSWERS),
     Bug('voter-update-of-other-term', 'core/server/api/cluster/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
+
+    # Voters that come from Kafka, and recovered quorums
+    Bug('raft-commit-position-as-index', 'raft/positions.c', 'w->leader_commit = commit_index(q, w, prev);', '', RAFT_KAFKA),
+    Bug('raft-vote-position-as-index', 'raft/positions.c', 'index_at(q, m->request_vote.last_log_index)', 'm->request_vote.last_log_index', RAFT_KAFKA),
+    Bug('raft-stale-mark-kept', 'raft/kafka_quorum.c', 'strcmp(name, "raft-mark") == 0 ||', '', RAFT_KAFKA),
+    Bug('raft-kafka-voter-change-missed', 'raft/voter_set.c', 'tag != NULL || is_kafkas(&r)', 'tag != NULL && !is_kafkas(&r)', RAFT_IMPORT),
+    Bug('raft-old-generation-admitted', 'raft/transport.c', 'if (h->generation < q->generation)', 'if (false)', RAFT_FOUND),
+    Bug('raft-empty-member-elected', 'raft/raft_receive.c', 'm.request_vote.last_log_term < (raft_term)q->generation', 'false', RAFT_FOUND),
 
     # Broker, leader, partition, producer and session epochs
     Bug('heartbeat-of-old-broker', 'core/controller/controller_heartbeat.c',

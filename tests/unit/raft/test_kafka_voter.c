@@ -237,7 +237,7 @@ int main(void)
         cmocka_unit_test(a_kafka_voter_is_told_who_leads_and_never_counted),
         cmocka_unit_test(the_leader_takes_a_term_above_kafkas_epoch),
         cmocka_unit_test(a_leader_of_kafkas_is_not_outbid),
-cmocka_unit_test(a_restless_kafka_voter_causes_few_elections),
+        cmocka_unit_test(a_restless_kafka_voter_causes_few_elections),
         cmocka_unit_test(a_voter_that_goes_back_to_kafka_is_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

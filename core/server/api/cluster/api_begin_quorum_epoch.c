@@ -34,5 +34,5 @@ static void handle_on_controller(struct request *rq)
     REQUEST_REPLY(rq, begin_quorum_epoch_response, &out);
 }
 
-const struct request_api api_begin_quorum_epoch = {.key = KP_API_BEGIN_QUORUM_EPOCH, .version_max = 1,
-                                                   .on_controller = handle_on_controller};
+const struct request_api api_begin_quorum_epoch = {
+    .key = KP_API_BEGIN_QUORUM_EPOCH, .version_max = 1, .on_controller = handle_on_controller};

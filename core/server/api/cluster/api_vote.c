@@ -35,4 +35,5 @@ static void handle_on_controller(struct request *rq)
     REQUEST_REPLY(rq, vote_response, &out);
 }
 
-const struct request_api api_vote = {.key = KP_API_VOTE, .version_max = 2, .on_controller = handle_on_controller};
+const struct request_api api_vote = {
+    .key = KP_API_VOTE, .version_max = 2, .on_controller = handle_on_controller};

@@ -47,7 +47,8 @@ static struct sim_node *follower(struct nodes *n, int nth)
     return nodes_get(n, (nodes_active(n)->id + nth - 1) % 3 + 1);
 }
 
-static const struct kp_fetch_response_partition_data *fetch(struct nodes *n, struct sim_node *from, log_offset offset, leader_epoch epoch, leader_epoch last_epoch)
+static const struct kp_fetch_response_partition_data *
+fetch(struct nodes *n, struct sim_node *from, log_offset offset, leader_epoch epoch, leader_epoch last_epoch)
 {
     struct kp_fetch_response *r = nodes_fetch_metadata(n, from, SLICE_NULL, offset, epoch, last_epoch, 0);
     assert_true(r && r->responses_count == 1);
@@ -60,18 +61,30 @@ static void votes_are_denied_and_announcements_change_nothing(void **state)
     struct sim_node *leader = nodes_active(n);
     leader_epoch term = quorum_term(quorum_of(leader));
     struct kp_vote_request vote = {
-        .cluster_id = SLICE_NULL, .topics_count = 1,
-        .topics = &(struct kp_vote_request_topic_data){.topic_name = TOPIC, .partitions_count = 1,
-            .partitions = &(struct kp_vote_request_partition_data){.replica_epoch = KAFKAS_EPOCH, .replica_id = follower(n, 1)->id, .last_offset_epoch = KAFKAS_EPOCH - 1, .last_offset = 1000}}};
+        .cluster_id = SLICE_NULL,
+        .topics_count = 1,
+        .topics = &(struct kp_vote_request_topic_data){
+            .topic_name = TOPIC,
+            .partitions_count = 1,
+            .partitions = &(struct kp_vote_request_partition_data){.replica_epoch = KAFKAS_EPOCH,
+                                                                   .replica_id = follower(n, 1)->id,
+                                                                   .last_offset_epoch = KAFKAS_EPOCH - 1,
+                                                                   .last_offset = 1000}}};
     struct kp_vote_response *denied = nodes_ask(n, leader, KP_API_VOTE, 0, &vote, 1000);
     assert_false(denied->topics[0].partitions[0].vote_granted);
     assert_int_equal(denied->topics[0].partitions[0].leader_epoch, KAFKAS_EPOCH);
 
     struct kp_begin_quorum_epoch_request begin = {
-        .cluster_id = SLICE_NULL, .voter_id = -1, .topics_count = 1,
-        .topics = &(struct kp_begin_quorum_epoch_request_topic_data){.topic_name = TOPIC, .partitions_count = 1,
-            .partitions = &(struct kp_begin_quorum_epoch_request_partition_data){.leader_id = follower(n, 1)->id, .leader_epoch = KAFKAS_EPOCH}}};
-    struct kp_begin_quorum_epoch_response *begun = nodes_ask(n, leader, KP_API_BEGIN_QUORUM_EPOCH, 1, &begin, 1000);
+        .cluster_id = SLICE_NULL,
+        .voter_id = -1,
+        .topics_count = 1,
+        .topics = &(struct kp_begin_quorum_epoch_request_topic_data){
+            .topic_name = TOPIC,
+            .partitions_count = 1,
+            .partitions = &(struct kp_begin_quorum_epoch_request_partition_data){
+                .leader_id = follower(n, 1)->id, .leader_epoch = KAFKAS_EPOCH}}};
+    struct kp_begin_quorum_epoch_response *begun =
+        nodes_ask(n, leader, KP_API_BEGIN_QUORUM_EPOCH, 1, &begin, 1000);
     assert_true(begun->error_code == KE_NONE && begun->topics[0].partitions[0].leader_epoch == KAFKAS_EPOCH);
 
     struct kp_end_quorum_epoch_request end = {.cluster_id = SLICE_LIT("another")};
