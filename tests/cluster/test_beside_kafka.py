@@ -44,6 +44,8 @@ def test_a_combined_nodes_broker_follows_kafka_until_its_voter_has_a_leader(clus
         assert brokers.produce('before', wire.batch()) == 0
         health = [kraft.tool('kraft-server'), '--health', node.config]
         kraft.wait_for('health', lambda: subprocess.run(health, capture_output=True, check=False).returncode == 0)
+        (row,) = json.loads(kraft.admin(node.address, 'brokers', 'list', '--output', 'json').stdout)
+        assert (row['broker'], row['state'], row['replicas'], row['in_sync'], row['leaders']) == (1, 'running', 1, 1, 1)
         assert second.fetchers | third.fetchers == {-1}
         assert not second.unwelcome | third.unwelcome
 

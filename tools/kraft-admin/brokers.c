@@ -62,7 +62,7 @@ static int list(struct admin *a)
                                                  {"SIZE", "{bytes/size}"},
                                                  {"FREE", "{free_bytes/size}"}}};
     struct inventory inv;
-    int status = inventory_read(a, NULL, INVENTORY_ALL, &inv);
+    int status = inventory_read_overview(a, &inv);
     if (status != ADMIN_OK)
         return status;
     inventory_measure(a, &inv);
@@ -122,7 +122,7 @@ static int describe(struct admin *a)
                     {"SIZE", "{bytes/size}"}}};
     broker_id id;
     struct inventory inv;
-    int status = admin_need_id(a, "broker", &id) ? inventory_read(a, NULL, INVENTORY_ALL, &inv) : ADMIN_USAGE;
+    int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &inv) : ADMIN_USAGE;
     if (status != ADMIN_OK)
         return status;
     const struct inventory_broker *b = inventory_broker(&inv, id);

@@ -6,6 +6,8 @@
 
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_replicas_request.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "core/protocol/gen/metadata_response.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
@@ -114,6 +116,23 @@ static void add_partition(struct admin *a, struct inventory *inv, const topic_in
     }
 }
 
+static void fill(struct admin *a, const struct kp_describe_replicas_response *r, struct inventory *out)
+{
+    size_t partitions = 0;
+    for (int32_t i = 0; i < r->topics_count; i++)
+        partitions += (size_t)r->topics[i].partitions_count;
+    out->brokers = arena_alloc(&a->arena, (size_t)r->brokers_count * sizeof *out->brokers + 1);
+    out->partitions = arena_alloc(&a->arena, partitions * sizeof *out->partitions + 1);
+    for (int32_t i = 0; i < r->brokers_count; i++)
+        out->brokers[out->brokers_count++] = (struct inventory_broker){
+            .info = r->brokers[i], .registered = true, .bytes = -1, .free_bytes = -1};
+    qsort(out->brokers, (size_t)out->brokers_count, sizeof *out->brokers, compare_brokers);
+    for (int32_t i = 0; i < r->topics_count; i++)
+        for (int32_t k = 0; k < r->topics[i].partitions_count; k++)
+            add_partition(a, out, &r->topics[i], &r->topics[i].partitions[k]);
+    qsort(out->partitions, partitions, sizeof *out->partitions, compare_partitions);
+}
+
 int inventory_read(struct admin *a, const char *topic, broker_id holder, struct inventory *out)
 {
     struct kp_describe_replicas_request q = {.topic = slice_str(topic), .broker_id = holder};
@@ -124,18 +143,60 @@ int inventory_read(struct admin *a, const char *topic, broker_id holder, struct 
         return status;
     if (r.error_code)
         return admin_refusal(a, topic ? q.topic : SLICE_LIT("cluster"), r.error_code, r.error_message);
-    size_t partitions = 0;
-    for (int32_t i = 0; i < r.topics_count; i++)
-        partitions += (size_t)r.topics[i].partitions_count;
+    fill(a, &r, out);
+    return ADMIN_OK;
+}
+
+static topic_info topic_of(struct admin *a, const struct kp_metadata_response_metadata_response_topic *t)
+{
+    topic_info out = {.name = t->name, .topic_id = t->topic_id, .partitions_count = t->partitions_count};
+    out.partitions = arena_alloc(&a->arena, (size_t)t->partitions_count * sizeof *out.partitions + 1);
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        const struct kp_metadata_response_metadata_response_partition *p = &t->partitions[i];
+        out.partitions[i] = (partition_info){.partition_index = p->partition_index, .leader = p->leader_id};
+        BROKER_LIST_STORE(&out.partitions[i], replicas, BROKER_LIST(p, replica_nodes));
+        BROKER_LIST_STORE(&out.partitions[i], isr, BROKER_LIST(p, isr_nodes));
+    }
+    return out;
+}
+
+static int read_metadata(struct admin *a, struct kp_describe_replicas_response *out)
+{
+    const struct kp_metadata_request all = {.topics_count = -1};
+    struct kp_metadata_response r;
+    int rc = admin_call(a, KP_API_METADATA, &all, &r);
+    if (rc)
+        return rc;
+    *out = (struct kp_describe_replicas_response){.brokers_count = r.brokers_count,
+                                                  .topics_count = r.topics_count};
     out->brokers = arena_alloc(&a->arena, (size_t)r.brokers_count * sizeof *out->brokers + 1);
-    out->partitions = arena_alloc(&a->arena, partitions * sizeof *out->partitions + 1);
+    out->topics = arena_alloc(&a->arena, (size_t)r.topics_count * sizeof *out->topics + 1);
     for (int32_t i = 0; i < r.brokers_count; i++)
-        out->brokers[out->brokers_count++] = (struct inventory_broker){
-            .info = r.brokers[i], .registered = true, .bytes = -1, .free_bytes = -1};
+        out->brokers[i] = (broker_info){
+            .broker_id = r.brokers[i].node_id, .rack = r.brokers[i].rack, .accepts_replicas = true};
     for (int32_t i = 0; i < r.topics_count; i++)
-        for (int32_t k = 0; k < r.topics[i].partitions_count; k++)
-            add_partition(a, out, &r.topics[i], &r.topics[i].partitions[k]);
-    qsort(out->partitions, partitions, sizeof *out->partitions, compare_partitions);
+        out->topics[i] = topic_of(a, &r.topics[i]);
+    return 0;
+}
+
+int inventory_read_overview(struct admin *a, struct inventory *out)
+{
+    const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL};
+    struct kp_describe_replicas_response r;
+    *out = (struct inventory){0};
+    int rc = admin_call(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    if (rc == ERR_RESET) // a dying broker, or one that could not forward the request
+        rc = admin_call(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    bool from_metadata = rc == ERR_RESET || rc == ERR_UNSUPPORTED;
+    if (from_metadata)
+        rc = read_metadata(a, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+    fill(a, &r, out);
+    for (int32_t i = 0; from_metadata && i < out->brokers_count; i++)
+        out->brokers[i].registered = true; // Metadata omits fenced brokers too
     return ADMIN_OK;
 }
 

@@ -42,6 +42,9 @@ struct inventory {
 // Reads all brokers, and the partitions of `topic` (NULL: all) that have a replica on `holder`. Returns
 // ADMIN_OK, or an exit code after printing the error.
 int inventory_read(struct admin *a, const char *topic, broker_id holder, struct inventory *out);
+// Reads all brokers and partitions for display. If the controllers are Apache Kafka's, it uses a broker's
+// Metadata, which may lag and omits fenced brokers that hold nothing.
+int inventory_read_overview(struct admin *a, struct inventory *out);
 // Asks the live brokers for sizes. One that does not answer keeps its sizes unknown.
 void inventory_measure(struct admin *a, struct inventory *inv);
 
