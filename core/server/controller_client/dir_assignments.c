@@ -5,6 +5,8 @@
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
+#include "core/metadata/image.h"
+#include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
@@ -153,11 +155,24 @@ static void take_batch(struct dir_assignments *d)
     hmap_fini(&taken);
 }
 
+// Below this level every controller refuses the request, and Kafka's log an error each time.
+static bool cluster_knows_directories(struct broker *b)
+{
+    const struct image *image = broker_image(b);
+    bool knows = !image || image_metadata_version(image) >= METADATA_VERSION_DIRECTORIES;
+    image_unref(image);
+    return knows;
+}
+
 static void timer_cb(struct node_timer *t)
 {
     struct dir_assignments *d = LIST_ENTRY(t, struct dir_assignments, timer);
     if (!list_is_empty(&d->sent) || list_is_empty(&d->waiting))
         return;
+    if (!cluster_knows_directories(d->broker)) {
+        node_timer_start(d->loop, &d->timer, RETRY_MS);
+        return;
+    }
     take_batch(d);
     memset(&d->request, 0, sizeof d->request);
     d->request.api = KP_API_ASSIGN_REPLICAS_TO_DIRS;

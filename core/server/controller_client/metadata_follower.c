@@ -227,15 +227,16 @@ log_offset metadata_follower__end(const struct metadata_follower *mf)
     return mf->plog ? plog_end_offset(mf->plog) : image_offset(mf->image) + 1;
 }
 
-// Until the controllers are known to be Kafka's, requests name no epoch, and Kafka refuses them unseen.
 node_id metadata_follower__replica_id(const struct metadata_follower *mf)
 {
-    return !mf->plog && mf->quorum_epoch >= 0 ? -1 : mf->opts.id;
+    return !mf->plog && controller_channel_is_kafka(mf->opts.channel) ? -1 : mf->opts.id;
 }
 
 static int encode_fetch(struct channel_request *r, int16_t version, struct rope *out)
 {
     struct metadata_follower *mf = FROM(r, request);
+    if (!controller_channel_is_kafka(mf->opts.channel))
+        mf->quorum_epoch = -1; // the quorum may just have moved to Kraft
     struct kp_fetch_request q;
     struct kp_fetch_request_fetch_topic topic;
     struct kp_fetch_request_fetch_partition p;
