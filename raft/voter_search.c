@@ -72,6 +72,11 @@ void voter_search_report(struct quorum *q)
     if (now < q->transport.warn_at)
         return;
     q->transport.warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ull;
+    if (quorum_has_kafka_voter(q)) { // Kafka may have a quorum, beside which a recovery would found a second
+        log_warn(q->log, "raft", "this voter waits until a majority of the voters runs Kraft",
+                 "voters=%u advice=\"finish the move from or to Apache Kafka (migrating.md)\"", voters);
+        return;
+    }
     struct strbuf names;
     strbuf_init(&names);
     (void)list_unreachable(q, set, &names);
