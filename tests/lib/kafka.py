@@ -13,14 +13,14 @@ TOOLS = 'org.apache.kafka.tools.'
 JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 
 
-def fetch(project, lib):
+def fetch(project, lib, *options):
     """Copies the jars of the pom.xml in `project` to `lib`, once; returns their class path entry."""
     os.makedirs(lib, exist_ok=True)
     with open(os.path.join(lib, 'lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
         if not any(n.startswith('kafka-clients') for n in os.listdir(lib)):
             shutil.copy(os.path.join(project, 'pom.xml'), lib)
-            subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={lib}'], cwd=lib, check=True)
+            subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={lib}', *options], cwd=lib, check=True)
     return f'{lib}/*'
 
 
