@@ -6,6 +6,8 @@
 // back.
 #include "core/server/request/request.h"
 
+#include <stdio.h>
+
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/budget.h"
@@ -13,6 +15,7 @@
 #include "core/base/mem.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/image.h"
+#include "core/security/audit.h"
 #include "core/server/request/login.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_memory.h"
@@ -561,17 +564,29 @@ static void take_certificate_principal(struct request_conn *c)
     c->has_spoken = true;
 }
 
+// The client sees only a closed connection, so this line is all that explains it.
+static __attribute__((cold, noinline)) void log_refusal(const struct request_conn *c, const struct request *rq, int err)
+{
+    bool stopping = c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
+    const struct kp_api_info *info = kp_api_find(rq->api_key);
+    char served[sizeof "-32768..-32768"] = "none";
+    if (rq->api != NULL && (rq->listener->controller ? rq->api->on_controller : rq->api->on_broker) != NULL) {
+        (void)snprintf(served, sizeof served, "%d..%d", rq->api->version_min, rq->api->version_max);
+    }
+    log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
+              "request refused, connection closed",
+              "api=%d version=%d listener=%s client=%s client_id=%s api_name=%s served_versions=%s error=%s",
+              rq->api_key, rq->version, c->listener->name, c->host, AUDIT_TEXT(rq->client_id),
+              info != NULL ? info->name : "unknown", served, err_text(err));
+}
+
 // Runs the handler of a request that is in its connection's list. An error must close the connection.
 static inline __attribute__((always_inline)) int run(struct request_conn *c, struct request *rq)
 {
     c->current = rq;
     int err = start(rq, rq->frame);
     if (err != 0) {
-        bool stopping =
-            c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
-        log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
-                  "request refused, connection closed", "api=%d version=%d listener=%s client=%s error=%s",
-                  rq->api_key, rq->version, c->listener->name, c->host, err_text(err));
+        log_refusal(c, rq, err);
         c->current = NULL;
         rq->answered = true; // given back when the connection closes
         return err;
