@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // System calls of kraft-format: the configuration file, directories, random bytes.
 #include <errno.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -56,14 +57,32 @@ static int make_one(const char *path, struct errmsg *msg)
                    path, strerror(errno));
 }
 
+// Root's files in another user's directory most likely belong to a server that runs as that user.
+static void warn_of_owner(const char *path, uid_t owner)
+{
+    if (geteuid() != 0 || owner == 0) {
+        return;
+    }
+    char number[16];
+    const struct passwd *user = getpwuid(owner);
+    snprintf(number, sizeof number, "%u", owner);
+    const char *name = user ? user->pw_name : number;
+    fprintf(stderr,
+            "kraft-format: warning: the new files belong to root. If the server runs as %s, first run: chown -R %s %s\n",
+            name, name, path);
+}
+
 int format_make_directory(const char *path, struct errmsg *msg)
 {
     char *copy = mem_strdup(path);
+    struct stat status;
+    uid_t owner = stat(*path == '/' ? "/" : ".", &status) == 0 ? status.st_uid : 0; // of the last part that exists
     int rc = 0;
     for (char *p = copy + 1; *copy && rc == 0; p++) {
         if (*p == '/' || *p == '\0') {
             char kept = *p;
             *p = '\0';
+            owner = stat(copy, &status) == 0 ? status.st_uid : owner;
             rc = make_one(copy, msg);
             *p = kept;
             if (kept == '\0') {
@@ -75,6 +94,9 @@ int format_make_directory(const char *path, struct errmsg *msg)
         rc = err_set(msg, ERR_IO,
                      "the directory %s cannot be written (%s): give it to the user that runs the server",
                      path, strerror(errno));
+    }
+    if (rc == 0) {
+        warn_of_owner(path, owner);
     }
     mem_free(copy);
     return rc;

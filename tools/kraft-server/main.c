@@ -32,6 +32,7 @@
 #include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
 #include "tools/kraft-server/options.h"
+#include "tools/kraft-server/permissions.h"
 #include "tools/kraft-server/systemd.h"
 
 #define FLUSH_MS 1000       // what is queued for clients gets this long at the end
@@ -352,7 +353,7 @@ int main(int argc, char **argv)
     if (p->options.health)
         return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
     systemd_check_directories(p->config);
-    if (check_dirs(p, &msg) != 0)
+    if (permissions_check(p->config, &p->loggers.sink, &msg) != 0 || check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
     listener_names_await(p->config, &p->loggers.sink);
     int status = run(p);
