@@ -153,6 +153,16 @@ void kclient_close(struct kclient *c)
     mem_free(c);
 }
 
+void kclient_set_timeout(struct kclient *c, int timeout_ms)
+{
+    c->opts.timeout_ms = timeout_ms;
+    if (c->first)
+        c->first->opts.timeout_ms = timeout_ms;
+    for (size_t i = 0; i < c->brokers_count; i++)
+        if (c->brokers[i].conn)
+            c->brokers[i].conn->opts.timeout_ms = timeout_ms;
+}
+
 int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err)
 {
     if (!c->first || c->first->fd < 0) {

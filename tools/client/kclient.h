@@ -129,6 +129,9 @@ int kclient_open(struct kclient **out, const char *bootstrap, const struct kclie
                  struct errmsg *err);
 void kclient_close(struct kclient *c); // NULL allowed
 
+// Changes the timeout of the client and of its open connections.
+void kclient_set_timeout(struct kclient *c, int timeout_ms);
+
 // A live connection to some broker (the bootstrap one, or a new one where that has broken).
 int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err);
 // Asks which brokers there are.

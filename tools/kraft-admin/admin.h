@@ -42,6 +42,7 @@ extern const struct admin_verb acls_verbs[];
 extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
 extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
+extern const struct admin_verb health_verbs[], log_dirs_drain_verbs[], partitions_move_verbs[], roll_verbs[];
 extern const struct admin_verb profiles_verbs[];
 extern const struct admin_verb quotas_verbs[];
 extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[], cluster_verbs[],

@@ -138,25 +138,29 @@ static int describe(struct admin *a)
     return status;
 }
 
-// Reads every --broker, each one id or several separated by commas.
-static int read_brokers(struct admin *a, struct broker_list *out)
+int brokers_read_ids(struct admin *a, const char *option, struct broker_list *out)
 {
     *out = broker_list_create(&a->arena, DRAIN_BROKERS_MAX);
     int next = 0;
-    for (const char *text; (text = args_each(&a->args, "broker", &next)) != NULL;) {
+    for (const char *text; (text = args_each(&a->args, option, &next)) != NULL;) {
         char *end;
         do {
             long long id = strtoll(text, &end, 10);
             if (end == text || id < 0 || id > INT32_MAX || (*end && *end != ',') ||
                 out->count == DRAIN_BROKERS_MAX)
-                return admin_usage(a, "--broker takes up to %d broker ids, such as 4 or 4,5",
+                return admin_usage(a, "--%s takes up to %d broker ids, such as 4 or 4,5", option,
                                    DRAIN_BROKERS_MAX);
             if (!broker_list_has(*out, (broker_id)id))
                 out->ids[out->count++] = (broker_id)id;
             text = end + 1;
         } while (*end);
     }
-    return admin_need(a, "broker") ? ADMIN_OK : ADMIN_USAGE;
+    return ADMIN_OK;
+}
+
+static int read_brokers(struct admin *a, struct broker_list *out)
+{
+    return brokers_read_ids(a, "broker", out) == ADMIN_OK && admin_need(a, "broker") ? ADMIN_OK : ADMIN_USAGE;
 }
 
 static int drain(struct admin *a)
@@ -228,8 +232,7 @@ static const struct args_option undrain_options[] = {
 };
 static const struct args_option can_restart_options[] = {
     {"broker", "ID", "node id of a broker or a controller (required)"},
-    {"margin", "N", "in-sync replicas that must remain above min.insync.replicas (default: 0)"},
-    {"strict", NULL, "also refuse for outages that waiting cannot avoid, such as a single replica"},
+    RESTART_OPTIONS,
     {0},
 };
 

@@ -82,18 +82,16 @@ static json_t *check_quorum(struct admin *a, struct verdict *v, const struct quo
                      admin_numbers_json(q->caught_up.ids, q->caught_up.count), "needed", needed);
 }
 
-int brokers_can_restart(struct admin *a)
+int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out)
 {
-    static const struct view answer = {
-        .line = "node {broker} {can_restart?can be restarted:must not be restarted} now"};
-    static const struct view reason = {.line = "  {blocking?blocked:warning}: {message}"};
-    struct verdict v = {.strict = args_flag(&a->args, "strict")};
+    struct verdict v = {.node = node, .strict = args_flag(&a->args, "strict")};
     struct quorum_health quorum;
     struct inventory inv;
     int64_t margin;
+    *out = NULL;
     if (!args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
         return admin_usage(a, "%s", a->args.error);
-    int status = admin_need_id(a, "broker", &v.node) ? quorum_check_health(a, v.node, &quorum) : ADMIN_USAGE;
+    int status = quorum_check_health(a, v.node, &quorum);
     if (status == ADMIN_OK)
         status = inventory_read(a, NULL, v.node, &inv);
     if (status != ADMIN_OK)
@@ -106,12 +104,24 @@ int brokers_can_restart(struct admin *a)
     json_t *voters = check_quorum(a, &v, &quorum);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
-    (void)admin_print(a,
-                      json_pack("{s:i, s:b, s:O, s:o}", "broker", v.node, "can_restart", !v.blocked,
-                                "reasons", v.reasons, "quorum", voters),
-                      &answer);
+    *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", v.node, "can_restart", !v.blocked, "reasons", v.reasons, "quorum", voters);
+    return ADMIN_OK;
+}
+
+int brokers_can_restart(struct admin *a)
+{
+    static const struct view answer = {
+        .line = "node {broker} {can_restart?can be restarted:must not be restarted} now"};
+    static const struct view reason = {.line = "  {blocking?blocked:warning}: {message}"};
+    broker_id node;
+    json_t *verdict = NULL;
+    int status = admin_need_id(a, "broker", &node) ? brokers_restart_verdict(a, node, &verdict) : ADMIN_USAGE;
+    if (status != ADMIN_OK)
+        return status;
+    (void)admin_print(a, json_incref(verdict), &answer);
     if (!a->json)
-        view_print(&reason, v.reasons, stdout);
-    json_decref(v.reasons);
-    return v.blocked ? ADMIN_REFUSED : ADMIN_OK;
+        view_print(&reason, json_object_get(verdict, "reasons"), stdout);
+    status = json_is_true(json_object_get(verdict, "can_restart")) ? ADMIN_OK : ADMIN_REFUSED;
+    json_decref(verdict);
+    return status;
 }

@@ -2,11 +2,12 @@
 // kraft-admin configs: describe and alter the configs of topics, brokers and groups.
 #include "tools/kraft-admin/configs.h"
 
-#include "core/config/key.h"
+#include "core/config/check.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "tools/cli/quantity.h"
 
 #define OP_SET 0 // operations of IncrementalAlterConfigs
 #define OP_DELETE 1
@@ -87,6 +88,17 @@ int configs_of_topic(struct admin *a, struct slice topic, json_t *out)
             json_object_set_new(out, (const char *)arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(c->name)),
                                 admin_text(c->value));
     }
+    return status;
+}
+
+int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out)
+{
+    struct kp_describe_configs_response r;
+    int status = describe(a, type, slice_str(name), false, &r);
+    *out = SLICE_NULL;
+    for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++)
+        if (slice_equal_str(r.results[0].configs[i].name, key))
+            *out = r.results[0].configs[i].value;
     return status;
 }
 
@@ -177,6 +189,47 @@ static void warn_if_ignored(const struct admin *a, struct slice key)
                 SLICE_ARG(key), config_why_ignored(known));
 }
 
+static bool ends_with(const char *text, const char *end)
+{
+    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value)
+{
+    static const struct {
+        const char *suffix;
+        int64_t ms;
+    } times[] = {{".ms", 1}, {".seconds", 1000}, {".minutes", 60000}, {".hours", 3600000}};
+    const struct config_key *known = config_find((enum config_kind)type, key);
+    int64_t number;
+    if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) || config_read_long(slice_str(value), &number))
+        return slice_str(value);
+    for (size_t i = 0; i < sizeof times / sizeof *times; i++)
+        if (ends_with(known->name, times[i].suffix))
+            return slice_str(quantity_duration(value, &number) && number % times[i].ms == 0
+                                 ? arena_printf(&a->arena, "%lld", (long long)(number / times[i].ms))
+                                 : value);
+    bool is_size = strstr(known->name, "bytes") || ends_with(known->name, "throttled.rate") ||
+                   ends_with(known->name, "buffer.size");
+    return slice_str(is_size && quantity_bytes(value, "/s", &number) ? arena_printf(&a->arena, "%lld", (long long)number) : value);
+}
+
+int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value)
+{
+    struct kp_incremental_alter_configs_request_alterable_config config = {
+        .name = slice_str(key), .config_operation = value ? OP_SET : OP_DELETE, .value = slice_str(value)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = type, .resource_name = slice_str(name), .configs = &config, .configs_count = 1};
+    struct kp_incremental_alter_configs_request q = {.resources = &resource, .resources_count = 1};
+    struct kp_incremental_alter_configs_response r;
+    int rc = call_owner(a, type, resource.resource_name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r.responses_count > 0 && r.responses[0].error_code
+               ? admin_refusal(a, config.name, r.responses[0].error_code, r.responses[0].error_message)
+               : ADMIN_OK;
+}
+
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
 {
     struct kp_incremental_alter_configs_request q;
@@ -197,7 +250,7 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
             return admin_usage(a, "--%s is KEY=VALUE", set);
         c->name = slice_of(text, (size_t)(equals - text));
         c->config_operation = OP_SET;
-        c->value = slice_str(equals + 1);
+        c->value = configs_expand_units(a, type, c->name, equals + 1);
         if (type == CONFIG_RESOURCE_BROKER)
             warn_if_ignored(a, c->name);
     }
@@ -257,7 +310,7 @@ static const struct args_option describe_options[] = {
 };
 static const struct args_option alter_options[] = {
     RESOURCE_OPTIONS,
-    {"set", "KEY=VALUE", "set a config; repeatable"},
+    {"set", "KEY=VALUE", "set a config; times and sizes take units such as 7d or 1GiB; repeatable"},
     {"delete", "KEY", "restore the default; repeatable"},
     {"dry-run", NULL, "validate the request without changing anything"},
     {0},
@@ -274,7 +327,7 @@ const struct admin_verb configs_verbs[] = {
       .positional = "[TOPIC]",
       .purpose = "set or delete configs",
       .options = alter_options,
-      .example = "kraft-admin configs alter orders --set retention.ms=3600000"},
+      .example = "kraft-admin configs alter orders --set retention.ms=7d"},
      configs_alter},
     {.run = NULL},
 };

@@ -10,6 +10,13 @@
 // ADMIN_OK or an exit code.
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset);
 
+// Sets one config, or deletes it for a NULL value, and prints only errors. ADMIN_OK or an exit code.
+int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value);
+// The value in effect; null if there is none. ADMIN_OK or an exit code.
+int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out);
+// Turns "7d" or "1GiB" into the number that a time or size key takes. Other values stay as they are.
+struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value);
+
 // Puts the configs that are set on the topic itself into `out`. ADMIN_OK or an exit code.
 int configs_of_topic(struct admin *a, struct slice topic, json_t *out);
 

@@ -145,7 +145,7 @@ static int run_remove_members(struct admin *a)
 static const struct args_option list_options[] = {
     {"state", "STATE", "only groups in this state, such as Stable or Empty"},
     {"type", "classic|consumer", "only groups of this protocol"},
-    {"lag", NULL, "add each group's lag in records and in time"},
+    {"lag", NULL, "wait for the lag of every group (default: what is known within two seconds)"},
     {0},
 };
 static const struct args_option describe_options[] = {
@@ -189,9 +189,9 @@ static const struct args_option remove_members_options[] = {
 
 const struct admin_verb groups_verbs[] = {
     {{.name = "groups list",
-      .purpose = "list consumer groups",
+      .purpose = "list consumer groups and their lag",
       .options = list_options,
-      .example = "kraft-admin groups list --lag"},
+      .example = "kraft-admin groups list"},
      run_list},
     {{.name = "groups describe",
       .positional = "GROUP",

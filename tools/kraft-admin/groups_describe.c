@@ -12,6 +12,7 @@
 
 #define LIST_GROUPS_VERSION 5
 #define DESCRIBE_GROUPS_VERSION 5 // an unknown group is "Dead", not an error
+#define QUICK_LAG_MS 2000 // that groups list spends on lag without --lag
 #define CLEAR_SCREEN "\033[H\033[2J"
 
 // ---- members
@@ -260,6 +261,30 @@ static int list_broker(struct group_client *g, node_id broker, json_t *groups)
     return 0;
 }
 
+// A lag that nobody asked for must neither fail the list nor hold it up for long.
+static void add_lag_if_quick(struct group_client *g, json_t *groups)
+{
+    struct admin *a = g->a;
+    int64_t deadline = kclient_now_ms() + QUICK_LAG_MS;
+    size_t missed = 0;
+    json_t *group, *rows;
+    kclient_set_timeout(a->client, QUICK_LAG_MS < a->timeout_ms ? QUICK_LAG_MS : a->timeout_ms);
+    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    a->muted = true;
+    for (size_t i = 0; (group = json_array_get(groups, i)); i++) {
+        g->id = field_text(group, "group");
+        g->coordinator = (node_id)field_number(group, "coordinator");
+        if (kclient_now_ms() >= deadline || add_lag(g, group, &rows) != ADMIN_OK) {
+            set_lag(group, -1, -1);
+            missed++;
+        }
+        group_release(g);
+    }
+    a->muted = false;
+    if (missed > 0)
+        (void)admin_refused(a, "the lag of %zu group%s is not shown; --lag waits for it", missed, missed == 1 ? "" : "s");
+}
+
 int groups_list(struct group_client *g)
 {
     struct admin *a = g->a;
@@ -278,13 +303,15 @@ int groups_list(struct group_client *g)
         lag_status = add_lag(g, group, &rows);
         group_release(g);
     }
+    if (!lag)
+        add_lag_if_quick(g, groups);
     const struct view view = {.empty = status ? NULL : "no groups",
                               .columns = {{"GROUP", "{group}"},
                                           {"STATE", "{state}"},
                                           {"TYPE", "{type}"},
                                           {"PROTOCOL", "{protocol_type|-}"},
                                           {"COORDINATOR", "{coordinator}"},
-                                          {lag ? "LAG" : NULL, "{lag|-}"},
+                                          {"LAG", "{lag|-}"},
                                           {"TIME LAG", "{lag_time|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;

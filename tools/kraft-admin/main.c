@@ -3,8 +3,8 @@
 #include "tools/kraft-admin/admin.h"
 
 static const struct admin_verb *const groups[] = {
-    cluster_verbs,         brokers_verbs,    rebalance_verbs, explain_verbs,
-    topics_verbs,          partitions_verbs, verify_verbs,    log_dirs_retry_verbs,
+    health_verbs, cluster_verbs,         brokers_verbs, roll_verbs,    rebalance_verbs, explain_verbs, partitions_move_verbs,
+    topics_verbs,          partitions_verbs, verify_verbs,    log_dirs_drain_verbs, log_dirs_retry_verbs,
     log_dirs_remove_verbs, groups_verbs,     txn_verbs,       configs_verbs,
     users_verbs,           acls_verbs,       quotas_verbs,    features_verbs,
     quorum_verbs,          produce_verbs,    consume_verbs,   replay_verbs,

@@ -70,6 +70,20 @@ static int make_input(struct draft *d)
     return ADMIN_OK;
 }
 
+// Fills in the targets without the planner.
+static int take_target(struct draft *d)
+{
+    const struct move_goal *goal = d->goal;
+    for (int32_t i = 0; i < goal->target.count; i++)
+        if (!inventory_broker(&d->inventory, goal->target.ids[i]))
+            return admin_refused(d->a, "broker %d is not registered", goal->target.ids[i]);
+    for (int32_t i = 0; i < d->input.partitions_count; i++) {
+        struct planner_partition *p = &d->input.partitions[i];
+        p->target = d->chosen[i].info->partition_index == goal->partition ? goal->target : p->replicas;
+    }
+    return ADMIN_OK;
+}
+
 static void report_obstacle(const struct draft *d, enum planner_obstacle obstacle, const char *problem,
                             const char *remedy)
 {
@@ -128,7 +142,7 @@ static bool already_reached(const struct draft *d)
          p < d->input.partitions + d->input.partitions_count; p++)
         if (p->replicas.count != p->target.count || broker_list_missing(p->replicas, p->target) > 0)
             return false;
-    return d->goal->scope != PLANNER_REBALANCE;
+    return d->goal->scope != PLANNER_REBALANCE && d->goal->target.count == 0;
 }
 
 static json_t *move_json(const struct inventory_partition *p, const struct kp_alter_move_plan_request_move *m,
@@ -227,9 +241,11 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         return status;
     inventory_measure(a, &d.inventory);
     status = make_input(&d);
+    if (status == ADMIN_OK && goal->target.count > 0)
+        status = take_target(&d);
     if (status != ADMIN_OK)
         return status;
-    if (!planner_run(&d.input, &a->arena))
+    if (goal->target.count == 0 && !planner_run(&d.input, &a->arena))
         return report_obstacles(&d);
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin topics elect and trim, log-dirs: what is done with single partitions and replicas.
-#include "core/protocol/gen/delete_records_request.h"
-#include "core/protocol/gen/delete_records_response.h"
+// kraft-admin topics elect and log-dirs: what is done with single partitions and replicas.
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/log_dirs_aside.h"
+#include "tools/kraft-admin/time_text.h"
 #include "tools/kraft-admin/topics.h"
 
 #define ELECT_PREFERRED 0
@@ -91,62 +90,6 @@ static int topics_elect(struct admin *a)
     if (r.error_code)
         return admin_refusal(a, SLICE_LIT("election"), r.error_code, SLICE_NULL);
     return print_elections(a, &r);
-}
-
-// ---- trim
-
-static int topics_trim(struct admin *a)
-{
-    struct kp_delete_records_request q;
-    struct kp_delete_records_response r;
-    struct kp_delete_records_request_delete_records_topic topic;
-    struct kp_delete_records_request_delete_records_partition row;
-    struct kp_metadata_response m;
-    const char *name = admin_need(a, "topic");
-    int64_t before = -1;
-    int32_t partition = -1, leader = -1;
-    if (!name || !admin_need(a, "partition") || !admin_need(a, "before"))
-        return ADMIN_USAGE;
-    int status = read_partition(a, &partition);
-    if (status)
-        return status;
-    if (!args_number(&a->args, "before", -1, INT64_MAX, -1, &before))
-        return admin_usage(a, "%s", a->args.error);
-    if ((status = admin_metadata(a, name, &m)))
-        return status;
-    for (int32_t i = 0; i < m.topics[0].partitions_count; i++)
-        if (m.topics[0].partitions[i].partition_index == partition)
-            leader = m.topics[0].partitions[i].leader_id;
-    if (leader < 0)
-        return admin_refused(a, "%s has no partition %d, or it has no leader", name, partition);
-    kp_delete_records_request_init(&q);
-    kp_delete_records_request_delete_records_topic_init(&topic);
-    kp_delete_records_request_delete_records_partition_init(&row);
-    row.partition_index = partition;
-    row.offset = before;
-    topic.name = slice_str(name);
-    topic.partitions = &row;
-    topic.partitions_count = 1;
-    q.topics = &topic;
-    q.topics_count = 1;
-    q.timeout_ms = a->client->opts.timeout_ms;
-    int rc = admin_call_node(a, leader, KP_API_DELETE_RECORDS, -1, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    if (r.topics_count != 1 || r.topics[0].partitions_count != 1)
-        return admin_refused(a, "the server does not tell what became of it");
-    const struct kp_delete_records_response_delete_records_partition_result *p = &r.topics[0].partitions[0];
-    if (p->error_code)
-        return admin_refusal(
-            a, topic.name, p->error_code,
-            p->error_code == KE_POLICY_VIOLATION
-                ? SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete")
-                : SLICE_NULL);
-    static const struct view view = {.line = "{topic}-{partition} starts at offset {start_offset} now"};
-    return admin_print(a,
-                       json_pack("{s:s, s:i, s:I}", "topic", name, "partition", partition, "start_offset",
-                                 (json_int_t)p->low_watermark),
-                       &view);
 }
 
 // ---- log-dirs
@@ -246,8 +189,10 @@ static const struct args_option elect_options[] = {
 };
 static const struct args_option trim_options[] = {
     {"topic", "NAME", "the topic (required)"},
-    {"partition", "N", "the partition (required)"},
-    {"before", "OFFSET", "the first offset to keep, or -1 to delete all records (required)"},
+    {"partition", "N", "the partition (default: all)"},
+    {"before", "WHERE", "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
+    {"dry-run", NULL, "show the new start offsets, and delete nothing"},
+    {"yes", NULL, "do not ask before trimming all partitions"},
     {0},
 };
 static const struct args_option log_dirs_options[] = {
@@ -264,9 +209,9 @@ const struct admin_verb partitions_verbs[] = {
      topics_elect},
     {{.name = "topics trim",
       .positional = "TOPIC",
-      .purpose = "delete the oldest records of a partition",
+      .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
-      .example = "kraft-admin topics trim orders --partition 0 --before 120000"},
+      .example = "kraft-admin topics trim orders --before 7d\nkraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
       .purpose = "show the brokers' log directories and what is set aside in them",

@@ -4,8 +4,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "tools/kraft-admin/group_client.h"
 #include "tools/kraft-admin/lines.h"
-#include "tools/kraft-admin/producer.h"
+#include "tools/kraft-admin/record_text.h"
 
 #define IDLE_MS 20       // a pause in the input after which collected records are sent
 #define PROGRESS_MS 1000 // between progress lines
@@ -15,7 +16,9 @@ struct produce {
     struct producer producer;         // sends the records
     struct lines lines;               // the input
     const char *separator;            // between key and value; NULL if there are no keys
-    bool quiet, skip_blank;           // options
+    struct producer_record common; // the key and headers of --key and --header
+    struct arena decoded; // the current line of JSON input
+    bool quiet, skip_blank, json, tombstones, repartition;           // options
     int64_t blank_count, first_blank; // blank lines that were sent as records
     int64_t started_ms, shown_ms;     // for progress lines
 };
@@ -52,21 +55,40 @@ static bool is_blank(struct slice line)
     return true;
 }
 
+static int add_json(struct produce *c, struct slice line, struct producer_record *r)
+{
+    struct errmsg why;
+    arena_reset(&c->decoded);
+    if (record_from_json(line, &c->decoded, r, &why) != 0) {
+        int status = producer_flush(&c->producer);
+        return status ? status : admin_refused(c->producer.a, "line %lld: %s", (long long)c->lines.number, why.text);
+    }
+    r->partition = c->repartition ? -1 : r->partition;
+    return producer_add(&c->producer, r, c->lines.number);
+}
+
 static int add_line(struct produce *c, struct slice line)
 {
-    if (c->skip_blank && is_blank(line))
+    if ((c->skip_blank || c->json) && is_blank(line))
         return ADMIN_OK;
-    if (line.len == 0 && !c->separator && c->blank_count++ == 0)
+    struct producer_record r = c->common;
+    r.timestamp = group_wall_ms();
+    if (c->json)
+        return add_json(c, line, &r);
+    r.value = line;
+    if (c->separator) {
+        size_t width = strlen(c->separator);
+        const uint8_t *mark = memmem(line.data, line.len, c->separator, width);
+        if (!mark)
+            return is_blank(line) ? ADMIN_OK : refuse_keyless(c, line);
+        r.key = slice_of(line.data, (size_t)(mark - line.data));
+        r.value = slice_of(mark + width, line.len - r.key.len - width);
+    }
+    if (r.value.len == 0 && c->tombstones)
+        r.value = SLICE_NULL;
+    else if (line.len == 0 && c->blank_count++ == 0)
         c->first_blank = c->lines.number;
-    if (!c->separator)
-        return producer_add(&c->producer, SLICE_NULL, line, c->lines.number);
-    size_t width = strlen(c->separator);
-    const uint8_t *mark = memmem(line.data, line.len, c->separator, width);
-    if (!mark)
-        return is_blank(line) ? ADMIN_OK : refuse_keyless(c, line);
-    struct slice key = slice_of(line.data, (size_t)(mark - line.data));
-    return producer_add(&c->producer, key, slice_of(mark + width, line.len - key.len - width),
-                        c->lines.number);
+    return producer_add(&c->producer, &r, c->lines.number);
 }
 
 static int produce_lines(struct produce *c)
@@ -108,6 +130,7 @@ static int read_options(struct producer *p)
         return ADMIN_USAGE;
     p->topic = args_value(args, "topic");
     p->idempotent = args_flag(args, "idempotent");
+    p->auto_create = args_flag(args, "auto-create");
     p->opts = BUILDER_OPTIONS_DEFAULT;
     if (!args_number(args, "partition", 0, INT32_MAX, -1, &partition) ||
         !args_number(args, "batch-bytes", 1, 100 << 20, 500000, &batch_bytes))
@@ -129,16 +152,41 @@ static int read_options(struct producer *p)
     return ADMIN_OK;
 }
 
+// Reads the options that say how a line becomes a record. `headers` has room for ARGS_OPTIONS_MAX.
+static int read_record_options(struct produce *c, struct record_header *headers)
+{
+    struct admin *a = c->producer.a;
+    c->common = (struct producer_record){.key = slice_str(args_value(&a->args, "key")), .headers = headers, .partition = -1};
+    int next = 0;
+    for (const char *text; (text = args_each(&a->args, "header", &next));) {
+        const char *equals = strchr(text, '=');
+        if (!equals)
+            return admin_usage(a, "--header is KEY=VALUE");
+        headers[c->common.headers_count++] =
+            (struct record_header){slice_of(text, (size_t)(equals - text)), slice_str(equals + 1)};
+    }
+    if (c->separator && args_flag(&a->args, "key"))
+        return admin_usage(a, "give either --key or --key-separator");
+    if (c->json && (c->separator || c->tombstones))
+        return admin_usage(a, "JSON input has its own keys and tombstones; omit --key-separator and --tombstones");
+    c->producer.idempotent |= c->json && c->producer.acks == -1; // a copy must not gain duplicates
+    return ADMIN_OK;
+}
+
 static int produce(struct admin *a)
 {
     struct produce c = {.producer.a = a,
                         .separator = args_value(&a->args, "key-separator"),
+                        .json = args_is(&a->args, "format", "json"),
+                        .tombstones = args_flag(&a->args, "tombstones"),
+                        .repartition = args_flag(&a->args, "repartition"),
                         .quiet = args_flag(&a->args, "quiet"),
                         .skip_blank = args_flag(&a->args, "skip-blank")};
     struct producer *p = &c.producer;
+    struct record_header headers[ARGS_OPTIONS_MAX];
     const char *file = args_value(&a->args, "file");
     int status = read_options(p), fd = STDIN_FILENO;
-    if (status)
+    if (status || (status = read_record_options(&c, headers)))
         return status;
     if (file && (fd = open(file, O_RDONLY | O_CLOEXEC)) < 0)
         return admin_usage(a, "%s: %s", file, strerror(errno));
@@ -156,6 +204,7 @@ static int produce(struct admin *a)
                                          "milliseconds", (json_int_t)(kclient_now_ms() - c.started_ms)));
     producer_close(p);
     lines_fini(&c.lines);
+    arena_fini(&c.decoded);
     if (file)
         close(fd);
     return status;
@@ -164,8 +213,14 @@ static int produce(struct admin *a)
 static const struct args_option produce_options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"file", "FILE", "the input (default: standard input)"},
+    {"format", "value|json", "json reads what consume --format json prints (default: value)"},
+    {"key", "KEY", "the key of every record"},
     {"key-separator", "TEXT", "split each line into key and value at the first TEXT"},
+    {"header", "KEY=VALUE", "add a header to every record; repeatable"},
+    {"tombstones", NULL, "send empty values as null, which deletes the key from a compacted topic"},
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
+    {"repartition", NULL, "ignore the partitions that JSON input names"},
+    {"auto-create", NULL, "let the broker create the topic if auto.create.topics.enable allows it"},
     {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"},
     {"acks", "ACKS", "0, 1 or all (default)"},
     {"idempotent", NULL, "do not store a record twice when it is retried"},
@@ -182,7 +237,8 @@ const struct admin_verb produce_verbs[] = {
       .positional = "TOPIC",
       .purpose = "send each input line as a record",
       .options = produce_options,
-      .example = "seq 1000 | kraft-admin produce numbers --compression lz4"},
+      .example = "seq 1000 | kraft-admin produce numbers --compression lz4\n"
+"kraft-admin consume orders --from-beginning -e -f json | kraft-admin produce copy -f json"},
      produce},
     {.run = NULL},
 };

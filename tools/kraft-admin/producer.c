@@ -7,12 +7,11 @@
 // line before the reported one is stored.
 #include "tools/kraft-admin/producer.h"
 
-#include <time.h>
-
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"
+#include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 
@@ -30,6 +29,11 @@ struct lane {
     int32_t leader;          // -1 if unknown
     int32_t sequence;        // of the first unacknowledged record
     int16_t error;           // of the last attempt
+};
+
+struct header_list {
+    struct record_header *items; // owned
+    int32_t room;                // capacity of `items`
 };
 
 static void set_leaders(struct producer *p, const struct kp_metadata_response *m)
@@ -72,22 +76,32 @@ static void seal(struct producer *p, struct lane *l, struct builder *b)
         lane_fail(p, l, "cannot build a batch", slice_str(p->a->err.text));
 }
 
-static bool has_room(const struct producer *p, const struct builder *b, const struct record *r)
+static size_t bytes_of(const struct producer_record *r)
 {
-    size_t bytes = builder_record_bound(r->key, r->value, NULL, 0) + r->headers.len;
-    return b->count == 0 || builder_size(b) + bytes <= p->batch_bytes;
+    return builder_record_bound(r->key, r->value, r->headers, r->headers_count);
 }
 
-static void append(struct producer *p, struct builder *b, const struct record *r)
+static bool has_room(const struct producer *p, const struct builder *b, const struct producer_record *r)
+{
+    return b->count == 0 || builder_size(b) + bytes_of(r) <= p->batch_bytes;
+}
+
+static void append(struct builder *b, const struct producer_record *r)
+{
+    builder_append(b, r->timestamp, r->key, r->value, r->headers, r->headers_count);
+}
+
+// The headers are valid until the next call with the same `list`.
+static struct producer_record unpack(const struct record *r, struct header_list *list)
 {
     struct slice rest = r->headers;
-    if (r->headers_count > p->headers_room) {
-        p->headers_room = r->headers_count;
-        p->headers = mem_realloc(p->headers, (size_t)p->headers_room * sizeof *p->headers);
+    if (r->headers_count > list->room) {
+        list->room = r->headers_count;
+        list->items = mem_realloc(list->items, (size_t)list->room * sizeof *list->items);
     }
     for (int32_t i = 0; i < r->headers_count; i++)
-        (void)record_header_next(&rest, &p->headers[i]);
-    builder_append(b, r->timestamp, r->key, r->value, p->headers, r->headers_count);
+        (void)record_header_next(&rest, &list->items[i]);
+    return (struct producer_record){r->timestamp, r->key, r->value, list->items, r->headers_count, -1};
 }
 
 static void build_next_part(struct producer *p, struct lane *l)
@@ -97,9 +111,15 @@ static void build_next_part(struct producer *p, struct lane *l)
     struct codec_cache *cache = codec_cache_create();
     builder_reset(&l->part, &p->opts);
     record_iter_init(&it, l->whole.data, cache, NULL);
-    while (record_iter_next(&it, &r, &p->a->err) == 0 && has_room(p, &l->part, &r))
+    struct header_list headers = {0};
+    while (record_iter_next(&it, &r, &p->a->err) == 0) {
+        struct producer_record next = unpack(&r, &headers);
+        if (!has_room(p, &l->part, &next))
+            break;
         if (r.offset >= l->done)
-            append(p, &l->part, &r);
+            append(&l->part, &next);
+    }
+    mem_free(headers.items);
     record_iter_fini(&it);
     codec_cache_destroy(cache);
     if (l->part.count == 0)
@@ -281,42 +301,57 @@ int producer_flush(struct producer *p)
 
 // ---- collecting
 
-static int32_t choose_lane(struct producer *p, struct slice key)
+static int32_t choose_lane(struct producer *p, const struct producer_record *r)
 {
-    if (p->only >= 0)
-        return p->only;
-    if (!slice_is_null(key))
-        return hash_murmur2_partition(key, p->lanes_count);
+    if (p->only >= 0 || r->partition >= 0)
+        return p->only >= 0 ? p->only : r->partition;
+    if (!slice_is_null(r->key))
+        return hash_murmur2_partition(r->key, p->lanes_count);
     for (int32_t i = 0; i < p->lanes_count && p->lanes[p->turn].leader < 0; i++) // prefer one with a leader
         p->turn = (p->turn + 1) % p->lanes_count;
     return p->turn;
 }
 
-int producer_add_record(struct producer *p, const struct record *r, int64_t position)
+// Stores the records before a bad one, and then reports it.
+static int refuse_record(struct producer *p, const struct producer_record *r, int64_t position)
 {
-    struct lane *l = &p->lanes[choose_lane(p, r->key)];
+    if (producer_flush(p))
+        return p->status;
+    if (bytes_of(r) > RECORD_BYTES_MAX)
+        return admin_refused(p->a, "%s %lld: the record is larger than %u bytes", position_name(p),
+                             (long long)position, RECORD_BYTES_MAX);
+    return admin_refused(p->a, "%s %lld: %s has no partition %d; --repartition places records by their keys",
+                         position_name(p), (long long)position, p->topic, r->partition);
+}
+
+int producer_add(struct producer *p, const struct producer_record *r, int64_t position)
+{
+    int32_t lane = choose_lane(p, r);
+    if (lane >= p->lanes_count || bytes_of(r) > RECORD_BYTES_MAX)
+        return refuse_record(p, r, position);
+    struct lane *l = &p->lanes[lane];
     if (!has_room(p, &l->gathered, r)) {
         if (producer_flush(p))
             return p->status;
         p->turn = (p->turn + 1) % p->lanes_count;
-        l = &p->lanes[choose_lane(p, r->key)];
+        l = &p->lanes[choose_lane(p, r)];
     }
     if ((size_t)l->gathered.count == l->lines_room) {
         l->lines_room = 2 * l->lines_room + 16;
         l->lines = mem_realloc(l->lines, l->lines_room * sizeof *l->lines);
     }
     l->lines[l->gathered.count] = position;
-    append(p, &l->gathered, r);
+    append(&l->gathered, r);
     return ADMIN_OK;
 }
 
-int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line)
+int producer_add_record(struct producer *p, const struct record *r, int64_t position)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    struct record r = {
-        .timestamp = (time_ms)now.tv_sec * 1000 + now.tv_nsec / 1000000, .key = key, .value = value};
-    return producer_add_record(p, &r, line);
+    struct header_list headers = {0};
+    struct producer_record copy = unpack(r, &headers);
+    int status = producer_add(p, &copy, position);
+    mem_free(headers.items);
+    return status;
 }
 
 static int take_producer_id(struct producer *p)
@@ -340,10 +375,28 @@ static int take_producer_id(struct producer *p)
     return ADMIN_OK;
 }
 
+// Waits until the topic exists, or until it is clear that it will not.
+static int create_topic(struct producer *p)
+{
+    struct kp_metadata_request_metadata_request_topic topic = {.name = slice_str(p->topic)};
+    struct kp_metadata_request q = {.topics = &topic, .topics_count = 1, .allow_auto_topic_creation = true};
+    struct kp_metadata_response m;
+    int64_t since = 0;
+    int rc, error;
+    do {
+        rc = admin_call(p->a, KP_API_METADATA, &q, &m);
+        error = rc == 0 && m.topics_count == 1 ? m.topics[0].error_code : KE_NONE;
+    } while (error && kafka_error_is_retriable(error) && admin_retry(p->a, &since));
+    if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
+        return admin_refusal(p->a, topic.name, error, SLICE_LIT("it was not created; is auto.create.topics.enable false?"));
+    return rc ? admin_failed(p->a, rc) : error ? admin_refusal(p->a, topic.name, error, SLICE_NULL) : ADMIN_OK;
+}
+
 int producer_open(struct producer *p)
 {
     struct kp_metadata_response m;
-    int status = admin_metadata(p->a, p->topic, &m);
+    int status = p->auto_create ? create_topic(p) : ADMIN_OK;
+    status = status ? status : admin_metadata(p->a, p->topic, &m);
     if (status == ADMIN_OK && p->idempotent)
         status = take_producer_id(p);
     if (status)
@@ -372,5 +425,4 @@ void producer_close(struct producer *p)
         mem_free(p->lanes[i].lines);
     }
     mem_free(p->lanes);
-    mem_free(p->headers);
 }

@@ -6,14 +6,23 @@
 #include "core/record/builder.h"
 #include "tools/kraft-admin/admin.h"
 
+struct producer_record {
+    time_ms timestamp;                   // as it is stored
+    struct slice key, value;             // may be null
+    const struct record_header *headers; // may be NULL without any
+    int32_t headers_count;               // of them
+    int32_t partition;                   // -1 to choose by key or round robin
+};
+
 struct producer {
     // Set by the caller before producer_open.
     struct admin *a;             // the command
     const char *topic;           // its name
     struct builder_options opts; // of every batch
-    int32_t only;                // the partition of all records; -1 to choose by key or round robin
+    int32_t only;                // the partition of all records; -1 to leave it to each
     int16_t acks;                // as on the wire
     bool idempotent;             // asks for a producer id
+    bool auto_create; // lets the broker create a missing topic
     size_t batch_bytes;          // before compression; shrinks when the broker refuses a batch
     const char *position_name;   // what error messages call the position of a record; NULL: "line"
 
@@ -22,15 +31,12 @@ struct producer {
     int32_t turn;           // the partition for records without a key
     int status;             // ADMIN_OK until a record fails for good
     int64_t records, bytes; // acknowledged so far
-
-    struct record_header *headers; // of the record that is being added
-    int32_t headers_room;          // capacity of `headers`
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.
 int producer_open(struct producer *p);
-// Copies a record and may flush earlier ones. `line` identifies the record in error messages.
-int producer_add(struct producer *p, struct slice key, struct slice value, int64_t line);
+// Copies a record and may flush earlier ones. `position` identifies the record in error messages.
+int producer_add(struct producer *p, const struct producer_record *r, int64_t position);
 // The same for a record of a batch, with its timestamp and headers.
 int producer_add_record(struct producer *p, const struct record *r, int64_t position);
 int producer_flush(struct producer *p);  // returns once every record is acknowledged or has failed

@@ -5,6 +5,9 @@
 #include <ctype.h>
 #include <time.h>
 
+#include "core/config/check.h"
+#include "tools/cli/quantity.h"
+
 bool time_text_datetime(const char *text, int64_t *epoch_ms)
 {
     struct tm tm = {0}, zone = {0};
@@ -24,4 +27,15 @@ bool time_text_datetime(const char *text, int64_t *epoch_ms)
     int day = tm.tm_mday;
     *epoch_ms = ((int64_t)timegm(&tm) - zone.tm_gmtoff) * 1000 + ms;
     return tm.tm_mday == day && *epoch_ms >= 0; // timegm turns February 30 into March
+}
+
+bool time_text_moment(const char *text, int64_t now_ms, int64_t *epoch_ms)
+{
+    int64_t age_ms = 0;
+    if (*text == '@')
+        return config_read_long(slice_str(text + 1), epoch_ms) && *epoch_ms >= 0;
+    if (strcmp(text, "now") != 0 && !quantity_duration(text + (*text == '-'), &age_ms))
+        return time_text_datetime(text, epoch_ms);
+    *epoch_ms = now_ms > age_ms ? now_ms - age_ms : 0;
+    return true;
 }

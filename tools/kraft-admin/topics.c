@@ -15,38 +15,6 @@
 
 #define TOPICS_WAIT_MS 30000 // how long the servers may take until all see the change
 
-// ---- list
-
-static int topics_list(struct admin *a)
-{
-    struct kp_metadata_response m;
-    bool internal = args_flag(&a->args, "internal");
-    static const struct view view = {.columns = {{"TOPIC", "{topic}"},
-                                                 {"PARTITIONS", "{partitions}"},
-                                                 {"REPLICAS", "{replication_factor}"},
-                                                 {"ID", "{topic_id}"}}};
-    json_t *rows = json_array();
-    int status = admin_metadata(a, NULL, &m);
-    if (status) {
-        json_decref(rows);
-        return status;
-    }
-    for (int32_t i = 0; i < m.topics_count; i++) {
-        const struct kp_metadata_response_metadata_response_topic *topic = &m.topics[i];
-        char id[UUID_TEXT_BYTES];
-        int replicas = topic->partitions_count > 0 ? topic->partitions[0].replica_nodes_count : 0;
-        if (topic->is_internal && !internal)
-            continue;
-        uuid_format(topic->topic_id, id);
-        json_array_append_new(rows,
-                              json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(topic->name),
-                                        "topic_id", id, "partitions", topic->partitions_count,
-                                        "replication_factor", replicas, "internal", topic->is_internal));
-    }
-    (void)admin_print(a, rows, &view);
-    return status;
-}
-
 // ---- create
 
 // "1:2,2:3": replicas of each partition in turn. False: cannot be read.
@@ -91,43 +59,75 @@ bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creat
         if (!equals)
             return false;
         c->name = slice_of(text, (size_t)(equals - text));
-        c->value = slice_str(equals + 1);
+        c->value = configs_expand_units(a, CONFIG_RESOURCE_TOPIC, c->name, equals + 1);
     }
     t->configs = configs;
     return true;
 }
 
-static int print_created(struct admin *a, const struct kp_create_topics_response *r, bool dry_run,
-                         bool if_not_exists)
+// Adds the topic to `rows` if it is created.
+static int create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
 {
-    int status = ADMIN_OK;
-    json_t *rows = json_array();
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        const struct kp_create_topics_response_creatable_topic_result *t = &r->topics[i];
-        char id[UUID_TEXT_BYTES];
-        if (t->error_code == KE_TOPIC_ALREADY_EXISTS && if_not_exists)
+    struct kp_create_topics_response r;
+    int rc;
+    int64_t since_ms = 0;
+    do
+        rc = admin_call(a, KP_API_CREATE_TOPICS, q, &r);
+    while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
+           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.topics_count != 1)
+        return admin_refused(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
+    const struct kp_create_topics_response_creatable_topic_result *t = &r.topics[0];
+    if (t->error_code == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
+        return ADMIN_OK;
+    if (t->error_code)
+        return admin_refusal(a, t->name, t->error_code, t->error_message);
+    char id[UUID_TEXT_BYTES];
+    uuid_format(t->topic_id, id);
+    json_array_append_new(rows,
+                          json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id",
+                                    id, "partitions", t->num_partitions, "replication_factor",
+                                    t->replication_factor, "dry_run", q->validate_only));
+    return ADMIN_OK;
+}
+
+const char *topics_next_named(const struct admin *a, int *next)
+{
+    for (const char *name; (name = args_each(&a->args, "topic", next));) {
+        int first = 0;
+        while (strcmp(args_each(&a->args, "topic", &first), name) != 0)
             continue;
-        if (t->error_code) {
-            status = admin_refusal(a, t->name, t->error_code, t->error_message);
-            continue;
-        }
-        uuid_format(t->topic_id, id);
-        json_array_append_new(rows,
-                              json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id",
-                                        id, "partitions", t->num_partitions, "replication_factor",
-                                        t->replication_factor, "dry_run", dry_run));
+        if (first == *next)
+            return name;
     }
+    return NULL;
+}
+
+// One request for each topic, so that the limits of a request apply to each alone.
+static int create_all(struct admin *a, struct kp_create_topics_request *q)
+{
     static const struct view view = {.line =
                                          "{dry_run?would create:created} topic {topic}: {partitions} "
                                          "partition{partitions#}, replication factor {replication_factor}"};
-    (void)admin_print(a, rows, &view);
+    json_t *rows = json_array();
+    int next = 0, status = ADMIN_OK;
+    for (const char *name; status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next));) {
+        q->topics[0].name = slice_str(name);
+        int one = create_one(a, q, rows);
+        status = one == ADMIN_OK ? status : one;
+    }
+    if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
+        json_decref(rows);
+    else
+        (void)admin_print(a, rows, &view);
     return status;
 }
 
 static int topics_create(struct admin *a)
 {
     struct kp_create_topics_request q;
-    struct kp_create_topics_response r;
     struct kp_create_topics_request_creatable_topic t;
     int64_t partitions, replicas;
     const char *name = admin_need(a, "topic"), *assignment = args_value(&a->args, "replica-assignment");
@@ -138,7 +138,6 @@ static int topics_create(struct admin *a)
         return admin_usage(a, "%s", a->args.error);
     kp_create_topics_request_init(&q);
     kp_create_topics_request_creatable_topic_init(&t);
-    t.name = slice_str(name);
     t.num_partitions = (int32_t)partitions;
     t.replication_factor = (int16_t)replicas;
     if (assignment && (partitions >= 0 || replicas >= 0))
@@ -151,30 +150,34 @@ static int topics_create(struct admin *a)
     q.topics_count = 1;
     q.timeout_ms = TOPICS_WAIT_MS;
     q.validate_only = args_flag(&a->args, "dry-run");
-    int rc;
-    int64_t since_ms = 0;
-    do
-        rc = admin_call(a, KP_API_CREATE_TOPICS, &q, &r);
-    while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
-    return rc ? admin_failed(a, rc)
-              : print_created(a, &r, q.validate_only, args_flag(&a->args, "if-not-exists"));
+    return create_all(a, &q);
 }
 
 // ---- delete
 
+static const struct {
+    const char *topic, *warning, *loss;
+} internal[] = {
+    {TOPIC_CONSUMER_OFFSETS, "the committed offsets of all groups",
+     "all groups lost their committed offsets and will restart at auto.offset.reset"},
+    {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions",
+     "all transactional ids are lost, and open transactions block "
+     "read_committed consumers until you abort them"},
+    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups", "all share groups lost their delivery state"},
+};
+#define INTERNAL_COUNT (sizeof internal / sizeof *internal)
+
+static bool confirm_if_internal(struct admin *a, const char *topic)
+{
+    for (size_t i = 0; i < INTERNAL_COUNT; i++)
+        if (strcmp(topic, internal[i].topic) == 0)
+            return admin_confirm(a, "%s is an internal topic. Deleting it destroys %s.", topic, internal[i].warning);
+    return true;
+}
+
 static void warn_if_internal(struct admin *a, struct slice topic)
 {
-    static const struct {
-        const char *topic, *loss;
-    } internal[] = {
-        {TOPIC_CONSUMER_OFFSETS,
-         "all groups lost their committed offsets and will restart at auto.offset.reset"},
-        {TOPIC_TRANSACTION_STATE, "all transactional ids are lost, and open transactions block "
-                                  "read_committed consumers until you abort them"},
-        {TOPIC_SHARE_GROUP_STATE, "all share groups lost their delivery state"},
-    };
-    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
+    for (size_t i = 0; i < INTERNAL_COUNT; i++)
         if (slice_equal_str(topic, internal[i].topic))
             (void)admin_refused(a, "warning: %s was an internal topic: %s", internal[i].topic,
                                 internal[i].loss);
@@ -215,7 +218,9 @@ static int topics_delete(struct admin *a)
     struct kp_delete_topics_request_delete_topic_state topics[ARGS_OPTIONS_MAX];
     int next = 0, status = ADMIN_OK;
     kp_delete_topics_request_init(&q);
-    for (const char *name; (name = args_each(&a->args, "topic", &next));) {
+    for (const char *name; (name = topics_next_named(a, &next));) {
+        if (!confirm_if_internal(a, name))
+            return admin_refused(a, "nothing was deleted");
         kp_delete_topics_request_delete_topic_state_init(&topics[q.topics_count]);
         topics[q.topics_count++].name = slice_str(name);
     }
@@ -309,10 +314,11 @@ static int topics_alter(struct admin *a)
 
 static const struct args_option list_options[] = {
     {"internal", NULL, "include internal topics"},
+    {"size", NULL, "add sizes to JSON output too"},
     {0},
 };
 static const struct args_option create_options[] = {
-    {"topic", "NAME", "the topic (required)"},
+    {"topic", "NAME", "the topic (required); repeatable"},
     {"partitions", "N", "number of partitions (default: num.partitions)"},
     {"replication-factor", "N", "replicas per partition (default: default.replication.factor)"},
     {"replica-assignment", "LIST", "the brokers of each partition, such as 1:2,2:3"},
@@ -322,13 +328,14 @@ static const struct args_option create_options[] = {
     {0},
 };
 static const struct args_option describe_options[] = {
-    {"topic", "NAME", "the topic (default: all)"},
+    {"topic", "NAME", "the topic; repeatable (default: all)"},
     {"unhealthy", NULL, "show only offline and under-replicated partitions"},
     {0},
 };
 static const struct args_option delete_options[] = {
     {"topic", "NAME", "the topic (required); repeatable"},
     {"if-exists", NULL, "succeed if the topic does not exist"},
+    {"yes", NULL, "do not ask before deleting an internal topic"},
     {0},
 };
 static const struct args_option alter_options[] = {
@@ -348,18 +355,18 @@ static const struct args_option offsets_options[] = {
 
 const struct admin_verb topics_verbs[] = {
     {{.name = "topics list",
-      .purpose = "list the topics",
+      .purpose = "list the topics and their sizes",
       .options = list_options,
       .example = "kraft-admin topics list"},
      topics_list},
     {{.name = "topics create",
-      .positional = "TOPIC",
-      .purpose = "create a topic",
+      .positional = "TOPIC...",
+      .purpose = "create topics",
       .options = create_options,
-      .example = "kraft-admin topics create orders --partitions 12 --replication-factor 3"},
+      .example = "kraft-admin topics create orders -p 12 -r 3 -c retention.ms=7d"},
      topics_create},
     {{.name = "topics describe",
-      .positional = "[TOPIC]",
+      .positional = "[TOPIC]...",
       .purpose = "show partitions, replicas and config overrides",
       .options = describe_options,
       .example = "kraft-admin topics describe orders"},
@@ -374,7 +381,7 @@ const struct admin_verb topics_verbs[] = {
       .positional = "TOPIC",
       .purpose = "add partitions, or change the replication factor or configs",
       .options = alter_options,
-      .example = "kraft-admin topics alter orders --config retention.ms=3600000"},
+      .example = "kraft-admin topics alter orders --config retention.ms=1h"},
      topics_alter},
     {{.name = "topics offsets",
       .positional = "TOPIC",

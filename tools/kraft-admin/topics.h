@@ -5,8 +5,12 @@
 
 #include "tools/kraft-admin/admin.h"
 
+int topics_list(struct admin *a);
 int topics_describe(struct admin *a);
+int topics_trim(struct admin *a);
 int topics_offsets(struct admin *a);
+// Like args_each for --topic, but a name that is repeated comes once.
+const char *topics_next_named(const struct admin *a, int *next);
 
 struct kp_create_topics_request_creatable_topic;
 // Adds each --config to the topic. False if one is not KEY=VALUE.

@@ -66,15 +66,21 @@ int topics_describe(struct admin *a)
                     {"REPLICAS", "{replicas}"},
                     {"IN SYNC", "{isr}"},
                     {"STATE", "{state}"}}};
-    struct kp_metadata_response m;
-    const char *name = args_value(&a->args, "topic");
-    bool unhealthy_only = args_flag(&a->args, "unhealthy");
-    int status = admin_metadata(a, name, &m);
-    if (status)
-        return status;
+    bool unhealthy_only = args_flag(&a->args, "unhealthy"), answered = false;
     json_t *out = json_array();
-    for (int32_t i = 0; i < m.topics_count && status == ADMIN_OK; i++)
-        status = describe_one(a, &m.topics[i], unhealthy_only, out);
-    (void)admin_print(a, out, &view);
+    int next = 0, status = ADMIN_OK;
+    const char *name = topics_next_named(a, &next); // NULL asks for all
+    do {
+        struct kp_metadata_response m;
+        int one = admin_metadata(a, name, &m);
+        answered |= one == ADMIN_OK;
+        for (int32_t i = 0; one == ADMIN_OK && i < m.topics_count; i++)
+            one = describe_one(a, &m.topics[i], unhealthy_only, out);
+        status = one == ADMIN_OK ? status : one;
+    } while (status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next)));
+    if (answered)
+        (void)admin_print(a, out, &view);
+    else
+        json_decref(out);
     return status;
 }

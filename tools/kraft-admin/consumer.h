@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+// The consumer behind kraft-admin consume: finds where to start and stop, and reads a topic's partitions.
+//
+// Functions that return an int give ADMIN_OK, or an exit code after printing the error.
+#ifndef KRAFT_TOOLS_ADMIN_CONSUMER_H
+#define KRAFT_TOOLS_ADMIN_CONSUMER_H
+
+#include <signal.h>
+
+#include "core/record/batch.h"
+#include "tools/kraft-admin/admin.h"
+
+#define CONSUMER_FETCH_WAIT_MS 500 // longest that a leader keeps a fetch without records
+#define CONSUMER_LAST_MAX 1000000  // records to count back; the offset and time of each are kept in memory
+
+struct source_partition {
+    int32_t index;     // in the topic
+    int32_t leader;    // broker to ask; -1: none
+    int64_t next;      // offset of the next record to deliver
+    int64_t stop;      // first offset not to deliver; INT64_MAX: none
+    int64_t committed; // by this member in this generation; -1: nothing yet
+    bool at_end;       // the last answer ended at the log's end
+    bool out_of_range; // the leader said so of `next`
+    int64_t *aborted;  // producer ids whose open transaction is aborted; owned
+    int aborted_count; // of them
+};
+
+struct consumer {
+    struct admin *a;                  // the command
+    const char *topic;                // its name
+    struct source_partition *sources; // the partitions that are read
+    int32_t sources_count;            // of them
+    int64_t left;                     // records still to deliver
+    int64_t not_before;               // records with an earlier timestamp are skipped; 0: none
+    int64_t idle_ms;                  // ends after so long without a record; -1: never
+    int64_t last_ms;                  // when the last record came
+    bool exit_eof, committed;         // options
+    struct codec_cache *cache;        // for unpacking
+    void (*deliver)(struct consumer *c, const struct source_partition *s, const struct record *r);
+    int (*after_round)(struct consumer *c);   // between two rounds of fetches; may be NULL
+    bool paused;                              // set by after_round to end consumer_run
+    const volatile sig_atomic_t *interrupted; // ends it too; may be NULL
+    void *data;                               // for the callbacks
+};
+
+// The records to read. Of `offset`, `since_ms` and `last`, at most one is set.
+struct consumer_range {
+    int32_t partition;       // -1: all
+    int64_t place;           // OFFSET_EARLIEST or OFFSET_LATEST, if nothing else gives the start
+    int64_t offset;          // -1: not set
+    int64_t since_ms;        // -1: not set
+    int64_t until_ms;        // -1: not set
+    int64_t last;            // how many records before the end; 0: not set
+    bool last_per_partition; // else the newest of the whole topic
+    bool stop_at_end;        // as it is now
+};
+
+// consumer.c
+int consumer_run(struct consumer *c);
+void consumer_drop_sources(struct consumer *c);
+bool consumer_only_follows(const struct consumer *c); // nothing ends it, so it retries without limit
+
+// consumer_seek.c: fills `sources`.
+int consumer_seek(struct consumer *c, const struct consumer_range *range);
+
+#endif

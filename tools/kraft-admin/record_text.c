@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+// Prints records, and parses their JSON form.
+//
+// In JSON, a key, a value and both parts of a header are null, a string if they are UTF-8, or else
+// {"base64": TEXT}. Every byte survives the way there and back.
+#include "tools/kraft-admin/record_text.h"
+
+#include "core/base/base64.h"
+#include "core/base/mem.h"
+
+#define TIMESTAMP_MAX (INT64_MAX / 2) // a batch stores differences, which must not overflow
+
+// ---- printing
+
+static json_t *data_json(struct slice s)
+{
+    if (slice_is_null(s))
+        return json_null();
+    json_t *text = json_stringn((const char *)s.data, s.len);
+    if (text)
+        return text;
+    char *base64 = mem_alloc(BASE64_ENCODED_BYTES(s.len));
+    base64_encode(BASE64_STANDARD, s, base64);
+    text = json_pack("{s:s}", "base64", base64);
+    mem_free(base64);
+    return text;
+}
+
+static void print_json(int32_t partition, const struct record *r, FILE *out)
+{
+    struct slice left = r->headers;
+    struct record_header h;
+    json_t *headers = json_array();
+    while (record_header_next(&left, &h))
+        json_array_append_new(headers,
+                              json_pack("{s:o, s:o}", "key", data_json(h.key), "value", data_json(h.value)));
+    json_t *line = json_pack("{s:i, s:I, s:I, s:o, s:o, s:o}", "partition", partition, "offset",
+                             (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp, "key",
+                             data_json(r->key), "value", data_json(r->value), "headers", headers);
+    json_dumpf(line, out, JSON_COMPACT);
+    json_decref(line);
+}
+
+static void print_data(struct slice s, FILE *out)
+{
+    s = slice_is_null(s) ? SLICE_LIT("null") : s;
+    fwrite(s.data, 1, s.len, out);
+}
+
+static void print_headers(struct slice left, FILE *out)
+{
+    struct record_header h;
+    while (record_header_next(&left, &h)) {
+        print_data(h.key, out);
+        fputc('=', out);
+        print_data(h.value, out);
+        fputs(left.len > 0 ? "," : "", out);
+    }
+}
+
+static void print_field(char name, const char *topic, int32_t partition, const struct record *r, FILE *out)
+{
+    switch (name) {
+    case 'k':
+        print_data(r->key, out);
+        break;
+    case 'v':
+    case 's': // as in kcat
+        print_data(r->value, out);
+        break;
+    case 'h':
+        print_headers(r->headers, out);
+        break;
+    case 't':
+        fputs(topic, out);
+        break;
+    case 'p':
+        fprintf(out, "%d", partition);
+        break;
+    case 'o':
+    case 'T':
+        fprintf(out, "%lld", (long long)(name == 'o' ? r->offset : r->timestamp));
+        break;
+    default:
+        fputc(name, out);
+    }
+}
+
+// A final \n is left to the caller, who ends every record with one.
+static void print_template(const char *at, const char *topic, int32_t partition, const struct record *r,
+                           FILE *out)
+{
+    for (; *at && strcmp(at, "\\n") != 0; at++) {
+        if (*at == '%') {
+            print_field(*++at, topic, partition, r, out);
+        } else if (*at == '\\') {
+            at++;
+            fputc(*at == 'n' ? '\n' : *at == 't' ? '\t' : *at == 'r' ? '\r' : *at, out);
+        } else {
+            fputc(*at, out);
+        }
+    }
+}
+
+static bool is_template(const char *text)
+{
+    for (const char *at = text; (at = strpbrk(at, "%\\")); at += 2)
+        if (!at[1] || !strchr(*at == '%' ? "kvshtpoT%" : "ntr\\", at[1]))
+            return false;
+    return strchr(text, '%') != NULL;
+}
+
+bool record_format_parse(const char *name, const char *key_separator, struct record_format *out)
+{
+    static const char *const names[RECORD_TEMPLATE] = {"value", "key-value", "json"};
+    for (enum record_format_kind kind = 0; kind < RECORD_TEMPLATE; kind++) {
+        *out = (struct record_format){kind, key_separator};
+        if (strcmp(name, names[kind]) == 0)
+            return true;
+    }
+    *out = (struct record_format){RECORD_TEMPLATE, name};
+    return is_template(name);
+}
+
+void record_print(const struct record_format *format, const char *topic, int32_t partition,
+                  const struct record *r, FILE *out)
+{
+    if (format->kind == RECORD_KEY_VALUE) {
+        print_data(r->key, out);
+        fputs(format->text, out);
+    }
+    if (format->kind == RECORD_JSON)
+        print_json(partition, r, out);
+    else if (format->kind == RECORD_TEMPLATE)
+        print_template(format->text, topic, partition, r, out);
+    else
+        print_data(r->value, out);
+    fputc('\n', out);
+}
+
+// ---- parsing
+
+static int read_data(const json_t *value, const char *what, struct arena *arena, struct slice *out,
+                     struct errmsg *msg)
+{
+    const json_t *encoded = json_object_size(value) == 1 ? json_object_get(value, "base64") : NULL;
+    const json_t *text = encoded ? encoded : value;
+    if (json_is_null(value)) {
+        *out = SLICE_NULL;
+        return 0;
+    }
+    if (!json_is_string(text))
+        return err_set(msg, ERR_INVALID, "%s must be a string, null or {\"base64\": TEXT}", what);
+    struct slice given = slice_of(json_string_value(text), json_string_length(text));
+    uint8_t *data = arena_alloc(arena, given.len + BASE64_DECODED_BYTES(1));
+    *out = slice_of(data, given.len);
+    if (!encoded)
+        memcpy(data, given.data, given.len);
+    else if (!base64_decode(BASE64_STANDARD, given, data, &out->len))
+        return err_set(msg, ERR_INVALID, "%s is not valid base64", what);
+    return 0;
+}
+
+static int read_headers(const json_t *list, struct arena *arena, struct producer_record *out,
+                        struct errmsg *msg)
+{
+    if (!json_is_array(list))
+        return err_set(msg, ERR_INVALID, "headers must be an array of {\"key\": ..., \"value\": ...}");
+    size_t count = json_array_size(list), given = (size_t)out->headers_count;
+    struct record_header *headers = arena_alloc(arena, (count + given + 1) * sizeof *headers);
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        const json_t *h = json_array_get(list, i);
+        rc = read_data(json_object_get(h, "key"), "a header's key", arena, &headers[i].key, msg);
+        rc = rc ? rc : read_data(json_object_get(h, "value"), "a header's value", arena, &headers[i].value, msg);
+        if (rc == 0 && slice_is_null(headers[i].key))
+            rc = err_set(msg, ERR_INVALID, "a header's key cannot be null");
+    }
+    for (size_t i = 0; i < given; i++)
+        headers[count + i] = out->headers[i];
+    out->headers = headers;
+    out->headers_count = (int32_t)(count + given);
+    return rc;
+}
+
+static bool is_number_in(const json_t *value, int64_t low, int64_t high)
+{
+    return json_is_integer(value) && json_integer_value(value) >= low && json_integer_value(value) <= high;
+}
+
+static int read_field(const char *name, const json_t *value, struct arena *arena, struct producer_record *out,
+                      struct errmsg *msg)
+{
+    if (strcmp(name, "key") == 0)
+        return read_data(value, name, arena, &out->key, msg);
+    if (strcmp(name, "value") == 0)
+        return read_data(value, name, arena, &out->value, msg);
+    if (strcmp(name, "headers") == 0)
+        return read_headers(value, arena, out, msg);
+    if (strcmp(name, "partition") == 0) {
+        out->partition = (int32_t)json_integer_value(value);
+        return is_number_in(value, 0, INT32_MAX) ? 0 : err_set(msg, ERR_INVALID, "partition must be a number from 0");
+    }
+    if (strcmp(name, "timestamp") == 0) {
+        out->timestamp = json_integer_value(value);
+        return is_number_in(value, -TIMESTAMP_MAX, TIMESTAMP_MAX)
+                   ? 0
+                   : err_set(msg, ERR_INVALID, "timestamp must be in milliseconds since 1970");
+    }
+    if (strcmp(name, "offset") == 0 || strcmp(name, "topic") == 0)
+        return 0;
+    return err_set(msg, ERR_INVALID, "a record has only key, value, headers, timestamp, partition and offset");
+}
+
+int record_from_json(struct slice line, struct arena *arena, struct producer_record *out, struct errmsg *msg)
+{
+    json_error_t error;
+    json_t *record =
+        json_loadb((const char *)line.data, line.len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    if (!record)
+        return err_set(msg, ERR_INVALID, "it is not JSON from column %d on", error.column);
+    // Any other JSON would otherwise be taken for a tombstone.
+    int rc = json_object_get(record, "value")
+                 ? 0
+                 : err_set(msg, ERR_INVALID, "a record needs \"value\"; to send JSON as the value, omit --format");
+    for (void *it = json_object_iter(record); it && rc == 0; it = json_object_iter_next(record, it))
+        rc = read_field(json_object_iter_key(it), json_object_iter_value(it), arena, out, msg);
+    json_decref(record);
+    return rc;
+}

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Records as lines of text: what consume prints, and the JSON that produce reads back.
+#ifndef KRAFT_TOOLS_ADMIN_RECORD_TEXT_H
+#define KRAFT_TOOLS_ADMIN_RECORD_TEXT_H
+
+#include <stdio.h>
+
+#include "tools/kraft-admin/producer.h"
+
+enum record_format_kind { RECORD_VALUE, RECORD_KEY_VALUE, RECORD_JSON, RECORD_TEMPLATE };
+
+struct record_format {
+    enum record_format_kind kind; // how a record is printed
+    const char *text;             // the key separator, or the template
+};
+
+// Takes "value", "key-value", "json" or a template. False: it is none of them.
+bool record_format_parse(const char *name, const char *key_separator, struct record_format *out);
+void record_print(const struct record_format *format, const char *topic, int32_t partition,
+                  const struct record *r, FILE *out);
+
+// Reads a line of RECORD_JSON into `arena`. Fields that the line lacks keep their values in `out`.
+// ERR_INVALID.
+int record_from_json(struct slice line, struct arena *arena, struct producer_record *out, struct errmsg *msg);
+
+#endif
