@@ -104,7 +104,8 @@ int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out)
     json_t *voters = check_quorum(a, &v, &quorum);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
-    *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", v.node, "can_restart", !v.blocked, "reasons", v.reasons, "quorum", voters);
+    *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", v.node, "can_restart", !v.blocked, "reasons",
+                     v.reasons, "quorum", voters);
     return ADMIN_OK;
 }
 

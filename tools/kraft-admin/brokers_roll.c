@@ -60,7 +60,8 @@ static const char *text_of(struct admin *a, struct slice s)
     return s.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(s)) : "";
 }
 
-static void add_voter(struct admin *a, struct roll *r, const struct kp_describe_quorum_response *quorum, node_id id, bool active)
+static void add_voter(struct admin *a, struct roll *r, const struct kp_describe_quorum_response *quorum,
+                      node_id id, bool active)
 {
     struct roll_node *node = find_node(r, id);
     if (!node) {
@@ -87,7 +88,8 @@ static int by_turn(const void *a, const void *b)
 
 static int list_nodes(struct admin *a, struct roll *r)
 {
-    const struct kp_describe_cluster_request q = {.endpoint_type = ENDPOINT_BROKER, .include_fenced_brokers = true};
+    const struct kp_describe_cluster_request q = {.endpoint_type = ENDPOINT_BROKER,
+                                                  .include_fenced_brokers = true};
     struct kp_describe_cluster_response cluster;
     struct kp_describe_quorum_response quorum;
     const struct kp_describe_quorum_response_partition_data *state;
@@ -99,14 +101,18 @@ static int list_nodes(struct admin *a, struct roll *r)
     int status = quorum_ask(a, &quorum, &state);
     if (status != ADMIN_OK)
         return status;
-    r->nodes = arena_alloc(&a->arena, ((size_t)cluster.brokers_count + (size_t)state->current_voters_count + 1) * sizeof *r->nodes);
+    r->nodes =
+        arena_alloc(&a->arena, ((size_t)cluster.brokers_count + (size_t)state->current_voters_count + 1) *
+                                   sizeof *r->nodes);
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
         const struct kp_describe_cluster_response_describe_cluster_broker *b = &cluster.brokers[i];
         r->nodes[r->count++] = (struct roll_node){
-            .facts = {b->broker_id, text_of(a, b->host), (uint16_t)b->port, text_of(a, b->rack)}, .broker = true};
+            .facts = {b->broker_id, text_of(a, b->host), (uint16_t)b->port, text_of(a, b->rack)},
+            .broker = true};
     }
     for (int32_t i = 0; i < state->current_voters_count; i++)
-        add_voter(a, r, &quorum, state->current_voters[i].replica_id, state->current_voters[i].replica_id == state->leader_id);
+        add_voter(a, r, &quorum, state->current_voters[i].replica_id,
+                  state->current_voters[i].replica_id == state->leader_id);
     qsort(r->nodes, (size_t)r->count, sizeof *r->nodes, by_turn);
     return ADMIN_OK;
 }
@@ -130,19 +136,22 @@ static int make_plan(struct admin *a, struct roll *r, const char *template)
         if (!(r->nodes[i].command = node_command_expand(a, template, &r->nodes[i].facts)))
             return ADMIN_REFUSED;
     struct inventory inv;
-    return inventory_read(a, NULL, r->nodes[0].facts.id, &inv); // an old release or a lack of rights fails here
+    return inventory_read(a, NULL, r->nodes[0].facts.id,
+                          &inv); // an old release or a lack of rights fails here
 }
 
 // ---- the checks of a step
 
 static int ping(struct admin *a, struct kclient_conn *conn, const struct roll_node *node)
 {
-    const struct kp_describe_cluster_request q = {.endpoint_type = node->broker ? ENDPOINT_BROKER : ENDPOINT_CONTROLLER};
+    const struct kp_describe_cluster_request q = {.endpoint_type =
+                                                      node->broker ? ENDPOINT_BROKER : ENDPOINT_CONTROLLER};
     struct kp_describe_cluster_response r;
     return kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &q, &r, &a->arena, &a->err);
 }
 
-static int dial(struct admin *a, const struct roll_node *node, const struct kclient_options *options, struct kclient_conn **out)
+static int dial(struct admin *a, const struct roll_node *node, const struct kclient_options *options,
+                struct kclient_conn **out)
 {
     kclient_hangup(*out);
     *out = NULL;
@@ -169,7 +178,8 @@ static int open_witness(struct admin *a, struct roll *r)
     return ADMIN_OK;
 }
 
-static int check_up(struct admin *a, const struct roll_node *node, const struct inventory *inv, const struct quorum_health *quorum)
+static int check_up(struct admin *a, const struct roll_node *node, const struct inventory *inv,
+                    const struct quorum_health *quorum)
 {
     const struct inventory_broker *b = inventory_broker(inv, node->facts.id);
     if (node->broker && (!b || b->info.fenced || b->info.stopping))
@@ -195,7 +205,8 @@ static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t 
 
 static bool is_behind(const struct inventory_partition *p, broker_id id)
 {
-    return !broker_list_has(BROKER_LIST(p->info, isr), id) && !broker_list_has(BROKER_LIST(p->info, adding), id);
+    return !broker_list_has(BROKER_LIST(p->info, isr), id) &&
+           !broker_list_has(BROKER_LIST(p->info, adding), id);
 }
 
 static int check_safe(struct admin *a, struct roll *r)
@@ -222,7 +233,8 @@ static int check_safe(struct admin *a, struct roll *r)
 static int check_stopped(struct admin *a, struct roll *r)
 {
     const struct roll_node *node = &r->nodes[r->done];
-    return ping(a, r->witness, node) != 0 ? ADMIN_OK : admin_refused(a, "node %d has not stopped", node->facts.id);
+    return ping(a, r->witness, node) != 0 ? ADMIN_OK
+                                          : admin_refused(a, "node %d has not stopped", node->facts.id);
 }
 
 static int check_back(struct admin *a, struct roll *r)
@@ -233,9 +245,11 @@ static int check_back(struct admin *a, struct roll *r)
     if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, &inv)) != ADMIN_OK)
         return status;
     for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
-        missing += is_behind(p, id) && !group_find_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
+        missing += is_behind(p, id) &&
+                   !group_find_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
     return missing == 0 ? ADMIN_OK
-                        : admin_refused(a, "%d replica%s of broker %d %s not in sync", missing, missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are");
+                        : admin_refused(a, "%d replica%s of broker %d %s not in sync", missing,
+                                        missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are");
 }
 
 // ---- the steps
@@ -267,10 +281,13 @@ static int restart_node(struct admin *a, struct roll *r)
     int status = await(a, r, check_safe);
     if (status != ADMIN_OK)
         return status;
-    (void)fprintf(stderr, "restarting node %d (%d of %d): %s\n", node->facts.id, r->done + 1, r->count, node->command);
+    (void)fprintf(stderr, "restarting node %d (%d of %d): %s\n", node->facts.id, r->done + 1, r->count,
+                  node->command);
     view_print(&warning, json_object_get(r->verdict, "reasons"), stderr);
     if (!r->witness)
-        (void)fputs("  warning: its listener cannot be reached from here, so the command must not return before the node has stopped\n", stderr);
+        (void)fputs("  warning: its listener cannot be reached from here, so the command must not return "
+                    "before the node has stopped\n",
+                    stderr);
     status = node_command_run(a, node->command, &node->facts);
     if (status == ADMIN_OK && r->witness)
         status = await(a, r, check_stopped);
@@ -300,13 +317,15 @@ static int restart_all(struct admin *a, struct roll *r)
     json_decref(r->behind);
     json_decref(r->verdict);
     if (status != ADMIN_OK)
-        (void)admin_refused(a, "to continue, repeat the command with the nodes that are left: %s", remaining(a, r));
+        (void)admin_refused(a, "to continue, repeat the command with the nodes that are left: %s",
+                            remaining(a, r));
     return status;
 }
 
 static int rolling_restart(struct admin *a)
 {
-    static const struct view view = {.columns = {{"NODE", "{node}"}, {"STATE", "{state}"}, {"COMMAND", "{command}"}}};
+    static const struct view view = {
+        .columns = {{"NODE", "{node}"}, {"STATE", "{state}"}, {"COMMAND", "{command}"}}};
     struct roll r = {0};
     const char *template = admin_need(a, "exec");
     bool dry_run = args_flag(&a->args, "dry-run");
@@ -324,8 +343,10 @@ static int rolling_restart(struct admin *a)
     json_t *rows = json_array();
     for (int32_t i = 0; i < r.count; i++)
         json_array_append_new(rows, json_pack("{s:i, s:s, s:o}", "node", r.nodes[i].facts.id, "state",
-                                              dry_run ? "planned" : i < r.done ? "restarted" : "left", "command",
-                                              admin_text(slice_str(r.nodes[i].command))));
+                                              dry_run      ? "planned"
+                                              : i < r.done ? "restarted"
+                                                           : "left",
+                                              "command", admin_text(slice_str(r.nodes[i].command))));
     (void)admin_print(a, rows, &view);
     return status;
 }
@@ -334,7 +355,8 @@ static const struct args_option options[] = {
     {"exec", "COMMAND", "the shell command that restarts one node (required)"},
     {"broker", "ID", "restart only these brokers or controllers, in this order; repeatable (default: all)"},
     RESTART_OPTIONS,
-    {"step-timeout", "SECONDS", "how long to wait for a node to be safe, to stop, or to be back (default: 30m)"},
+    {"step-timeout", "SECONDS",
+     "how long to wait for a node to be safe, to stop, or to be back (default: 30m)"},
     {"dry-run", NULL, "show the order and the commands, and run nothing"},
     {"yes", NULL, "do not ask first"},
     {0},
@@ -345,7 +367,8 @@ const struct admin_verb roll_verbs[] = {
       .positional = "[BROKER]...",
       .purpose = "restart the nodes one at a time, each when that is safe",
       .options = options,
-      .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, $NODE_HOST, $NODE_PORT and $NODE_RACK.",
+      .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, "
+                 "$NODE_HOST, $NODE_PORT and $NODE_RACK.",
       .example = "kraft-admin brokers rolling-restart --exec 'ssh {host} sudo systemctl restart kraft'"},
      rolling_restart},
     {.run = NULL},

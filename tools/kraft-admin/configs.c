@@ -202,7 +202,8 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
     } times[] = {{".ms", 1}, {".seconds", 1000}, {".minutes", 60000}, {".hours", 3600000}};
     const struct config_key *known = config_find((enum config_kind)type, key);
     int64_t number;
-    if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) || config_read_long(slice_str(value), &number))
+    if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) ||
+        config_read_long(slice_str(value), &number))
         return slice_str(value);
     for (size_t i = 0; i < sizeof times / sizeof *times; i++)
         if (ends_with(known->name, times[i].suffix))
@@ -211,7 +212,9 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
                                  : value);
     bool is_size = strstr(known->name, "bytes") || ends_with(known->name, "throttled.rate") ||
                    ends_with(known->name, "buffer.size");
-    return slice_str(is_size && quantity_bytes(value, "/s", &number) ? arena_printf(&a->arena, "%lld", (long long)number) : value);
+    return slice_str(is_size && quantity_bytes(value, "/s", &number)
+                         ? arena_printf(&a->arena, "%lld", (long long)number)
+                         : value);
 }
 
 int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value)

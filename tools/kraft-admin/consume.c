@@ -152,7 +152,8 @@ static int read_offset(struct admin *a, struct consumer_range *r)
     else if (args_flag(args, "offset"))
         r->offset = number;
     r->last_per_partition = !args_flag(args, "last");
-    return r->offset >= 0 && r->partition < 0 ? admin_usage(a, "--offset NUMBER needs --partition") : ADMIN_OK;
+    return r->offset >= 0 && r->partition < 0 ? admin_usage(a, "--offset NUMBER needs --partition")
+                                              : ADMIN_OK;
 }
 
 static int read_range(struct admin *a, struct consumer_range *r)
@@ -173,7 +174,8 @@ static int read_range(struct admin *a, struct consumer_range *r)
     if (follow && (r->until_ms >= 0 || args_flag(args, "exit-eof")))
         return admin_usage(a, "--follow contradicts --until and --exit-eof");
     if (args_flag(args, "group") && (r->last > 0 || r->since_ms >= 0 || r->until_ms >= 0))
-        return admin_usage(a, "a group continues at its offsets; move them with 'kraft-admin groups reset-offsets'");
+        return admin_usage(
+            a, "a group continues at its offsets; move them with 'kraft-admin groups reset-offsets'");
     r->stop_at_end = r->until_ms >= 0 || (last && !follow);
     return ADMIN_OK;
 }
@@ -183,7 +185,8 @@ static int read_options(struct consume *c)
     struct consumer *consumer = &c->consumer;
     struct admin *a = consumer->a;
     struct args *args = &a->args;
-    const char *format = a->json ? "json" : args_value(args, "format"), *separator = args_value(args, "key-separator");
+    const char *format = a->json ? "json" : args_value(args, "format"),
+               *separator = args_value(args, "key-separator");
     if (!(consumer->topic = admin_need(a, "topic")) || read_range(a, &c->range))
         return ADMIN_USAGE;
     if (!args_number(args, "max-messages", 0, INT64_MAX, INT64_MAX, &consumer->left) ||
@@ -226,11 +229,14 @@ static const struct args_option consume_options[] = {
     {"group", "ID", "join this consumer group: start at its committed offsets, and commit what is printed"},
     {"partition", "N", "the partition (default: all)"},
     {"from-beginning", NULL, "start at the first record (default: only new records)"},
-    {"offset", "WHERE", "start at earliest, latest, the last N records of each partition with -N, or a number together with --partition"},
+    {"offset", "WHERE",
+     "start at earliest, latest, the last N records of each partition with -N, or a number together with "
+     "--partition"},
     {"last", "N", "print the newest N records of the topic and exit"},
     {"follow", NULL, "go on with new records after --last"},
     {"since", "TIME", "start at this time: " TIME_TEXT_EXAMPLES},
-    {"until", "TIME", "exit at the first record from this time on, or else at the end; starts at the first record by default"},
+    {"until", "TIME",
+     "exit at the first record from this time on, or else at the end; starts at the first record by default"},
     {"max-messages", "N", "exit after N records"},
     {"idle-timeout", "MS", "exit after this long without a record"},
     {"exit-eof", NULL, "exit at the end of all partitions"},
@@ -247,8 +253,9 @@ const struct admin_verb consume_verbs[] = {
       .positional = "TOPIC",
       .purpose = "print the records of a topic",
       .options = consume_options,
-      .details = "A template has %k key, %v value, %h headers, %T timestamp, %t topic, %p partition, %o offset, "
-                 "%%, \\t, \\r, \\n and \\\\.",
+      .details =
+          "A template has %k key, %v value, %h headers, %T timestamp, %t topic, %p partition, %o offset, "
+          "%%, \\t, \\r, \\n and \\\\.",
       .example = "kraft-admin consume orders --last 10\n"
                  "kraft-admin consume orders --since 2h --until 1h --format json"},
      consume},

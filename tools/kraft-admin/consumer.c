@@ -77,8 +77,7 @@ static int take_batch(struct consumer *c, struct source_partition *s, const uint
         record_iter_fini(&it);
     }
     if (rc && rc != ERR_NOTFOUND) {
-        err_prefix(&c->a->err, "%s-%d, offset %lld", c->topic, s->index,
-                   (long long)batch_base_offset(batch));
+        err_prefix(&c->a->err, "%s-%d, offset %lld", c->topic, s->index, (long long)batch_base_offset(batch));
         return admin_failed(c->a, rc);
     }
     if (c->left > 0 && batch_next_offset(batch) > s->next)
@@ -87,12 +86,13 @@ static int take_batch(struct consumer *c, struct source_partition *s, const uint
 }
 
 static int take_records(struct consumer *c, struct source_partition *s,
-                         const struct kp_fetch_response_partition_data *p)
+                        const struct kp_fetch_response_partition_data *p)
 {
     int64_t before = c->left;
     if (c->committed) // those that are under way where the answer begins
         note_aborted(s, p, 0, s->next - 1);
-    for (struct batch_iter it = batch_iter_of(p->records.bytes); c->left > 0 && !is_finished(s) && batch_iter_next(&it);) {
+    for (struct batch_iter it = batch_iter_of(p->records.bytes);
+         c->left > 0 && !is_finished(s) && batch_iter_next(&it);) {
         if (batch_last_offset(it.batch) < s->next)
             continue;
         if (c->committed)
@@ -116,9 +116,11 @@ static struct source_partition *find_source(struct consumer *c, int32_t index)
     return NULL;
 }
 
-static int refuse_partition(struct consumer *c, const struct source_partition *s, int error, struct slice message)
+static int refuse_partition(struct consumer *c, const struct source_partition *s, int error,
+                            struct slice message)
 {
-    const char *subject = arena_printf(&c->a->arena, "%s-%d at offset %lld", c->topic, s->index, (long long)s->next);
+    const char *subject =
+        arena_printf(&c->a->arena, "%s-%d at offset %lld", c->topic, s->index, (long long)s->next);
     return admin_refusal(c->a, slice_str(subject), error, message);
 }
 
@@ -255,8 +257,7 @@ static int find_leaders(struct consumer *c, int64_t *lost_since)
     if (in_time && rc != ERR_NOTFOUND)
         return ADMIN_OK;
     if (rc == 0)
-        rc =
-            err_set(&c->a->err, ERR_AGAIN, "%s: some partitions have no leader", c->topic);
+        rc = err_set(&c->a->err, ERR_AGAIN, "%s: some partitions have no leader", c->topic);
     if (rc == ERR_NOTFOUND || !consumer_only_follows(c))
         return admin_failed(c->a, rc);
     fprintf(stderr, "kraft-admin consume: still retrying: %s\n", c->a->err.text);

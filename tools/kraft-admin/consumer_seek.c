@@ -27,8 +27,10 @@ static void add_sources(struct consumer *c, int32_t only, const struct partition
     c->sources = mem_calloc((size_t)count + 1, sizeof *c->sources);
     for (int32_t i = 0; i < count; i++)
         if (only < 0 || rows[i].partition == only)
-            c->sources[c->sources_count++] = (struct source_partition){
-                .index = rows[i].partition, .leader = rows[i].leader, .next = rows[i].offset, .stop = INT64_MAX};
+            c->sources[c->sources_count++] = (struct source_partition){.index = rows[i].partition,
+                                                                       .leader = rows[i].leader,
+                                                                       .next = rows[i].offset,
+                                                                       .stop = INT64_MAX};
 }
 
 // Retries while a wanted partition is between leaders. `rows` has the topic's partitions.
@@ -45,7 +47,8 @@ static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct p
             *count = m.topics[0].partitions_count;
             rc = offsets_try(c->a, &m.topics[0], place, c->committed, rows);
             for (int32_t i = 0; i < *count; i++)
-                again |= (only < 0 || (*rows)[i].partition == only) && kafka_error_is_retriable((*rows)[i].error);
+                again |=
+                    (only < 0 || (*rows)[i].partition == only) && kafka_error_is_retriable((*rows)[i].error);
             if (!again)
                 return 0;
         }
@@ -70,7 +73,8 @@ static int lower_to(struct consumer *c, int32_t only, int64_t place, bool stop)
     int32_t count = 0;
     int rc = ask_offsets(c, only, place, &rows, &count);
     int status = rc ? admin_failed(c->a, rc) : check_rows(c, only, rows, count);
-    for (struct source_partition *s = c->sources; status == ADMIN_OK && s < c->sources + c->sources_count; s++) {
+    for (struct source_partition *s = c->sources; status == ADMIN_OK && s < c->sources + c->sources_count;
+         s++) {
         int64_t *bound = stop ? &s->stop : &s->next;
         for (int32_t i = 0; i < count; i++)
             if (rows[i].partition == s->index && rows[i].offset >= 0 && rows[i].offset < *bound)
@@ -85,7 +89,8 @@ static void note_record(struct consumer *c, const struct source_partition *s, co
     ring->marks[ring->seen++ % ring->room] = (struct mark){r->timestamp, r->offset, 0};
 }
 
-static int scan(const struct consumer *c, struct source_partition *s, int64_t from, int64_t to, struct ring *ring)
+static int scan(const struct consumer *c, struct source_partition *s, int64_t from, int64_t to,
+                struct ring *ring)
 {
     struct source_partition window = {.index = s->index, .leader = s->leader, .next = from, .stop = to};
     struct consumer reader = {.a = c->a,

@@ -39,15 +39,19 @@ static void add_logs(struct admin *a, struct disks *d, const log_dir *dir, struc
     for (int32_t i = 0; i < dir->topics_count; i++) {
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->topics[i].name));
         for (int32_t k = 0; k < dir->topics[i].partitions_count; k++) {
-            const struct kp_describe_log_dirs_response_describe_log_dirs_partition *p = &dir->topics[i].partitions[k];
-            struct disk_replica *replica = copies && p->is_future_key ? disks_replica(d, topic, p->partition_index) : NULL;
+            const struct kp_describe_log_dirs_response_describe_log_dirs_partition *p =
+                &dir->topics[i].partitions[k];
+            struct disk_replica *replica =
+                copies && p->is_future_key ? disks_replica(d, topic, p->partition_index) : NULL;
             if (replica) {
                 replica->copy = disk;
                 replica->copied = p->partition_size < replica->bytes ? p->partition_size : replica->bytes;
                 disk->free_bytes -= replica->bytes - replica->copied;
             } else if (!copies && !p->is_future_key) {
-                d->replicas[d->replicas_count++] = (struct disk_replica){
-                    .topic = topic, .partition = p->partition_index, .bytes = p->partition_size, .disk = disk};
+                d->replicas[d->replicas_count++] = (struct disk_replica){.topic = topic,
+                                                                         .partition = p->partition_index,
+                                                                         .bytes = p->partition_size,
+                                                                         .disk = disk};
             }
         }
     }
@@ -70,8 +74,9 @@ int disks_read(struct admin *a, broker_id broker, struct disks *out)
     out->items = arena_alloc(&a->arena, ((size_t)r.results_count + 1) * sizeof *out->items);
     out->replicas = arena_alloc(&a->arena, logs * sizeof *out->replicas);
     for (const log_dir *dir = r.results; dir < r.results + r.results_count; dir++) {
-        out->items[out->count] = (struct disk){arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->log_dir)), dir->error_code == KE_NONE,
-                                               dir->is_cordoned, dir->usable_bytes < 0 ? INT64_MAX : dir->usable_bytes};
+        out->items[out->count] = (struct disk){arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->log_dir)),
+                                               dir->error_code == KE_NONE, dir->is_cordoned,
+                                               dir->usable_bytes < 0 ? INT64_MAX : dir->usable_bytes};
         add_logs(a, out, dir, &out->items[out->count++], false);
     }
     qsort(out->replicas, (size_t)out->replicas_count, sizeof *out->replicas, by_partition);
@@ -103,8 +108,10 @@ struct disk *disks_need(struct admin *a, const struct disks *d, const char *path
         return disk;
     const char *all = "";
     for (int32_t i = 0; i < d->count; i++)
-        all = arena_printf(&a->arena, "%s%s%s%s", all, i ? ", " : "", d->items[i].path, d->items[i].online ? "" : " (offline)");
-    (void)admin_refused(a, "%s is not an online log directory of broker %d, which has %s", path, d->broker, all);
+        all = arena_printf(&a->arena, "%s%s%s%s", all, i ? ", " : "", d->items[i].path,
+                           d->items[i].online ? "" : " (offline)");
+    (void)admin_refused(a, "%s is not an online log directory of broker %d, which has %s", path, d->broker,
+                        all);
     return NULL;
 }
 
@@ -116,8 +123,8 @@ int disks_assign(struct admin *a, struct disk_replica *replica, struct disk *tar
     if (target->cordoned)
         return admin_refused(a, "%s is cordoned; 'kraft-admin log-dirs undrain' lifts that", target->path);
     if (replica->bytes > target->free_bytes)
-        return admin_refused(a, "%s has no room for %s-%d (%s). Nothing was moved.", target->path, replica->topic,
-                             replica->partition, units_bytes(replica->bytes).text);
+        return admin_refused(a, "%s has no room for %s-%d (%s). Nothing was moved.", target->path,
+                             replica->topic, replica->partition, units_bytes(replica->bytes).text);
     target->free_bytes -= replica->bytes;
     return ADMIN_OK;
 }
@@ -127,10 +134,14 @@ static int check_results(struct admin *a, const struct kp_alter_replica_log_dirs
     int status = ADMIN_OK;
     for (int32_t i = 0; i < r->results_count; i++) {
         for (int32_t k = 0; k < r->results[i].partitions_count; k++) {
-            const struct kp_alter_replica_log_dirs_response_alter_replica_log_dir_partition_result *p = &r->results[i].partitions[k];
+            const struct kp_alter_replica_log_dirs_response_alter_replica_log_dir_partition_result *p =
+                &r->results[i].partitions[k];
             if (p->error_code)
-                status = admin_refusal(a, slice_str(arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(r->results[i].topic_name), p->partition_index)),
-                                       p->error_code, SLICE_NULL);
+                status = admin_refusal(
+                    a,
+                    slice_str(arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(r->results[i].topic_name),
+                                           p->partition_index)),
+                    p->error_code, SLICE_NULL);
         }
     }
     return status;
@@ -143,7 +154,8 @@ static int start_to(struct admin *a, const struct disks *d, const struct disk *t
         .path = slice_str(target->path), .topics = arena_zalloc(&a->arena, room * sizeof *dir.topics)};
     struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic *topic = NULL;
     int32_t *next = arena_alloc(&a->arena, room * sizeof *next);
-    for (const struct disk_replica *replica = d->replicas; replica < d->replicas + d->replicas_count; replica++) {
+    for (const struct disk_replica *replica = d->replicas; replica < d->replicas + d->replicas_count;
+         replica++) {
         if (replica->target != target)
             continue;
         if (!topic || !slice_equal_str(topic->name, replica->topic)) {
@@ -170,17 +182,21 @@ int disks_start(struct admin *a, const struct disks *d)
     return status;
 }
 
-// Returns a replica that has not arrived, or NULL. One that is gone was deleted or has left the broker, unless
-// it went offline with its directory.
-static const struct disk_replica *count_arrivals(struct watch *w, const struct disks *now, struct progress_counts *counts)
+// Returns a replica that has not arrived, or NULL. One that is gone was deleted or has left the broker,
+// unless it went offline with its directory.
+static const struct disk_replica *count_arrivals(struct watch *w, const struct disks *now,
+                                                 struct progress_counts *counts)
 {
     const struct disk_replica *pending = NULL;
-    for (const struct disk_replica *p = w->plan->replicas; p < w->plan->replicas + w->plan->replicas_count; p++) {
+    for (const struct disk_replica *p = w->plan->replicas; p < w->plan->replicas + w->plan->replicas_count;
+         p++) {
         if (!p->target)
             continue;
         const struct disk_replica *replica = disks_replica(now, p->topic, p->partition);
-        const struct disk *source = disks_find(now, p->disk->path), *target = disks_find(now, p->target->path);
-        bool arrived = replica ? replica->disk == target && !replica->copy : source && source->online && target && target->online;
+        const struct disk *source = disks_find(now, p->disk->path),
+                          *target = disks_find(now, p->target->path);
+        bool arrived = replica ? replica->disk == target && !replica->copy
+                               : source && source->online && target && target->online;
         int64_t copied = replica && replica->copied < p->bytes ? replica->copied : replica ? p->bytes : 0;
         counts->partitions_total++;
         counts->partitions += arrived;
@@ -241,10 +257,13 @@ int disks_run(struct admin *a, const struct disks *d)
     json_t *rows = json_array();
     for (const struct disk_replica *r = d->replicas; r < d->replicas + d->replicas_count; r++)
         if (r->target && r->target != r->disk)
-            json_array_append_new(rows, json_pack("{s:i, s:o, s:i, s:o, s:o, s:I, s:s}", "broker", d->broker, "topic",
-                                                  admin_text(slice_str(r->topic)), "partition", r->partition, "from",
-                                                  admin_text(slice_str(r->disk->path)), "to",
-                                                  admin_text(slice_str(r->target->path)), "bytes", (json_int_t)r->bytes,
-                                                  "state", dry_run ? "planned" : wait ? "moved" : "moving"));
+            json_array_append_new(rows, json_pack("{s:i, s:o, s:i, s:o, s:o, s:I, s:s}", "broker", d->broker,
+                                                  "topic", admin_text(slice_str(r->topic)), "partition",
+                                                  r->partition, "from", admin_text(slice_str(r->disk->path)),
+                                                  "to", admin_text(slice_str(r->target->path)), "bytes",
+                                                  (json_int_t)r->bytes, "state",
+                                                  dry_run ? "planned"
+                                                  : wait  ? "moved"
+                                                          : "moving"));
     return admin_print(a, rows, &view);
 }

@@ -12,7 +12,7 @@
 
 #define LIST_GROUPS_VERSION 5
 #define DESCRIBE_GROUPS_VERSION 5 // an unknown group is "Dead", not an error
-#define QUICK_LAG_MS 2000 // that groups list spends on lag without --lag
+#define QUICK_LAG_MS 2000         // that groups list spends on lag without --lag
 #define CLEAR_SCREEN "\033[H\033[2J"
 
 // ---- members
@@ -282,7 +282,8 @@ static void add_lag_if_quick(struct group_client *g, json_t *groups)
     }
     a->muted = false;
     if (missed > 0)
-        (void)admin_refused(a, "the lag of %zu group%s is not shown; --lag waits for it", missed, missed == 1 ? "" : "s");
+        (void)admin_refused(a, "the lag of %zu group%s is not shown; --lag waits for it", missed,
+                            missed == 1 ? "" : "s");
 }
 
 int groups_list(struct group_client *g)

@@ -19,11 +19,11 @@
 #define WAIT_SECONDS_MAX (7 * 86400)
 
 struct health {
-    struct admin *a;    // the command
-    int64_t expected;   // --brokers
-    json_t *report;     // of the last check; NULL if no server answered
-    bool may_describe;  // the user may describe the cluster
-    json_t *moving;     // table of the partitions that are being moved, with their "adding" replicas
+    struct admin *a;   // the command
+    int64_t expected;  // --brokers
+    json_t *report;    // of the last check; NULL if no server answered
+    bool may_describe; // the user may describe the cluster
+    json_t *moving;    // table of the partitions that are being moved, with their "adding" replicas
 };
 
 struct partition_tally {
@@ -31,15 +31,17 @@ struct partition_tally {
     const char *names; // the first of them
 };
 
-static void __attribute__((format(printf, 3, 4))) add_problem(struct health *h, const char *kind, const char *fmt, ...)
+static void __attribute__((format(printf, 3, 4)))
+add_problem(struct health *h, const char *kind, const char *fmt, ...)
 {
     struct errmsg message;
     va_list args;
     va_start(args, fmt);
     (void)vsnprintf(message.text, sizeof message.text, fmt, args);
     va_end(args);
-    json_array_append_new(json_object_get(h->report, "problems"),
-                          json_pack("{s:s, s:o}", "problem", kind, "message", admin_text(slice_str(message.text))));
+    json_array_append_new(
+        json_object_get(h->report, "problems"),
+        json_pack("{s:s, s:o}", "problem", kind, "message", admin_text(slice_str(message.text))));
 }
 
 static void set_number(struct health *h, const char *key, int64_t value)
@@ -55,22 +57,25 @@ static const char *topic_text(struct health *h, struct slice name)
 // Only the active controller answers this request, so it also shows that there is one.
 static bool read_moves(struct health *h)
 {
-    const struct kp_list_partition_reassignments_request q = {.timeout_ms = h->a->timeout_ms, .topics_count = -1};
+    const struct kp_list_partition_reassignments_request q = {.timeout_ms = h->a->timeout_ms,
+                                                              .topics_count = -1};
     struct kp_list_partition_reassignments_response r = {0};
     int rc = admin_call(h->a, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
     h->may_describe = rc != 0 || r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
     if (rc == ERR_UNSUPPORTED || !h->may_describe)
         return h->may_describe;
     if (rc != 0 || r.error_code) {
-        add_problem(h, "no_controller", "no active controller answers (%s); see 'kraft-admin quorum describe'",
+        add_problem(h, "no_controller",
+                    "no active controller answers (%s); see 'kraft-admin quorum describe'",
                     rc ? h->a->err.text : kafka_error_name(r.error_code));
         return false;
     }
     for (int32_t i = 0; i < r.topics_count; i++) {
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
-            const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p = &r.topics[i].partitions[k];
-            json_object_set_new(group_row(h->moving, topic_text(h, r.topics[i].name), p->partition_index), "adding",
-                                admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
+            const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p =
+                &r.topics[i].partitions[k];
+            json_object_set_new(group_row(h->moving, topic_text(h, r.topics[i].name), p->partition_index),
+                                "adding", admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
         }
     }
     return true;
@@ -103,7 +108,8 @@ static bool check_broker(struct health *h, broker_id id)
         add_problem(h, "broker_unreachable", "broker %d does not answer: %s", id, h->a->err.text);
     for (int32_t i = 0; rc == 0 && i < r.results_count; i++)
         if (r.results[i].error_code)
-            add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id, SLICE_ARG(r.results[i].log_dir));
+            add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id,
+                        SLICE_ARG(r.results[i].log_dir));
     return rc == 0;
 }
 
@@ -119,11 +125,13 @@ static void check_brokers(struct health *h, const struct kp_describe_cluster_res
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);
     if (up < h->expected)
-        add_problem(h, "too_few_brokers", "%d of the %lld expected brokers %s up", up, (long long)h->expected, up == 1 ? "is" : "are");
+        add_problem(h, "too_few_brokers", "%d of the %lld expected brokers %s up", up, (long long)h->expected,
+                    up == 1 ? "is" : "are");
 }
 
 // A replica that a move is still copying does not count.
-static bool lacks_replica(const struct kp_metadata_response_metadata_response_partition *p, const json_t *move)
+static bool lacks_replica(const struct kp_metadata_response_metadata_response_partition *p,
+                          const json_t *move)
 {
     for (int32_t i = 0; i < p->replica_nodes_count; i++) {
         bool excused = broker_list_has(BROKER_LIST(p, isr_nodes), p->replica_nodes[i]);
@@ -139,15 +147,17 @@ static bool lacks_replica(const struct kp_metadata_response_metadata_response_pa
 static void tally(struct health *h, struct partition_tally *t, const char *topic, int32_t partition)
 {
     if (++t->count <= PARTITIONS_NAMED)
-        t->names = arena_printf(&h->a->arena, "%s%s%s-%d", t->names, t->count > 1 ? ", " : "", topic, partition);
+        t->names =
+            arena_printf(&h->a->arena, "%s%s%s-%d", t->names, t->count > 1 ? ", " : "", topic, partition);
 }
 
-static void report_tally(struct health *h, const char *kind, const char *state, const struct partition_tally *t)
+static void report_tally(struct health *h, const char *kind, const char *state,
+                         const struct partition_tally *t)
 {
     set_number(h, kind, t->count);
     if (t->count > 0)
-        add_problem(h, kind, "%d partition%s %s: %s%s", t->count, t->count == 1 ? " is" : "s are", state, t->names,
-                    t->count > PARTITIONS_NAMED ? ", ..." : "");
+        add_problem(h, kind, "%d partition%s %s: %s%s", t->count, t->count == 1 ? " is" : "s are", state,
+                    t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
 }
 
 static void check_partitions(struct health *h, const struct kp_metadata_response *m)
@@ -184,7 +194,8 @@ static int survey(struct health *h)
         return admin_failed(a, rc);
     if (cluster.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
-    h->report = json_pack("{s:b, s:o, s:n, s:[]}", "healthy", false, "cluster_id", admin_text(cluster.cluster_id), "controller", "problems");
+    h->report = json_pack("{s:b, s:o, s:n, s:[]}", "healthy", false, "cluster_id",
+                          admin_text(cluster.cluster_id), "controller", "problems");
     json_object_clear(h->moving);
     check_quorum(h);
     check_brokers(h, &cluster);
@@ -208,8 +219,9 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
 
 static void print_report(struct admin *a, json_t *report)
 {
-    static const struct view verdict = {.line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
-                                                "{partitions} partition{partitions#}, active controller {controller|unknown}"};
+    static const struct view verdict = {
+        .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
+                "{partitions} partition{partitions#}, active controller {controller|unknown}"};
     static const struct view problem = {.line = "  {message}"};
     (void)admin_print(a, json_incref(report), &verdict);
     if (!a->json)
@@ -239,7 +251,8 @@ static int health(struct admin *a)
 }
 
 static const struct args_option options[] = {
-    {"wait", "[SECONDS]", "wait until the cluster is up and healthy (default limit: --timeout if it is given, else none)"},
+    {"wait", "[SECONDS]",
+     "wait until the cluster is up and healthy (default limit: --timeout if it is given, else none)"},
     {"brokers", "N", "how many brokers must be up, including those that have never registered (default: 1)"},
     {0},
 };

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin log-dirs drain and undrain: cordons a log directory and moves its replicas to the broker's others.
+// kraft-admin log-dirs drain and undrain: cordons a log directory and moves its replicas to the broker's
+// others.
 #include <stdlib.h>
 
 #include "core/config/check.h"
@@ -22,7 +23,8 @@ static int write_cordons(struct admin *a, const struct disks *d, const struct di
     const char *list = NULL;
     int status = configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, &before);
     for (const struct disk *disk = d->items; disk < d->items + d->count; disk++)
-        if (disk == changed ? cordoned : disk->cordoned || (before.len > 0 && config_list_has(before, disk->path)))
+        if (disk == changed ? cordoned
+                            : disk->cordoned || (before.len > 0 && config_list_has(before, disk->path)))
             list = list ? arena_printf(&a->arena, "%s,%s", list, disk->path) : disk->path;
     return status ? status : configs_set(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, list);
 }
@@ -37,7 +39,9 @@ static int await_cordon(struct admin *a, struct disks *d, const char *path, bool
         if (status != ADMIN_OK || !disk || disk->cordoned == cordoned)
             return status;
     } while (admin_retry(a, &since));
-    return admin_refused(a, "broker %d has not applied the change; is " CORDON_KEY " set in its server.properties?", d->broker);
+    return admin_refused(
+        a, "broker %d has not applied the change; is " CORDON_KEY " set in its server.properties?",
+        d->broker);
 }
 
 // Without a cordon, which older metadata versions lack, the replicas can still be moved.
@@ -64,7 +68,8 @@ static struct disk *emptiest(const struct disks *d, const struct disk *except)
 {
     struct disk *best = NULL;
     for (struct disk *disk = d->items; disk < d->items + d->count; disk++)
-        if (disk != except && disk->online && !disk->cordoned && (!best || disk->free_bytes > best->free_bytes))
+        if (disk != except && disk->online && !disk->cordoned &&
+            (!best || disk->free_bytes > best->free_bytes))
             best = disk;
     return best;
 }
@@ -85,8 +90,12 @@ static int plan(struct admin *a, struct disks *d, const char *path, struct disk 
     if (only == *source)
         return admin_usage(a, "--to names the directory that is to be emptied");
     if (!emptiest(d, *source))
-        return admin_refused(a, "broker %d has no other usable log directory; to empty the broker, run 'kraft-admin brokers drain %d'", d->broker, d->broker);
-    struct disk_replica **order = arena_alloc(&a->arena, ((size_t)d->replicas_count + 1) * sizeof(struct disk_replica *));
+        return admin_refused(a,
+                             "broker %d has no other usable log directory; to empty the broker, run "
+                             "'kraft-admin brokers drain %d'",
+                             d->broker, d->broker);
+    struct disk_replica **order =
+        arena_alloc(&a->arena, ((size_t)d->replicas_count + 1) * sizeof(struct disk_replica *));
     size_t count = 0;
     for (int32_t i = 0; i < d->replicas_count; i++)
         if (d->replicas[i].disk == *source)
@@ -107,15 +116,20 @@ static void warn_of_metadata(struct admin *a, const struct disks *d, const struc
     struct slice path, dirs;
     a->muted = true;
     (void)configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), "metadata.log.dir", &path);
-    if (path.len == 0 && configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), "log.dirs", &dirs) == ADMIN_OK && dirs.len > 0)
+    if (path.len == 0 &&
+        configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), "log.dirs", &dirs) == ADMIN_OK &&
+        dirs.len > 0)
         (void)config_list_next(&dirs, &path);
     a->muted = false;
     const struct disk *holder = path.len > 0 && path.data[0] == '/'
                                     ? disks_find(d, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(path)))
                                     : d->items;
     if (holder == disk)
-        (void)admin_refused(a, "warning: %s also holds the metadata log, which stays there. Before you remove the disk, "
-                               "see \"Replace a disk\" in docs/operations.md.", disk->path);
+        (void)admin_refused(
+            a,
+            "warning: %s also holds the metadata log, which stays there. Before you remove the disk, "
+            "see \"Replace a disk\" in docs/operations.md.",
+            disk->path);
 }
 
 static int drain(struct admin *a)
@@ -140,7 +154,8 @@ static int drain(struct admin *a)
 
 static int undrain(struct admin *a)
 {
-    static const struct view view = {.line = "{directory} {known?takes replicas again:is not a log directory of the broker, and has no cordon now}"};
+    static const struct view view = {.line = "{directory} {known?takes replicas again:is not a log directory "
+                                             "of the broker, and has no cordon now}"};
     broker_id broker;
     struct disks d;
     const char *path = admin_need_id(a, "broker", &broker) ? admin_need(a, "directory") : NULL;
@@ -156,7 +171,10 @@ static int undrain(struct admin *a)
             r->target = disk;
     if ((status = disks_start(a, &d)) != ADMIN_OK)
         return status;
-    return admin_print(a, json_pack("{s:i, s:o, s:b}", "broker", broker, "directory", admin_text(slice_str(path)), "known", disk != NULL), &view);
+    return admin_print(a,
+                       json_pack("{s:i, s:o, s:b}", "broker", broker, "directory",
+                                 admin_text(slice_str(path)), "known", disk != NULL),
+                       &view);
 }
 
 static const struct args_option drain_options[] = {

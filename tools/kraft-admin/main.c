@@ -2,13 +2,32 @@
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/kraft-admin/admin.h"
 
-static const struct admin_verb *const groups[] = {
-    health_verbs, cluster_verbs,         brokers_verbs, roll_verbs,    rebalance_verbs, explain_verbs, partitions_move_verbs,
-    topics_verbs,          partitions_verbs, verify_verbs,    log_dirs_drain_verbs, log_dirs_retry_verbs,
-    log_dirs_remove_verbs, groups_verbs,     txn_verbs,       configs_verbs,
-    users_verbs,           acls_verbs,       quotas_verbs,    features_verbs,
-    quorum_verbs,          produce_verbs,    consume_verbs,   replay_verbs,
-    bench_verbs,           profiles_verbs};
+static const struct admin_verb *const groups[] = {health_verbs,
+                                                  cluster_verbs,
+                                                  brokers_verbs,
+                                                  roll_verbs,
+                                                  rebalance_verbs,
+                                                  explain_verbs,
+                                                  partitions_move_verbs,
+                                                  topics_verbs,
+                                                  partitions_verbs,
+                                                  verify_verbs,
+                                                  log_dirs_drain_verbs,
+                                                  log_dirs_retry_verbs,
+                                                  log_dirs_remove_verbs,
+                                                  groups_verbs,
+                                                  txn_verbs,
+                                                  configs_verbs,
+                                                  users_verbs,
+                                                  acls_verbs,
+                                                  quotas_verbs,
+                                                  features_verbs,
+                                                  quorum_verbs,
+                                                  produce_verbs,
+                                                  consume_verbs,
+                                                  replay_verbs,
+                                                  bench_verbs,
+                                                  profiles_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 #define VERBS_MAX 128

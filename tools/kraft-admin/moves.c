@@ -80,9 +80,9 @@ static int verify(struct admin *a, const struct move_goal *goal)
     for (int32_t i = 0; status == ADMIN_OK && i < inv.partitions_count; i++) {
         const struct inventory_partition *p = &inv.partitions[i];
         struct broker_list replicas = BROKER_LIST(p->info, replicas);
-        bool misplaced = goal->target.count > 0
-                             ? p->info->partition_index == goal->partition && !broker_list_equal(replicas, goal->target)
-                             : goal->topic && replicas.count != goal->factor;
+        bool misplaced = goal->target.count > 0 ? p->info->partition_index == goal->partition &&
+                                                      !broker_list_equal(replicas, goal->target)
+                                                : goal->topic && replicas.count != goal->factor;
         if (misplaced || broker_list_missing(replicas, goal->drain) < replicas.count)
             status = admin_refused(
                 a, SLICE_FMT "-%d is on brokers %s because of another reassignment. Run the command again.",

@@ -19,14 +19,14 @@
 // clang-format on
 
 struct move_goal {
-    const char *name;         // shown in the status; identifies a repeated command
-    enum planner_scope scope; // how much may be copied
-    struct broker_list drain; // brokers to empty
-    const char *topic;        // whose factor changes or whose partition moves; NULL: plan for all topics
-    int32_t factor;           // its new replication factor
-    partition_id partition; // the one that moves, if there is a target
+    const char *name;          // shown in the status; identifies a repeated command
+    enum planner_scope scope;  // how much may be copied
+    struct broker_list drain;  // brokers to empty
+    const char *topic;         // whose factor changes or whose partition moves; NULL: plan for all topics
+    int32_t factor;            // its new replication factor
+    partition_id partition;    // the one that moves, if there is a target
     struct broker_list target; // its new replicas; empty: the planner chooses
-    bool dry_run;             // only show the plan
+    bool dry_run;              // only show the plan
 };
 
 // moves_plan.c: computes the moves into `request` and describes them in `report`.

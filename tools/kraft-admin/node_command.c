@@ -52,7 +52,8 @@ const char *node_command_expand(struct admin *a, const char *template, const str
     strbuf_fini(&text);
     if (!uses_host || is_plain_host(node->host))
         return command;
-    (void)admin_refused(a, "node %d advertises no plain host name that could replace {host}; use {id} instead", node->id);
+    (void)admin_refused(
+        a, "node %d advertises no plain host name that could replace {host}; use {id} instead", node->id);
     return NULL;
 }
 
@@ -85,5 +86,6 @@ int node_command_run(struct admin *a, const char *command, const struct node_fac
     if (WIFSIGNALED(status))
         return admin_refused(a, "the command for node %d was ended by signal %d", node->id, WTERMSIG(status));
     return status == 0 ? ADMIN_OK
-                       : admin_refused(a, "the command for node %d exited with status %d", node->id, WEXITSTATUS(status));
+                       : admin_refused(a, "the command for node %d exited with status %d", node->id,
+                                       WEXITSTATUS(status));
 }

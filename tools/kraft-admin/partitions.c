@@ -190,7 +190,8 @@ static const struct args_option elect_options[] = {
 static const struct args_option trim_options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"partition", "N", "the partition (default: all)"},
-    {"before", "WHERE", "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
+    {"before", "WHERE",
+     "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
     {"dry-run", NULL, "show the new start offsets, and delete nothing"},
     {"yes", NULL, "do not ask before trimming all partitions"},
     {0},
@@ -211,7 +212,8 @@ const struct admin_verb partitions_verbs[] = {
       .positional = "TOPIC",
       .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
-      .example = "kraft-admin topics trim orders --before 7d\nkraft-admin topics trim orders -p 0 --before 120000"},
+      .example =
+          "kraft-admin topics trim orders --before 7d\nkraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
       .purpose = "show the brokers' log directories and what is set aside in them",

@@ -7,29 +7,35 @@
 #include "tools/kraft-admin/moves.h"
 
 // Puts each broker of `to` in the place of the one in `from`. A pair that is swapped already stays.
-static int replace_replicas(struct admin *a, struct broker_list from, struct broker_list to, struct broker_list *replicas)
+static int replace_replicas(struct admin *a, struct broker_list from, struct broker_list to,
+                            struct broker_list *replicas)
 {
     if (from.count != to.count)
         return admin_usage(a, "--from and --to must name equally many brokers");
     for (int32_t i = 0; i < from.count; i++) {
         if (broker_list_has(*replicas, from.ids[i]) == broker_list_has(*replicas, to.ids[i]))
-            return admin_refused(a, "the replicas are on brokers %s; --from names one of these, and --to another broker",
-                                 admin_numbers(a, replicas->ids, replicas->count));
+            return admin_refused(
+                a, "the replicas are on brokers %s; --from names one of these, and --to another broker",
+                admin_numbers(a, replicas->ids, replicas->count));
         for (int32_t k = 0; k < replicas->count; k++)
             replicas->ids[k] = replicas->ids[k] == from.ids[i] ? to.ids[i] : replicas->ids[k];
     }
     return ADMIN_OK;
 }
 
-static int check_target(struct admin *a, const struct inventory *inv, struct broker_list now, struct broker_list target)
+static int check_target(struct admin *a, const struct inventory *inv, struct broker_list now,
+                        struct broker_list target)
 {
     if (target.count != now.count && !args_flag(&a->args, "change-factor"))
-        return admin_refused(a, "the replicas are on brokers %s. Name %d in --to, move one with --from, or pass --change-factor.",
-                             admin_numbers(a, now.ids, now.count), now.count);
+        return admin_refused(
+            a,
+            "the replicas are on brokers %s. Name %d in --to, move one with --from, or pass --change-factor.",
+            admin_numbers(a, now.ids, now.count), now.count);
     for (int32_t i = 0; i < target.count; i++) {
         const struct inventory_broker *b = inventory_broker(inv, target.ids[i]);
         if (!broker_list_has(now, target.ids[i]) && (!b || b->info.fenced))
-            return admin_refused(a, "broker %d is not running; 'kraft-admin brokers list' shows the brokers", target.ids[i]);
+            return admin_refused(a, "broker %d is not running; 'kraft-admin brokers list' shows the brokers",
+                                 target.ids[i]);
     }
     return ADMIN_OK;
 }
@@ -46,7 +52,8 @@ static int move_to_brokers(struct admin *a, const char *topic, partition_id inde
     const struct inventory_partition *p = inventory_partition(&inv, slice_str(topic), index);
     if (!p)
         return admin_refused(a, "%s has no partition %d", topic, index);
-    struct broker_list now = broker_list_minus(&a->arena, BROKER_LIST(p->info, replicas), BROKER_LIST(p->info, removing));
+    struct broker_list now =
+        broker_list_minus(&a->arena, BROKER_LIST(p->info, replicas), BROKER_LIST(p->info, removing));
     struct move_goal goal = {.scope = PLANNER_REQUIRED,
                              .topic = topic,
                              .partition = index,
@@ -55,7 +62,8 @@ static int move_to_brokers(struct admin *a, const char *topic, partition_id inde
     status = from.count > 0 ? replace_replicas(a, from, to, &goal.target) : ADMIN_OK;
     if (status != ADMIN_OK || (status = check_target(a, &inv, now, goal.target)) != ADMIN_OK)
         return status;
-    goal.name = arena_printf(&a->arena, "move %s-%d to %s", topic, index, admin_numbers(a, goal.target.ids, goal.target.count));
+    goal.name = arena_printf(&a->arena, "move %s-%d to %s", topic, index,
+                             admin_numbers(a, goal.target.ids, goal.target.count));
     return moves_run(a, &goal);
 }
 
@@ -67,7 +75,9 @@ static int move_to_directory(struct admin *a, const char *topic, partition_id in
     if (!path)
         return ADMIN_USAGE;
     if (args_flag(&a->args, "throttle"))
-        return admin_usage(a, "the broker config replica.alter.log.dirs.io.max.bytes.per.second throttles moves between disks");
+        return admin_usage(
+            a,
+            "the broker config replica.alter.log.dirs.io.max.bytes.per.second throttles moves between disks");
     int status = disks_read(a, broker, &d);
     if (status != ADMIN_OK)
         return status;
@@ -82,11 +92,16 @@ static int move_to_directory(struct admin *a, const char *topic, partition_id in
 // Uses Kafka's API, so that it also ends a reassignment that another tool has started.
 static int cancel(struct admin *a, const char *topic, partition_id index)
 {
-    static const struct view view = {.line = "{topic}-{partition} {changed?returns to its old brokers:is not being moved}"};
-    struct kp_alter_partition_reassignments_request_reassignable_partition partition = {.partition_index = index, .replicas_count = -1};
-    struct kp_alter_partition_reassignments_request_reassignable_topic t = {.name = slice_str(topic), .partitions = &partition, .partitions_count = 1};
-    const struct kp_alter_partition_reassignments_request q = {
-        .timeout_ms = a->timeout_ms, .allow_replication_factor_change = true, .topics = &t, .topics_count = 1};
+    static const struct view view = {
+        .line = "{topic}-{partition} {changed?returns to its old brokers:is not being moved}"};
+    struct kp_alter_partition_reassignments_request_reassignable_partition partition = {
+        .partition_index = index, .replicas_count = -1};
+    struct kp_alter_partition_reassignments_request_reassignable_topic t = {
+        .name = slice_str(topic), .partitions = &partition, .partitions_count = 1};
+    const struct kp_alter_partition_reassignments_request q = {.timeout_ms = a->timeout_ms,
+                                                               .allow_replication_factor_change = true,
+                                                               .topics = &t,
+                                                               .topics_count = 1};
     struct kp_alter_partition_reassignments_response r;
     if (args_flag(&a->args, "dry-run"))
         return admin_usage(a, "--cancel has no dry run");
@@ -94,11 +109,14 @@ static int cancel(struct admin *a, const char *topic, partition_id index)
     if (rc)
         return admin_failed(a, rc);
     if (r.error_code || r.responses_count != 1 || r.responses[0].partitions_count != 1)
-        return admin_refusal(a, t.name, r.error_code ? r.error_code : KE_UNKNOWN_SERVER_ERROR, r.error_message);
+        return admin_refusal(a, t.name, r.error_code ? r.error_code : KE_UNKNOWN_SERVER_ERROR,
+                             r.error_message);
     int error = r.responses[0].partitions[0].error_code;
     if (error && error != KE_NO_REASSIGNMENT_IN_PROGRESS)
         return admin_refusal(a, t.name, error, r.responses[0].partitions[0].error_message);
-    return admin_print(a, json_pack("{s:s, s:i, s:b}", "topic", topic, "partition", index, "changed", error == KE_NONE), &view);
+    return admin_print(
+        a, json_pack("{s:s, s:i, s:b}", "topic", topic, "partition", index, "changed", error == KE_NONE),
+        &view);
 }
 
 static int move(struct admin *a)
@@ -112,7 +130,9 @@ static int move(struct admin *a)
     bool disks = args_flag(args, "directory") || args_flag(args, "broker");
     if (brokers + disks + args_flag(args, "cancel") != 1)
         return admin_usage(a, "give one of --to, --broker with --directory, and --cancel");
-    return brokers ? move_to_brokers(a, topic, index) : disks ? move_to_directory(a, topic, index) : cancel(a, topic, index);
+    return brokers ? move_to_brokers(a, topic, index)
+           : disks ? move_to_directory(a, topic, index)
+                   : cancel(a, topic, index);
 }
 
 static const struct args_option options[] = {

@@ -13,14 +13,14 @@
 #define SHOWN_BYTES 100  // of a bad line
 
 struct produce {
-    struct producer producer;         // sends the records
-    struct lines lines;               // the input
-    const char *separator;            // between key and value; NULL if there are no keys
-    struct producer_record common; // the key and headers of --key and --header
-    struct arena decoded; // the current line of JSON input
-    bool quiet, skip_blank, json, tombstones, repartition;           // options
-    int64_t blank_count, first_blank; // blank lines that were sent as records
-    int64_t started_ms, shown_ms;     // for progress lines
+    struct producer producer;                              // sends the records
+    struct lines lines;                                    // the input
+    const char *separator;                                 // between key and value; NULL if there are no keys
+    struct producer_record common;                         // the key and headers of --key and --header
+    struct arena decoded;                                  // the current line of JSON input
+    bool quiet, skip_blank, json, tombstones, repartition; // options
+    int64_t blank_count, first_blank;                      // blank lines that were sent as records
+    int64_t started_ms, shown_ms;                          // for progress lines
 };
 
 static void show_progress(struct produce *c, bool last)
@@ -61,7 +61,8 @@ static int add_json(struct produce *c, struct slice line, struct producer_record
     arena_reset(&c->decoded);
     if (record_from_json(line, &c->decoded, r, &why) != 0) {
         int status = producer_flush(&c->producer);
-        return status ? status : admin_refused(c->producer.a, "line %lld: %s", (long long)c->lines.number, why.text);
+        return status ? status
+                      : admin_refused(c->producer.a, "line %lld: %s", (long long)c->lines.number, why.text);
     }
     r->partition = c->repartition ? -1 : r->partition;
     return producer_add(&c->producer, r, c->lines.number);
@@ -156,7 +157,8 @@ static int read_options(struct producer *p)
 static int read_record_options(struct produce *c, struct record_header *headers)
 {
     struct admin *a = c->producer.a;
-    c->common = (struct producer_record){.key = slice_str(args_value(&a->args, "key")), .headers = headers, .partition = -1};
+    c->common = (struct producer_record){
+        .key = slice_str(args_value(&a->args, "key")), .headers = headers, .partition = -1};
     int next = 0;
     for (const char *text; (text = args_each(&a->args, "header", &next));) {
         const char *equals = strchr(text, '=');
@@ -168,7 +170,8 @@ static int read_record_options(struct produce *c, struct record_header *headers)
     if (c->separator && args_flag(&a->args, "key"))
         return admin_usage(a, "give either --key or --key-separator");
     if (c->json && (c->separator || c->tombstones))
-        return admin_usage(a, "JSON input has its own keys and tombstones; omit --key-separator and --tombstones");
+        return admin_usage(
+            a, "JSON input has its own keys and tombstones; omit --key-separator and --tombstones");
     c->producer.idempotent |= c->json && c->producer.acks == -1; // a copy must not gain duplicates
     return ADMIN_OK;
 }
@@ -238,7 +241,7 @@ const struct admin_verb produce_verbs[] = {
       .purpose = "send each input line as a record",
       .options = produce_options,
       .example = "seq 1000 | kraft-admin produce numbers --compression lz4\n"
-"kraft-admin consume orders --from-beginning -e -f json | kraft-admin produce copy -f json"},
+                 "kraft-admin consume orders --from-beginning -e -f json | kraft-admin produce copy -f json"},
      produce},
     {.run = NULL},
 };

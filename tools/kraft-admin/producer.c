@@ -388,8 +388,11 @@ static int create_topic(struct producer *p)
         error = rc == 0 && m.topics_count == 1 ? m.topics[0].error_code : KE_NONE;
     } while (error && kafka_error_is_retriable(error) && admin_retry(p->a, &since));
     if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
-        return admin_refusal(p->a, topic.name, error, SLICE_LIT("it was not created; is auto.create.topics.enable false?"));
-    return rc ? admin_failed(p->a, rc) : error ? admin_refusal(p->a, topic.name, error, SLICE_NULL) : ADMIN_OK;
+        return admin_refusal(p->a, topic.name, error,
+                             SLICE_LIT("it was not created; is auto.create.topics.enable false?"));
+    return rc      ? admin_failed(p->a, rc)
+           : error ? admin_refusal(p->a, topic.name, error, SLICE_NULL)
+                   : ADMIN_OK;
 }
 
 int producer_open(struct producer *p)

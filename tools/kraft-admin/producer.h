@@ -22,7 +22,7 @@ struct producer {
     int32_t only;                // the partition of all records; -1 to leave it to each
     int16_t acks;                // as on the wire
     bool idempotent;             // asks for a producer id
-    bool auto_create; // lets the broker create a missing topic
+    bool auto_create;            // lets the broker create a missing topic
     size_t batch_bytes;          // before compression; shrinks when the broker refuses a batch
     const char *position_name;   // what error messages call the position of a record; NULL: "line"
 

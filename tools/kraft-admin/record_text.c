@@ -172,7 +172,8 @@ static int read_headers(const json_t *list, struct arena *arena, struct producer
     for (size_t i = 0; rc == 0 && i < count; i++) {
         const json_t *h = json_array_get(list, i);
         rc = read_data(json_object_get(h, "key"), "a header's key", arena, &headers[i].key, msg);
-        rc = rc ? rc : read_data(json_object_get(h, "value"), "a header's value", arena, &headers[i].value, msg);
+        rc = rc ? rc
+                : read_data(json_object_get(h, "value"), "a header's value", arena, &headers[i].value, msg);
         if (rc == 0 && slice_is_null(headers[i].key))
             rc = err_set(msg, ERR_INVALID, "a header's key cannot be null");
     }
@@ -199,7 +200,9 @@ static int read_field(const char *name, const json_t *value, struct arena *arena
         return read_headers(value, arena, out, msg);
     if (strcmp(name, "partition") == 0) {
         out->partition = (int32_t)json_integer_value(value);
-        return is_number_in(value, 0, INT32_MAX) ? 0 : err_set(msg, ERR_INVALID, "partition must be a number from 0");
+        return is_number_in(value, 0, INT32_MAX)
+                   ? 0
+                   : err_set(msg, ERR_INVALID, "partition must be a number from 0");
     }
     if (strcmp(name, "timestamp") == 0) {
         out->timestamp = json_integer_value(value);
@@ -209,7 +212,8 @@ static int read_field(const char *name, const json_t *value, struct arena *arena
     }
     if (strcmp(name, "offset") == 0 || strcmp(name, "topic") == 0)
         return 0;
-    return err_set(msg, ERR_INVALID, "a record has only key, value, headers, timestamp, partition and offset");
+    return err_set(msg, ERR_INVALID,
+                   "a record has only key, value, headers, timestamp, partition and offset");
 }
 
 int record_from_json(struct slice line, struct arena *arena, struct producer_record *out, struct errmsg *msg)
@@ -220,9 +224,10 @@ int record_from_json(struct slice line, struct arena *arena, struct producer_rec
     if (!record)
         return err_set(msg, ERR_INVALID, "it is not JSON from column %d on", error.column);
     // Any other JSON would otherwise be taken for a tombstone.
-    int rc = json_object_get(record, "value")
-                 ? 0
-                 : err_set(msg, ERR_INVALID, "a record needs \"value\"; to send JSON as the value, omit --format");
+    int rc =
+        json_object_get(record, "value")
+            ? 0
+            : err_set(msg, ERR_INVALID, "a record needs \"value\"; to send JSON as the value, omit --format");
     for (void *it = json_object_iter(record); it && rc == 0; it = json_object_iter_next(record, it))
         rc = read_field(json_object_iter_key(it), json_object_iter_value(it), arena, out, msg);
     json_decref(record);

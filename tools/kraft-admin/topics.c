@@ -87,8 +87,8 @@ static int create_one(struct admin *a, const struct kp_create_topics_request *q,
     char id[UUID_TEXT_BYTES];
     uuid_format(t->topic_id, id);
     json_array_append_new(rows,
-                          json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id",
-                                    id, "partitions", t->num_partitions, "replication_factor",
+                          json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id", id,
+                                    "partitions", t->num_partitions, "replication_factor",
                                     t->replication_factor, "dry_run", q->validate_only));
     return ADMIN_OK;
 }
@@ -163,7 +163,8 @@ static const struct {
     {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions",
      "all transactional ids are lost, and open transactions block "
      "read_committed consumers until you abort them"},
-    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups", "all share groups lost their delivery state"},
+    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups",
+     "all share groups lost their delivery state"},
 };
 #define INTERNAL_COUNT (sizeof internal / sizeof *internal)
 
@@ -171,7 +172,8 @@ static bool confirm_if_internal(struct admin *a, const char *topic)
 {
     for (size_t i = 0; i < INTERNAL_COUNT; i++)
         if (strcmp(topic, internal[i].topic) == 0)
-            return admin_confirm(a, "%s is an internal topic. Deleting it destroys %s.", topic, internal[i].warning);
+            return admin_confirm(a, "%s is an internal topic. Deleting it destroys %s.", topic,
+                                 internal[i].warning);
     return true;
 }
 

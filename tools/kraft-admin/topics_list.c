@@ -28,10 +28,12 @@ static int by_name(const void *a, const void *b)
 
 static struct topic_size *find_topic(const struct sizes *sizes, struct slice name)
 {
-    return bsearch(&(struct topic_size){.name = name}, sizes->topics, sizes->count, sizeof *sizes->topics, by_name);
+    return bsearch(&(struct topic_size){.name = name}, sizes->topics, sizes->count, sizeof *sizes->topics,
+                   by_name);
 }
 
-static void add_directory(struct sizes *sizes, const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir)
+static void add_directory(struct sizes *sizes,
+                          const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir)
 {
     for (int32_t i = 0; i < dir->topics_count; i++) {
         struct topic_size *t = find_topic(sizes, dir->topics[i].name);

@@ -8,11 +8,11 @@
 #include "tools/kraft-admin/topics.h"
 
 struct trim {
-    struct admin *a;                                            // the command
-    const char *name;                                           // of the topic
-    struct kp_metadata_response_metadata_response_topic topic;  // with only the chosen partitions
-    int64_t offset, time_ms;                                    // --before; time_ms is -1 for an offset
-    bool dry_run;                                               // only shows the offsets
+    struct admin *a;                                           // the command
+    const char *name;                                          // of the topic
+    struct kp_metadata_response_metadata_response_topic topic; // with only the chosen partitions
+    int64_t offset, time_ms;                                   // --before; time_ms is -1 for an offset
+    bool dry_run;                                              // only shows the offsets
     struct partition_offset *rows; // for each partition: the offset to trim to, and then its new start
 };
 
@@ -22,10 +22,12 @@ static int read_before(struct trim *t)
     if (!text)
         return ADMIN_USAGE;
     t->time_ms = -1;
-    bool good = config_read_long(slice_str(text), &t->offset) ? t->offset >= -1
-                                                             : time_text_moment(text, group_wall_ms(), &t->time_ms);
+    bool good = config_read_long(slice_str(text), &t->offset)
+                    ? t->offset >= -1
+                    : time_text_moment(text, group_wall_ms(), &t->time_ms);
     return good ? ADMIN_OK
-                : admin_usage(t->a, "--before takes an offset, -1 for all records, or a time: " TIME_TEXT_EXAMPLES);
+                : admin_usage(t->a,
+                              "--before takes an offset, -1 for all records, or a time: " TIME_TEXT_EXAMPLES);
 }
 
 static int choose_partitions(struct trim *t, int32_t only)
@@ -42,7 +44,8 @@ static int choose_partitions(struct trim *t, int32_t only)
             return ADMIN_OK;
         }
     }
-    return only < 0 ? ADMIN_OK : admin_refused(t->a, "%s has no partition %d, or it has no leader", t->name, only);
+    return only < 0 ? ADMIN_OK
+                    : admin_refused(t->a, "%s has no partition %d, or it has no leader", t->name, only);
 }
 
 // A partition without a record from that time on is trimmed to the end that it had before the search. Asking

@@ -68,7 +68,8 @@ static void warn_of_owner(const char *path, uid_t owner)
     snprintf(number, sizeof number, "%u", owner);
     const char *name = user ? user->pw_name : number;
     fprintf(stderr,
-            "kraft-format: warning: the new files belong to root. If the server runs as %s, first run: chown -R %s %s\n",
+            "kraft-format: warning: the new files belong to root. If the server runs as %s, first run: chown "
+            "-R %s %s\n",
             name, name, path);
 }
 
@@ -76,7 +77,8 @@ int format_make_directory(const char *path, struct errmsg *msg)
 {
     char *copy = mem_strdup(path);
     struct stat status;
-    uid_t owner = stat(*path == '/' ? "/" : ".", &status) == 0 ? status.st_uid : 0; // of the last part that exists
+    uid_t owner =
+        stat(*path == '/' ? "/" : ".", &status) == 0 ? status.st_uid : 0; // of the last part that exists
     int rc = 0;
     for (char *p = copy + 1; *copy && rc == 0; p++) {
         if (*p == '/' || *p == '\0') {

@@ -30,11 +30,13 @@ static int explain(const char *dir, const char *path, struct errmsg *msg)
     struct user_name self = name_of(geteuid());
     struct stat status;
     if (stat(path, &status) != 0)
-        return err_set(msg, ERR_IO, "%s: Permission denied: user %s may not enter a directory above it", path, self.text);
+        return err_set(msg, ERR_IO, "%s: Permission denied: user %s may not enter a directory above it", path,
+                       self.text);
     if (status.st_uid == geteuid())
         return err_set(msg, ERR_IO, "%s: Permission denied by its mode %03o. Run: chmod -R u+rwX %s", path,
                        status.st_mode & 0777, dir);
-    return err_set(msg, ERR_IO, "%s: Permission denied: it belongs to %s, and the server runs as %s. Run: chown -R %s %s",
+    return err_set(msg, ERR_IO,
+                   "%s: Permission denied: it belongs to %s, and the server runs as %s. Run: chown -R %s %s",
                    path, name_of(status.st_uid).text, self.text, self.text, dir);
 }
 

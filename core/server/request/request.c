@@ -565,7 +565,8 @@ static void take_certificate_principal(struct request_conn *c)
 }
 
 // The client sees only a closed connection, so this line is all that explains it.
-static __attribute__((cold, noinline)) void log_refusal(const struct request_conn *c, const struct request *rq, int err)
+static __attribute__((cold, noinline)) void log_refusal(const struct request_conn *c,
+                                                        const struct request *rq, int err)
 {
     bool stopping = c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
     const struct kp_api_info *info = kp_api_find(rq->api_key);
