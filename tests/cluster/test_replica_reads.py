@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What consumers see of a replicated partition: deletions across a failover, and the replica in their rack."""
 import json
+import struct
 
 from confluent_kafka import Consumer, TopicPartition
 
@@ -31,6 +32,18 @@ def test_an_acknowledged_deletion_survives_a_new_leader_and_its_kill(cluster):
     brokers[12].kill()
     brokers[12].start()
     assert log_start(brokers.wait_leader('t')) == 2
+
+
+def test_a_follower_learns_a_high_watermark_that_moves_while_it_saves_the_log_start(cluster):
+    brokers = replicated.start(cluster, brokers=2, extra={'replica.fetch.wait.max.ms': 100})
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch())
+    with wire.Client(brokers[11].port) as admin, wire.Client(brokers[11].port) as producer, wire.Client(brokers[12].port) as reader:
+        for end in range(2, 7):
+            admin.send(wire.DELETE_RECORDS, 1, wire.array([wire.string('t') + wire.array([struct.pack('>iq', 0, end - 1)])]) + struct.pack('>i', 10000))
+            producer.produce('t', wire.batch())
+            admin.receive()
+            kraft.wait_for('high watermark on the follower', lambda end=end: reader.fetch('t', end - 1)[2][0][2] == end)
 
 
 def test_a_consumer_reads_from_the_follower_in_its_rack(cluster):

@@ -41,7 +41,7 @@ struct followed {
     struct follower_position at;    // what the next fetch says
     struct follower_source source;  // where the log was copied from
     struct list_node link;          // in the fetcher's list for its state
-    struct list_node change_link;   // in `changed`; the response in flight is then out of date for it
+    struct list_node change_link;   // in `changed`
     struct node_timer timer;        // ends DELAYED
     struct disk_task *task;         // while ON_DISK
     struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
@@ -52,6 +52,7 @@ struct followed {
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch
     bool asked;                     // the ListOffsets in flight names it, in its current state
+    bool moved;                     // since the last fetch was sent, so the response does not apply to it
     bool in_session;                // the leader's session holds it
 };
 
@@ -108,7 +109,8 @@ void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch);
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
-void followed__resume(struct followed *e); // fetches from where the log ends now
+void followed__resume(struct followed *e);       // fetches from where the log ends now
+void followed__report_start(struct followed *e); // has the next fetch name its saved log start
 void followed__retry(struct followed *e, const char *reason);
 void fetcher__apply_throttle(struct fetcher *f); // before each fetch
 void followed__free(struct followed *e);

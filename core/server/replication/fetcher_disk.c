@@ -142,7 +142,7 @@ static void checkpoint_done(struct node_job *j)
         if (t->failure.text[0])
             followed__retry(e, t->failure.text);
         else
-            followed__resume(e);
+            followed__report_start(e);
     }
     if (e)
         fetcher_advance(e->fetcher);

@@ -30,6 +30,12 @@ static bool is_throttled(const struct followed *e)
     return e->at.throttled && e->behind;
 }
 
+static void mark_changed(struct followed *e)
+{
+    if (!list_is_linked(&e->change_link))
+        list_add_tail(&e->fetcher->changed, &e->change_link);
+}
+
 // Also from FETCHING to FETCHING, when the position has moved.
 static void enter(struct followed *e, enum followed_state state)
 {
@@ -39,8 +45,8 @@ static void enter(struct followed *e, enum followed_state state)
     e->asked = false;
     list_remove(&e->link);
     list_add_tail(&f->in_state[state], &e->link);
-    if (!list_is_linked(&e->change_link))
-        list_add_tail(&f->changed, &e->change_link);
+    e->moved = true;
+    mark_changed(e);
     if (state == FOLLOWED_FETCHING || state == FOLLOWED_ASKING_START)
         f->pending.outdated = true;
     list_remove(&e->throttle_link);
@@ -102,6 +108,15 @@ void followed__resume(struct followed *e)
 {
     struct errmsg why = {""};
     proceed(e, partition_follow_position(e->partition, &e->at, &why), &why);
+}
+
+// The response in flight stays valid: the leader would not repeat the high watermark that it carries.
+void followed__report_start(struct followed *e)
+{
+    mark_changed(e);
+    e->fetcher->pending.outdated = true;
+    if (e->at.log_start > e->saved_start)
+        followed__save_start(e);
 }
 
 static void delay_cb(struct node_timer *t)

@@ -90,6 +90,7 @@ static void add_changes(struct fetcher *f, struct fetch_builder *b)
             add_partition(b, e);
         else if (e->in_session && f->session_epoch > 0)
             forget_partition(b, e);
+        e->moved = false;
         e->in_session = e->state == FOLLOWED_FETCHING;
         if (e->state == FOLLOWED_REMOVED)
             followed__free(e);
@@ -154,7 +155,7 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
                            const struct kp_fetch_response_partition_data *p)
 {
     struct followed *e = fetcher__find(f, topic_id, p->partition_index);
-    if (!e || e->state != FOLLOWED_FETCHING || list_is_linked(&e->change_link))
+    if (!e || e->state != FOLLOWED_FETCHING || e->moved)
         return;
     e->accepted |= p->error_code == KE_NONE;
     struct follower_response response = {.error = p->error_code,
