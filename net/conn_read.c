@@ -111,7 +111,7 @@ static void give_up(struct node_conn *c)
     uint16_t port;
     node_conn_peer(c, host, sizeof host, &port);
     net_log_limited(c->loop->node, &c->loop->node->limit_memory, LOG_LEVEL_WARN,
-                    "frame memory is used up; a connection with an unfinished frame is closed",
+                    "frame memory is exhausted; closed a connection with an incomplete frame",
                     "peer=%s:%u received=%u", host, port, c->in_end - c->in_start);
     conn_fail(c, ERR_TIMEOUT);
 }

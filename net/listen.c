@@ -261,10 +261,10 @@ int listener_bind(struct node *n, const struct node_listen_opts *o, int fds[NET_
     }
     if (count == -EADDRINUSE)
         return err_set(msg, ERR_EXISTS,
-                       "port %u of %s is in use: stop what listens there or choose another port", o->port,
+                       "port %u of %s is in use: stop the process that listens there, or choose another port", o->port,
                        host[0] ? host : "this host");
     if (count == -EACCES)
-        return err_set(msg, ERR_IO, "port %u may not be opened by this user: choose a port above 1023",
+        return err_set(msg, ERR_IO, "port %u cannot be opened by this user: choose a port above 1023",
                        o->port);
     if (count < 0)
         return err_set(msg, ERR_IO, "cannot listen on %s:%u: %s", host, o->port, strerror(-count));

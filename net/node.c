@@ -87,7 +87,7 @@ void node_random(struct node *n, void *buf, size_t len)
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            node_stop(n, "no random bytes: %s", strerror(errno));
+            node_stop(n, "cannot get random bytes: %s", strerror(errno));
         at += got;
         len -= (size_t)got;
     }
@@ -108,9 +108,9 @@ void node_stop(struct node *n, const char *fmt, ...)
     (void)vsnprintf(reason, sizeof reason, fmt, args);
     va_end(args);
     if (n->opts.log)
-        log_error(n->opts.log, "net", "the process stops at once", "reason=\"%s\"", reason);
+        log_error(n->opts.log, "net", "fatal error, stopping the process", "reason=\"%s\"", reason);
     else
-        fprintf(stderr, "the process stops at once: %s\n", reason);
+        fprintf(stderr, "fatal error, stopping the process: %s\n", reason);
     fflush(stderr);
     quick_exit(1); // lets the program flush its log
 }
@@ -204,7 +204,7 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN); // the write fails with EFBIG instead
     if (make_descriptors(n) != 0) {
-        int err = err_set(msg, ERR_IO, "cannot make the node's descriptors: %s", strerror(errno));
+        int err = err_set(msg, ERR_IO, "cannot create the node's file descriptors: %s", strerror(errno));
         close_descriptors(n);
         mem_free(n);
         return err;

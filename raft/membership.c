@@ -120,7 +120,7 @@ static void step_is_over(struct quorum *q)
             return;
         }
         quorum__change_answer(q, ERR_TIMEOUT,
-                              "the new voter did not catch up with the log; it was taken out again");
+                              "the new voter did not catch up with the log; it was removed again");
         return;
     case CHANGE_REMOVE:
         quorum__change_answer(q, now ? ERR_STATE : 0, now ? "it is still a member" : "removed");
@@ -161,7 +161,7 @@ void quorum__change_settle(struct quorum *q)
         return;
     if (q->raft.state != RAFT_LEADER) {
         quorum__change_answer(
-            q, ERR_CANCELED, "leadership was lost meanwhile: the quorum's description tells what came of it");
+            q, ERR_CANCELED, "leadership was lost and the outcome is unknown; run kraft-admin quorum describe");
         return;
     }
     if (!library_is_changing(q))
@@ -172,9 +172,9 @@ void quorum__change_settle(struct quorum *q)
 static bool may_begin(struct quorum *q, quorum_change_cb cb, void *data)
 {
     if (!q->active || q->closing || raft_transferee(&q->raft) != 0) // the caller retries at the successor
-        answer(q, cb, data, ERR_NOTLEADER, "this controller is not the active one");
+        answer(q, cb, data, ERR_NOTLEADER, "this node is not the active controller");
     else if (q->change.step != CHANGE_NONE || library_is_changing(q))
-        answer(q, cb, data, ERR_BUSY, "another change of the voters is under way");
+        answer(q, cb, data, ERR_BUSY, "another voter change is in progress");
     else
         return true;
     return false;
@@ -211,7 +211,7 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
     const struct quorum_server *same = voter_set_find_node(quorum__voters(q), voter->id);
     raft_id id = quorum_raft_id(voter->id, voter->directory_id, true);
     if (same && same->role == RAFT_VOTER) {
-        answer(q, cb, data, ERR_EXISTS, "node %d is a voter already%s", (int)voter->id,
+        answer(q, cb, data, ERR_EXISTS, "node %d is already a voter%s", (int)voter->id,
                uuid_equal(same->voter.directory_id, voter->directory_id)
                    ? ""
                    : " with another directory id: use kraft-admin quorum replace");
@@ -222,7 +222,7 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
         return;
     }
     if (quorum__voters(q)->count >= QUORUM_SERVERS_MAX) {
-        answer(q, cb, data, ERR_TOO_LARGE, "the quorum has %d members already", QUORUM_SERVERS_MAX);
+        answer(q, cb, data, ERR_TOO_LARGE, "the quorum already has %d members", QUORUM_SERVERS_MAX);
         return;
     }
     if (quorum__snapshot_lacks_upgrade(q)) { // a new member starts from this leader's snapshot
@@ -275,12 +275,11 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
     } else if (s->id == q->self) {
         (void)quorum_transfer_leadership(q, -1);
         answer(q, cb, data, ERR_NOTLEADER,
-               "node %d is the active controller: it hands over first; ask the new one again", (int)id);
+               "node %d is the active controller: it is transferring leadership first; retry with the new one", (int)id);
     } else if (s->role == RAFT_VOTER && reached < left / 2 + 1) {
         // The removal itself would wait for a majority of those who are left, and with it everything else.
         answer(q, cb, data, ERR_STATE,
-               "without node %d only %u of %u voters can be reached, which is no majority: bring the others "
-               "back or remove those first",
+               "without node %d only %u of %u voters can be reached, which is not a majority: start the others or remove them first",
                (int)id, reached, left);
     } else {
         begin(q, s->id, &s->voter, cb, data);
@@ -309,7 +308,7 @@ static void endpoints_done(void *data, int err, log_offset base)
 {
     struct endpoint_change *e = data;
     (void)base;
-    answer(e->q, e->cb, e->data, err, "%s", err ? "leadership was lost meanwhile" : "updated");
+    answer(e->q, e->cb, e->data, err, "%s", err ? "leadership was lost during the change" : "updated");
     mem_free(e);
 }
 
@@ -442,7 +441,7 @@ void quorum__replaced_settle(struct quorum *q)
     }
     raft_id id = most_advanced(q, q->replaced_peer);
     if (id != 0 && transfer_to(q, id) == 0)
-        log_info(q->log, "raft", "another voter shall lead: one came back on a replaced disk", "node=%d",
+        log_info(q->log, "raft", "transferring leadership because a voter returned with a replaced disk", "node=%d",
                  (int)(q->replaced_peer - 1));
 }
 

@@ -69,14 +69,14 @@ static int check_batch(const struct mlog *m, const struct place *at, struct slic
         *size = *size ? *size : BATCH_HEADER_BYTES;
         if (*size <= at->segment->size - at->pos && *size <= QUORUM_BATCH_BYTES_MAX && *size > bytes.len)
             return ERR_AGAIN;
-        return err_set(why, ERR_CORRUPT, "its length cannot be");
+        return err_set(why, ERR_CORRUPT, "its length is invalid");
     }
     if (err)
         return err;
     err = batch_check_crc(bytes.data, why);
     if (!err && (batch_base_offset(bytes.data) != at->base ||
                  batch_leader_epoch(bytes.data) != epoch_of(m, at->base)))
-        err = err_set(why, ERR_CORRUPT, "another offset or epoch than it was written with");
+        err = err_set(why, ERR_CORRUPT, "its offset or epoch differs from what was written");
     return err;
 }
 
@@ -138,7 +138,7 @@ int mlog_read(struct mlog *m, log_offset from, log_offset limit, uint32_t bytes_
         if (!err)
             err = choose(m, &at, slice_of(c->data, got), from, limit, bytes_max, &begin, &end, &size, &why);
         if (err == ERR_AGAIN && got < want) // nothing more will come
-            err = err_set(&why, ERR_CORRUPT, "the file ends in it");
+            err = err_set(&why, ERR_CORRUPT, "the file ends inside the batch");
         if (!err && end > begin)
             rope_add_chunk(out, c, begin, end - begin);
         chunk_unref(c);

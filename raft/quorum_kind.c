@@ -63,7 +63,7 @@ enum refuse_reason quorum__check_kind(struct quorum *q, const struct wire_hello 
             why, REFUSE_KIND,
             "one of the two has a static quorum (controller.quorum.voters), the other a dynamic one");
     if (h->id == q->self || (!static_id && h->id != quorum_raft_id(h->node, h->directory, h->dynamic)))
-        return refusal(why, REFUSE_IDENTITY, "the same node id twice, or ids that do not fit together");
+        return refusal(why, REFUSE_IDENTITY, "the same node id twice, or ids that do not match");
     if (!q->dynamic && !h->dynamic && !member) // its term and log are of another quorum
         return refusal(why, REFUSE_IDENTITY,
                        "the connecting node is not in this node's controller.quorum.voters");

@@ -59,7 +59,7 @@ static void finish_close(struct quorum *q)
     MUST(q->stopped);
     quorum__proposals_settle(q);
     if (q->change.step != CHANGE_NONE)
-        quorum__change_answer(q, ERR_CANCELED, "the controller stops");
+        quorum__change_answer(q, ERR_CANCELED, "the controller is stopping");
     quorum__publish_soon(q);
 }
 

@@ -14,7 +14,7 @@ int small_file_read(struct vfs *fs, const char *path, char **out, size_t *len, s
     uint64_t size = 0;
     rc = fs->ops->size(f, &size);
     if (rc == 0 && size > SMALL_FILE_BYTES_MAX)
-        rc = err_set(msg, ERR_TOO_LARGE, "%s has %llu bytes: not a file of this kind", path,
+        rc = err_set(msg, ERR_TOO_LARGE, "%s has %llu bytes, which is too large for this kind of file", path,
                      (unsigned long long)size);
     if (rc) {
         vfs_file_unref(f);

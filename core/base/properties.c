@@ -218,7 +218,7 @@ static int parse_entry(struct properties *p, struct slice s, uint32_t line, stru
 int properties_parse(struct properties *p, struct slice text, struct errmsg *msg)
 {
     if (text.len > PROPERTIES_TEXT_BYTES_MAX)
-        return err_set(msg, ERR_TOO_LARGE, "a properties text of %zu bytes", text.len);
+        return err_set(msg, ERR_TOO_LARGE, "the properties are too large (%zu bytes)", text.len);
     if (text.len >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
         text = slice_of(text.data + 3, text.len - 3);
     struct reader r = {text, 1};

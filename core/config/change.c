@@ -129,7 +129,7 @@ static int check_broker_time(const struct config_key *key, struct slice value, s
         return 0;
     }
     if (strcmp(key->name, "log.retention.ms") == 0 && (n == 0 || n < -1)) {
-        return err_set(msg, ERR_INVALID, "log.retention.ms must be -1 (no limit) or 1 and more");
+        return err_set(msg, ERR_INVALID, "log.retention.ms must be -1 (no limit) or at least 1");
     }
     if (strcmp(key->name, "log.roll.ms") == 0 && n < 1) {
         return err_set(msg, ERR_INVALID, "log.roll.ms must be 1 or more");

@@ -206,7 +206,7 @@ static int check_list(const struct config_key *key, struct slice value, struct e
     }
     while (config_list_next(&rest, &one)) {
         if (one.len == 0) {
-            return refuse(key, value, "a list has no empty elements", "", msg);
+            return refuse(key, value, "a list must not have empty elements", "", msg);
         }
         if (key->valid && key->valid[0] == '[' && !is_word(key->valid, one)) {
             return refuse(key, value, "each element must be one of ", key->valid, msg);

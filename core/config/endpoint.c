@@ -49,7 +49,7 @@ int endpoint_parse_host_port(struct slice text, struct slice *host, uint16_t *po
     }
     for (size_t i = 0; i < h.len; i++) {
         if (h.data[i] <= ' ' || h.data[i] == '/' || h.data[i] == '@' || h.data[i] == ',') {
-            return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" has a host name that cannot be",
+            return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" has an invalid host name",
                            SLICE_ARG(text));
         }
     }
@@ -76,8 +76,7 @@ int endpoint_parse_listener(struct slice text, struct arena *arena, struct confi
     struct slice host;
     if (!mark || mark == text.data) {
         return err_set(msg, ERR_INVALID,
-                       "\"" SLICE_FMT
-                       "\" is no listener; write NAME://host:port, as PLAINTEXT://0.0.0.0:9092",
+                       "\"" SLICE_FMT "\" is not a listener; write NAME://host:port, such as PLAINTEXT://0.0.0.0:9092",
                        SLICE_ARG(text));
     }
     size_t head = (size_t)(mark - text.data) + 3;
@@ -99,7 +98,7 @@ static int parse_voter(struct slice one, bool with_directory, struct arena *aren
     int64_t id;
     if (!at || !config_read_long(slice_of(one.data, (size_t)(at - one.data)), &id) || id < 0 ||
         id > INT32_MAX) {
-        return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is no voter; write %s", SLICE_ARG(one), form);
+        return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is not a voter; write %s", SLICE_ARG(one), form);
     }
     struct slice rest = slice_of(at + 1, one.len - (size_t)(at + 1 - one.data)), host;
     out->directory = UUID_ZERO;
@@ -111,8 +110,7 @@ static int parse_voter(struct slice one, bool with_directory, struct arena *aren
         if (colon == 0 || !uuid_parse(slice_of(rest.data + colon, rest.len - colon), &out->directory) ||
             uuid_is_reserved(out->directory)) {
             return err_set(msg, ERR_INVALID,
-                           "\"" SLICE_FMT "\" is no voter; write %s, with a directory id of 22 characters "
-                           "(kraft-format random-uuid makes one)",
+                           "\"" SLICE_FMT "\" is not a voter; write %s, with a directory id of 22 characters (kraft-format random-uuid makes one)",
                            SLICE_ARG(one), form);
         }
         rest.len = colon - 1;
@@ -121,7 +119,7 @@ static int parse_voter(struct slice one, bool with_directory, struct arena *aren
     if (rc == 0 && (host.len == 0 || out->port == 0)) {
         rc =
             err_set(msg, ERR_INVALID,
-                    "\"" SLICE_FMT "\": others must be able to reach it: name host and port", SLICE_ARG(one));
+                    "\"" SLICE_FMT "\": a voter needs a host and a port that other nodes can reach", SLICE_ARG(one));
     }
     if (rc) {
         err_prefix(msg, "voter %s", form);

@@ -154,7 +154,7 @@ static const struct {
      "Controllers have listeners of their own; see controller.listener.names."},
     {"offsets.commit.required.acks", "Offset commits are always replicated like acks=all; remove it."},
     {"broker.id.generation.enable", "Give each node its node.id."},
-    {"reserved.broker.max.id", "Any node.id from 0 on is allowed; remove it."},
+    {"reserved.broker.max.id", "Any non-negative node.id is allowed; remove it."},
     {"controlled.shutdown.max.retries", "The controller drives the shutdown; remove it."},
     {"controlled.shutdown.retry.backoff.ms", "The controller drives the shutdown; remove it."},
     {"delegation.token.master.key", "Use delegation.token.secret.key."},

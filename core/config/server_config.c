@@ -142,7 +142,7 @@ static void warn_twice(const struct config_warn *w, const struct config_entry *e
 {
     struct strbuf text;
     strbuf_init(&text);
-    strbuf_printf(&text, SLICE_FMT " stands twice in the file: line %u holds, line %u has no effect",
+    strbuf_printf(&text, SLICE_FMT " appears twice in the file: line %u is used and line %u is ignored",
                   SLICE_ARG(e->key), e->line, e->replaced_line);
     warn(w, &text);
     strbuf_fini(&text);
@@ -200,7 +200,7 @@ static int make_identity(struct server_config *c, struct errmsg *msg)
     int64_t id = has_id ? config__long(c, "node.id") : config__long(c, "broker.id");
     if (!has_id && !has_broker_id) {
         return err_set(msg, ERR_INVALID,
-                       "node.id is missing: give every node of the cluster a number of its own, from 0 on");
+                       "node.id is missing: give every node of the cluster a unique, non-negative number");
     }
     if (has_id && has_broker_id && id != config__long(c, "broker.id")) {
         return err_set(msg, ERR_INVALID, "node.id is %lld and broker.id is %lld: remove broker.id",
@@ -313,9 +313,7 @@ static int make_quorum(struct server_config *c, struct errmsg *msg)
     }
     if (c->voters_count == 0 && c->bootstrap_count == 0) {
         return err_set(msg, ERR_INVALID,
-                       "no controllers are named: write controller.quorum.bootstrap.servers=HOST:PORT[,...] "
-                       "with the controller "
-                       "listeners of the cluster (for a single node its own)");
+                       "no controllers are configured: write controller.quorum.bootstrap.servers=HOST:PORT[,...] with the controller listeners of the cluster (for a single node its own)");
     }
     bool listed = false;
     for (uint32_t i = 0; i < c->voters_count; i++) {
@@ -446,7 +444,7 @@ static int check_times(const struct server_config *c, struct errmsg *msg)
     for (size_t i = 0; i < sizeof retention / sizeof *retention; i++) {
         int64_t n = config__given(c, retention[i]) ? config__long(c, retention[i]) : -1;
         if (n == 0 || n < -1) {
-            return err_set(msg, ERR_INVALID, "%s is %lld: write -1 for no limit, or 1 and more", retention[i],
+            return err_set(msg, ERR_INVALID, "%s is %lld: write -1 for no limit, or at least 1", retention[i],
                            (long long)n);
         }
     }

@@ -85,8 +85,7 @@ static int security_of(struct server_config *c, struct slice name, enum security
         }
         if (!security_protocol_parse(config_trim(protocol), out)) {
             return err_set(msg, ERR_INVALID,
-                           "listener.security.protocol.map: \"" SLICE_FMT
-                           "\" is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+                           "listener.security.protocol.map: \"" SLICE_FMT "\" is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
                            SLICE_ARG(protocol));
         }
         return 0;
@@ -266,8 +265,7 @@ static int make_inter_broker(struct server_config *c, struct errmsg *msg)
     }
     return err_set(
         msg, ERR_INVALID,
-        "brokers would talk to each other on listener %s, which is not among the advertised ones: set "
-        "inter.broker.listener.name to one of them, as %s",
+        "the inter-broker listener %s is not advertised: set inter.broker.listener.name to an advertised listener, such as %s",
         wanted, TEXT(c->advertised[0].name));
 }
 

@@ -44,7 +44,7 @@ static struct refusal check_features(struct controller *c, const struct kp_broke
         versioned = versioned || slice_equal_str(in->features[i].name, FEATURE_METADATA_VERSION);
     if (!versioned)
         return controller__refuse(c, KE_INVALID_REGISTRATION,
-                                  "Broker %d does not say which metadata versions it supports.",
+                                  "Broker %d did not report which metadata versions it supports.",
                                   in->broker_id);
     int32_t count;
     const struct image_feature *finalized = image_features(c->image, &count);
@@ -65,8 +65,7 @@ static struct refusal check_features(struct controller *c, const struct kp_broke
         if (level < min || level > max)
             return controller__refuse(
                 c, KE_UNSUPPORTED_VERSION,
-                "Broker %d supports levels %d to %d of " SLICE_FMT
-                ", the cluster is at level %d: use a release that fits, or change the level.",
+                "Broker %d supports levels %d to %d of " SLICE_FMT ", but the cluster is at level %d: use a compatible release, or change the level.",
                 in->broker_id, min, max, SLICE_ARG(name), level);
     }
     return NO_REFUSAL;
@@ -85,22 +84,22 @@ static struct refusal check_dirs(struct controller *c, const struct kp_broker_re
     if (controller__mv(c)->level < METADATA_VERSION_DIRECTORIES)
         return NO_REFUSAL;
     if (in->log_dirs_count <= 0)
-        return controller__refuse(c, KE_INVALID_REGISTRATION, "Broker %d names no log directories.",
+        return controller__refuse(c, KE_INVALID_REGISTRATION, "Broker %d did not report any log directories.",
                                   in->broker_id);
     for (int32_t i = 0; i < in->log_dirs_count; i++) {
         char text[UUID_TEXT_BYTES];
         uuid_format(in->log_dirs[i], text);
         if (uuid_is_reserved(in->log_dirs[i]))
             return controller__refuse(c, KE_INVALID_REGISTRATION,
-                                      "%s is a reserved id and cannot be a directory's.", text);
+                                      "%s is reserved and cannot be used as a directory id.", text);
         for (int32_t k = 0; k < i; k++)
             if (uuid_equal(in->log_dirs[i], in->log_dirs[k]))
-                return controller__refuse(c, KE_INVALID_REGISTRATION, "Directory %s is named twice.", text);
+                return controller__refuse(c, KE_INVALID_REGISTRATION, "Directory %s is listed twice.", text);
         for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
             if (b->id != in->broker_id && has_dir(b, in->log_dirs[i]))
                 return controller__refuse(
                     c, KE_INVALID_REGISTRATION,
-                    "Directory %s is registered by broker %d already: was the disk copied?", text, b->id);
+                    "Directory %s is already registered by broker %d: was the disk copied?", text, b->id);
     }
     return NO_REFUSAL;
 }
@@ -147,8 +146,7 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
         return NO_REFUSAL;
     return controller__refuse(
         c, KE_DUPLICATE_BROKER_REGISTRATION,
-        "Another process is registered as broker %d and alive: stop it, or give this one a node.id "
-        "of its own.",
+        "Another running process is registered as broker %d: stop it, or give this one a different node.id.",
         in->broker_id);
 }
 
@@ -160,8 +158,7 @@ static struct refusal check_registration(struct controller *c,
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a broker id.", in->broker_id);
     if (!slice_equal(in->cluster_id, c->opts->cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
-                                  "Broker %d belongs to cluster " SLICE_FMT ", this is cluster " SLICE_FMT
-                                  ".",
+                                  "Broker %d belongs to cluster " SLICE_FMT ", but this is cluster " SLICE_FMT ".",
                                   in->broker_id, SLICE_ARG(in->cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (in->is_migrating_zk_broker)
         return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED,
@@ -264,7 +261,7 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
             controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED, "Broker %d is not registered.", in->broker_id);
     else if (!b->fenced)
         no = controller__refuse(c, KE_INVALID_REQUEST,
-                                "Broker %d is alive: stop it before it is unregistered.", in->broker_id);
+                                "Broker %d is still running: stop it before you unregister it.", in->broker_id);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)
@@ -287,10 +284,10 @@ void controller_register_controller(struct controller *c, const struct kp_contro
     struct refusal no = NO_REFUSAL;
     if (in->controller_id < 0 || uuid_is_zero(in->incarnation_id))
         no = controller__refuse(c, KE_INVALID_REQUEST,
-                                "A controller registers with its id and incarnation id.");
+                                "A controller registration needs a node id and an incarnation id.");
     else if (controller__mv(c)->level < METADATA_VERSION_CONTROLLERS)
         no = controller__refuse(c, KE_UNSUPPORTED_VERSION,
-                                "metadata.version %s knows no controller registrations.",
+                                "metadata.version %s does not support controller registration.",
                                 controller__mv(c)->name);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
@@ -325,7 +322,7 @@ void controller_unregister_controller(struct controller *c, const struct kp_unre
     else if (is_voter)
         no = controller__refuse(
             c, KE_INVALID_REQUEST,
-            "Controller %d is a voter: remove it from the quorum before it is unregistered.",
+            "Controller %d is a voter: remove it from the quorum before you unregister it.",
             in->controller_id);
     else if (controller__mv(c)->level < METADATA_VERSION_UNREGISTER_CONTROLLER)
         no = controller__refuse(c, KE_UNSUPPORTED_VERSION,

@@ -158,8 +158,8 @@ static struct refusal apply(struct controller *c, int8_t type, const wish *w, st
     case OP_SUBTRACT: {
         if (!info.list)
             return controller__refuse(
-                c, KE_INVALID_CONFIG, "'" SLICE_FMT "' is no list: nothing can be %s.", SLICE_ARG(w->name),
-                w->config_operation == OP_APPEND ? "appended to it" : "taken out of it");
+                c, KE_INVALID_CONFIG, "'" SLICE_FMT "' is not a list: nothing can be %s.", SLICE_ARG(w->name),
+                w->config_operation == OP_APPEND ? "appended to it" : "removed from it");
         if (slice_is_null(w->value))
             return controller__refuse(c, KE_INVALID_REQUEST, "The value of '" SLICE_FMT "' is missing.",
                                       SLICE_ARG(w->name));
@@ -175,7 +175,7 @@ static struct refusal apply(struct controller *c, int8_t type, const wish *w, st
         return NO_REFUSAL;
     }
     default:
-        return controller__refuse(c, KE_INVALID_REQUEST, "%d is not an operation on a config.",
+        return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a valid config operation.",
                                   w->config_operation);
     }
 }
@@ -229,7 +229,7 @@ static struct refusal check_resource(struct controller *c, int8_t type, struct s
         return NO_REFUSAL;
     default:
         return controller__refuse(c, KE_INVALID_REQUEST,
-                                  "Configs of resource type %d are not kept in the cluster.", type);
+                                  "Configs of resource type %d are not stored in the cluster.", type);
     }
 }
 
@@ -338,7 +338,7 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     hmap_init_for_peers(&seen, HMAP_SLICE);
     for (int32_t i = 0; i < count && no.code == KE_NONE; i++) {
         if (wishes[i].name.len == 0)
-            no = controller__refuse(c, KE_INVALID_REQUEST, "A config without a key.");
+            no = controller__refuse(c, KE_INVALID_REQUEST, "A config key is missing.");
         else if (controller__seen(&seen, wishes[i].name))
             no = controller__refuse(c, KE_INVALID_REQUEST, "Config '" SLICE_FMT "' is named twice.",
                                     SLICE_ARG(wishes[i].name));

@@ -80,7 +80,7 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
         return controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION, "There is no such topic or partition.");
     if (type == ELECT_PREFERRED ? p->leader == partition_preferred(p) : p->leader != LEADER_NONE)
         return controller__refuse(c, KE_ELECTION_NOT_NEEDED, "%s",
-                                  type == ELECT_PREFERRED ? "The preferred replica leads already."
+                                  type == ELECT_PREFERRED ? "The preferred replica is already the leader."
                                                           : "The partition has a leader.");
     if (records->count >= CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION,

@@ -63,12 +63,12 @@ static struct refusal check_direction(struct controller *c, struct slice name, i
                                       int type)
 {
     if (type != UPGRADE && type != SAFE_DOWNGRADE && type != UNSAFE_DOWNGRADE)
-        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "%d is not a way of changing a feature.",
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "%d is not a valid upgrade type.",
                                   type);
     if (level < now && type == UPGRADE)
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
                                   SLICE_FMT
-                                  " is at level %d: going down to %d has to be asked for as a downgrade.",
+                                  " is at level %d: lowering it to %d must be requested as a downgrade.",
                                   SLICE_ARG(name), now, level);
     if (level > now && type != UPGRADE)
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
@@ -135,9 +135,9 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
     int type = version == 0 ? (u->allow_downgrade ? SAFE_DOWNGRADE : UPGRADE) : u->upgrade_type;
     int16_t now = current_level(c, u->feature), level = u->max_version_level;
     if (u->feature.len == 0)
-        return controller__refuse(c, KE_INVALID_REQUEST, "A feature without a name.");
+        return controller__refuse(c, KE_INVALID_REQUEST, "A feature name is missing.");
     if (level < 0)
-        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "A feature level is at least 0, not %d.",
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "A feature level must be at least 0, not %d.",
                                   level);
     // Version 0 knows no direction, only leave to go down.
     struct refusal no =
@@ -148,7 +148,7 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
         return no;
     if (slice_equal_str(u->feature, FEATURE_KRAFT_VERSION))
         return level < now
-                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version can never go down.")
+                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version cannot be downgraded.")
                    : refuse_dynamic_quorum(c, in);
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);

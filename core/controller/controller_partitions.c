@@ -20,7 +20,7 @@ static struct refusal manual_placement(struct controller *c, const asked_topic *
 {
     if (in->assignments_count != more)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
-                                  "%d partition(s) are to be added, the assignment lists %d.", more,
+                                  "%d partition(s) are to be added, but the assignment lists %d.", more,
                                   in->assignments_count);
     for (int32_t i = 0; i < more; i++) {
         struct refusal no = controller__check_assignment(c, in->assignments[i].broker_ids,
@@ -47,7 +47,7 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
         return controller__refuse(c, KE_INVALID_PARTITIONS, "The topic already has %d partition(s).", now);
     if (in->count < now)
         return controller__refuse(c, KE_INVALID_PARTITIONS,
-                                  "The topic has %d partition(s); partitions cannot be taken away.", now);
+                                  "The topic has %d partition(s); partitions cannot be removed.", now);
     int32_t more = in->count - now, factor = factor_of(t);
     if (more > CONTROLLER_RECORDS_MAX || records->count + (uint32_t)more > CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION,

@@ -322,7 +322,7 @@ struct refusal controller__check_replicas(struct controller *c, const broker_id 
 {
     if (count <= 0)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
-                                  "The assignment holds a partition without replicas.");
+                                  "The assignment has a partition without replicas.");
     if (count > IMAGE_REPLICAS_MAX)
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
                                   "A partition can have at most %d replicas.", IMAGE_REPLICAS_MAX);

@@ -260,7 +260,7 @@ static struct refusal act(struct plan_change *change, const request *in)
     case MOVE_PLAN_UNDRAIN:
         return undrain(change, in);
     default:
-        return controller__refuse(change->c, KE_INVALID_REQUEST, "%d is not an action on a plan.",
+        return controller__refuse(change->c, KE_INVALID_REQUEST, "%d is not a valid plan action.",
                                   in->action);
     }
 }

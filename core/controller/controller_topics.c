@@ -24,7 +24,7 @@ static struct refusal check_name(struct controller *c, struct slice name, struct
                                   "Topic name '" SLICE_FMT "' is not allowed: %s.", SLICE_ARG(shown), wrong);
     if (slice_equal_str(name, TOPIC_CLUSTER_METADATA))
         return controller__refuse(c, KE_INVALID_REQUEST,
-                                  "Topic '%s' is the cluster's own and cannot be created.",
+                                  "Topic '%s' is reserved and cannot be created.",
                                   TOPIC_CLUSTER_METADATA);
     if (image_topic_named(c->image, name))
         return controller__refuse(c, KE_TOPIC_ALREADY_EXISTS, "Topic '" SLICE_FMT "' already exists.",
@@ -32,12 +32,11 @@ static struct refusal check_name(struct controller *c, struct slice name, struct
     const struct image_topic *other = image_topic_colliding(c->image, name);
     if (other)
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,
-                                  "Topic '" SLICE_FMT "' collides with the existing topic '" SLICE_FMT
-                                  "': '.' and '_' are one in metric names.",
+                                  "Topic '" SLICE_FMT "' collides with the existing topic '" SLICE_FMT "': metric names do not distinguish '.' from '_'.",
                                   SLICE_ARG(name), SLICE_ARG(topic_name(other)));
     if (controller__seen(shapes, topic_name_shape(name, c->arena)))
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,
-                                  "Topic '" SLICE_FMT "' collides with another one of this request.",
+                                  "Topic '" SLICE_FMT "' collides with another topic in this request.",
                                   SLICE_ARG(name));
     return NO_REFUSAL;
 }
@@ -48,8 +47,7 @@ static struct refusal manual_placement(struct controller *c, const creatable_top
     if (in->replication_factor != -1 || in->num_partitions != -1)
         return controller__refuse(
             c, KE_INVALID_REQUEST,
-            "With an assignment of its own, a topic's partition count and replication factor must "
-            "be -1.");
+            "With a manual replica assignment, the partition count and replication factor must be -1.");
     int32_t count = in->assignments_count, factor = in->assignments[0].broker_ids_count;
     bool *seen = arena_zalloc(c->arena, (size_t)count * sizeof *seen);
     for (int32_t i = 0; i < count; i++) {
@@ -61,7 +59,7 @@ static struct refusal manual_placement(struct controller *c, const creatable_top
                                     count);
         else if (seen[index])
             no = controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
-                                    "The assignment holds partition %d twice.", index);
+                                    "The assignment lists partition %d twice.", index);
         else
             no = controller__check_assignment(c, in->assignments[i].broker_ids,
                                               in->assignments[i].broker_ids_count, factor);
@@ -93,11 +91,11 @@ static struct refusal placement_of(struct controller *c, const creatable_topic *
     int32_t factor =
         in->replication_factor == -1 ? topic_growth__default_factor(c, in->name) : in->replication_factor;
     if (count < 1)
-        return controller__refuse(c, KE_INVALID_PARTITIONS, "A topic has at least one partition, not %d.",
+        return controller__refuse(c, KE_INVALID_PARTITIONS, "A topic needs at least one partition, not %d.",
                                   count);
     if (factor < 1)
         return controller__refuse(c, KE_INVALID_REPLICATION_FACTOR,
-                                  "A replication factor is at least 1, not %d.", factor);
+                                  "The replication factor must be at least 1, not %d.", factor);
     return controller__place(c, NULL, count, factor, out);
 }
 
@@ -111,7 +109,7 @@ static struct refusal topic_configs(struct controller *c, const creatable_topic 
     struct refusal no = NO_REFUSAL;
     for (int32_t i = 0; i < count && no.code == KE_NONE; i++) {
         if (in->configs[i].name.len == 0)
-            no = controller__refuse(c, KE_INVALID_CONFIG, "A config without a key.");
+            no = controller__refuse(c, KE_INVALID_CONFIG, "A config key is missing.");
         else if (slice_is_null(in->configs[i].value))
             no = controller__refuse(c, KE_INVALID_CONFIG, "The value of '" SLICE_FMT "' is missing.",
                                     SLICE_ARG(in->configs[i].name));
@@ -239,7 +237,7 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
         topic_growth__start(in->name, id, placed.factor, records);
     if (no.code == KE_NONE && records->count > CONTROLLER_RECORDS_MAX)
         no = controller__refuse(c, KE_POLICY_VIOLATION,
-                                "One request can make at most %d topics and partitions.",
+                                "One request can create at most %d topics and partitions.",
                                 CONTROLLER_RECORDS_MAX);
     if (no.code == KE_NONE)
         no = controller__charge_mutation(c, in->name, placed.count);
@@ -301,7 +299,7 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
                                     SLICE_ARG(topic->name));
         else if (excessive)
             no = controller__refuse(c, KE_POLICY_VIOLATION,
-                                    "One request can make at most %d topics and partitions: split it.",
+                                    "One request can create at most %d topics and partitions: split it.",
                                     CONTROLLER_RECORDS_MAX);
         else
             no = create_topic(c, topic, &shapes, may_describe_configs, result, records);
@@ -354,7 +352,7 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
                                   "Topics cannot be deleted here: delete.topic.enable is false.");
     bool by_name = !slice_is_null(name);
     if (by_name == !uuid_is_zero(id))
-        return controller__refuse(c, KE_INVALID_REQUEST, "A topic is named either by its name or by its id.");
+        return controller__refuse(c, KE_INVALID_REQUEST, "Give either the topic's name or its id, not both.");
     const struct image_topic *t = by_name ? image_topic_named(c->image, name) : image_topic(c->image, id);
     if (!t)
         return by_name ? controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION, "There is no such topic.")

@@ -285,7 +285,7 @@ static struct quota_object *quota_pack(struct slice entity, const struct image_q
 static int quota_check(const struct kp_client_quota_record *r, struct errmsg *msg)
 {
     if (r->entity_count <= 0 || r->entity_count > QUOTA_PARTS_MAX)
-        return err_set(msg, ERR_INVALID, "a quota entity of %d parts", r->entity_count);
+        return err_set(msg, ERR_INVALID, "a quota entity has %d parts", r->entity_count);
     if (r->key.len == 0)
         return err_set(msg, ERR_INVALID, "a quota without a key");
     return 0;

@@ -63,13 +63,13 @@ void partition__unref(void *p)
 static int check_ids(const char *what, const broker_id *ids, int32_t count, struct errmsg *msg)
 {
     if (count > IMAGE_REPLICAS_MAX)
-        return err_set(msg, ERR_INVALID, "%s lists %d brokers, more than the %d that make sense", what, count,
+        return err_set(msg, ERR_INVALID, "%s lists %d brokers, but the limit is %d", what, count,
                        IMAGE_REPLICAS_MAX);
     for (int32_t i = 0; i < count; i++) {
         if (ids[i] < 0)
-            return err_set(msg, ERR_INVALID, "%s holds the broker id %d", what, ids[i]);
+            return err_set(msg, ERR_INVALID, "%s contains the invalid broker id %d", what, ids[i]);
         if (contains(ids, (uint32_t)i, ids[i]))
-            return err_set(msg, ERR_INVALID, "%s holds broker %d twice", what, ids[i]);
+            return err_set(msg, ERR_INVALID, "%s lists broker %d twice", what, ids[i]);
     }
     return 0;
 }

@@ -80,13 +80,13 @@ static int replay_config(struct image *img, const struct kp_config_record *r, st
 
 static int replay_remove(struct pmap *map, const void *key, const char *what, struct errmsg *msg)
 {
-    return pmap_remove(map, key) ? 0 : err_set(msg, ERR_INVALID, "%s is not there", what);
+    return pmap_remove(map, key) ? 0 : err_set(msg, ERR_INVALID, "%s does not exist", what);
 }
 
 static int replay_begin(struct image *img, struct errmsg *msg)
 {
     if (img->base)
-        return err_set(msg, ERR_INVALID, "a metadata transaction is open already");
+        return err_set(msg, ERR_INVALID, "a metadata transaction is already open");
     img->base = image__copy(img);
     return 0;
 }

@@ -11,7 +11,7 @@ int replay__topic(struct image *img, const struct kp_topic_record *r, struct err
     if (image_topic(img, r->topic_id))
         return err_set(msg, ERR_INVALID, "the topic id of '" SLICE_FMT "' is in use", SLICE_ARG(r->name));
     if (image_topic_named(img, r->name))
-        return err_set(msg, ERR_INVALID, "topic '" SLICE_FMT "' is there already", SLICE_ARG(r->name));
+        return err_set(msg, ERR_INVALID, "topic '" SLICE_FMT "' already exists", SLICE_ARG(r->name));
     struct topic_info *info = topic_info__create(r->name, r->topic_id, img->next_ordinal++);
     pmap_put(&img->topic_ids, image__ref(info));
     pmap_put(&img->topic_names, image__ref(info));
@@ -162,7 +162,7 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
         return err_set(msg, ERR_INVALID, "topic '" SLICE_FMT "' has no partition %d",
                        SLICE_ARG(t->info->name), r->partition_id);
     if (before->epoch == INT32_MAX || before->partition_epoch == INT32_MAX)
-        return err_set(msg, ERR_INVALID, "the epochs of partition %d are used up", r->partition_id);
+        return err_set(msg, ERR_INVALID, "the epochs of partition %d are exhausted", r->partition_id);
     struct partition_draft d;
     draft_of(before, &d);
     set_list(&d.isr, &d.isr_count, r->isr, r->isr_count);

@@ -12,12 +12,12 @@ const char *topic_name_check(struct slice name)
     if (name.len > TOPIC_NAME_BYTES_MAX)
         return "it is longer than 249 characters";
     if (slice_equal_str(name, ".") || slice_equal_str(name, ".."))
-        return "'.' and '..' are no names";
+        return "'.' and '..' are not valid names";
     for (size_t i = 0; i < name.len; i++) {
         uint8_t ch = name.data[i];
         bool letter = (ch >= 'a' && ch <= 'z') || (ch >= 'A' && ch <= 'Z') || (ch >= '0' && ch <= '9');
         if (!letter && ch != '.' && ch != '_' && ch != '-')
-            return "only ASCII letters, digits, '.', '_' and '-' may stand in it";
+            return "it may contain only ASCII letters, digits, '.', '_' and '-'";
     }
     return NULL;
 }

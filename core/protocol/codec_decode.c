@@ -22,7 +22,7 @@ fail(const struct kp_message_type *t, const struct kp_op *op, struct kp_reader *
 static int __attribute__((cold, noinline))
 fail_short(const struct kp_message_type *t, const struct kp_op *op, struct kp_reader *r)
 {
-    return fail(t, op, r, ERR_MALFORMED, "the bytes end here");
+    return fail(t, op, r, ERR_MALFORMED, "is truncated");
 }
 
 static bool __attribute__((noinline)) read_long_uvarint(struct kp_reader *r, uint32_t *out)
@@ -83,7 +83,7 @@ static inline __attribute__((always_inline)) int decode_slice(const struct kp_me
     if ((uint64_t)len > kp_reader_left(r))
         return fail_short(t, op, r);
     if (is_string && len > KP_STRING_BYTES_MAX)
-        return fail(t, op, r, ERR_MALFORMED, "is longer than a string can be");
+        return fail(t, op, r, ERR_MALFORMED, "exceeds the maximum string length");
     kp__store_slice(at, slice_of(r->pos, (size_t)len));
     r->pos += len;
     return 0;
@@ -232,7 +232,7 @@ static int decode_nullable_struct(const struct kp_message_type *t, const struct 
     if (present) {
         s = arena_try_alloc(r->arena, kp__element_size(t, KP_STRUCT, op->sub));
         if (!s)
-            return fail(t, op, r, ERR_TOO_LARGE, "passes the memory limit of a message");
+            return fail(t, op, r, ERR_TOO_LARGE, "exceeds the memory limit of a message");
         int rc = decode_struct(t, op->sub, s, r);
         if (rc)
             return rc;
@@ -275,7 +275,7 @@ static int keep_unknown(const struct kp_message_type *t, struct kp_reader *r, ui
 {
     struct kp_unknown_tag *u = arena_try_alloc(r->arena, sizeof(*u));
     if (!u)
-        return err_set(r->err, ERR_TOO_LARGE, "%s: tagged fields pass the memory limit of a message",
+        return err_set(r->err, ERR_TOO_LARGE, "%s: tagged fields exceed the memory limit of a message",
                        t->name);
     *u = (struct kp_unknown_tag){.tag = tag, .bytes = slice_of(r->pos, size)};
     if (*last)
@@ -294,17 +294,17 @@ decode_tags(const struct kp_message_type *t, const struct kp_program *p, uint8_t
     const struct kp_struct_type *type = &t->structs[p->type];
     uint32_t count;
     if (!read_uvarint(r, &count))
-        return err_set(r->err, ERR_MALFORMED, "%s: the bytes end before the tagged fields of %s", t->name,
+        return err_set(r->err, ERR_MALFORMED, "%s: the message ends before the tagged fields of %s", t->name,
                        kp_names + type->name);
     if (count > kp_reader_left(r))
-        return err_set(r->err, ERR_MALFORMED, "%s: a tagged field ends early", t->name);
+        return err_set(r->err, ERR_MALFORMED, "%s: a tagged field is truncated", t->name);
     if (count > r->elements_left || (count > REQUEST_TAGS_MAX && t->kind == KP_KIND_REQUEST))
         return err_set(r->err, ERR_TOO_LARGE, "%s: has too many tagged fields", t->name);
     r->elements_left -= count;
     for (; count > 0; count--) {
         uint32_t tag, size;
         if (!read_uvarint(r, &tag) || !read_uvarint(r, &size) || size > kp_reader_left(r))
-            return err_set(r->err, ERR_MALFORMED, "%s: a tagged field ends early", t->name);
+            return err_set(r->err, ERR_MALFORMED, "%s: a tagged field is truncated", t->name);
         const struct kp_op *op = find_tag(kp__ops_tagged(t, p), p->tagged, tag);
         int rc;
         if (op) {
@@ -359,7 +359,7 @@ static int decode_struct(const struct kp_message_type *t, unsigned program, uint
 int kp_message_decode(const struct kp_message_type *t, void *m, struct kp_reader *r, int version)
 {
     if (!kp_message_has_version(t, version))
-        return err_set(r->err, ERR_UNSUPPORTED, "%s: version %d is not known (%d to %d are)", t->name,
+        return err_set(r->err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)", t->name,
                        version, t->min_version, t->max_version);
     struct_decoder *unrolled = unrolled_decoder(t, version);
     return unrolled ? unrolled(t, m, r) : decode_struct(t, t->by_version[version - t->min_version], m, r);

@@ -182,7 +182,7 @@ static int read_struct(struct reading *r, unsigned program, uint8_t *s, const js
     const struct kp_op *op = kp__ops_plain(r->t, p);
     size_t found = 0;
     if (!json_is_object(json))
-        return err_set(r->err, ERR_INVALID, "%s: an object with the fields of %s is wanted", r->t->name,
+        return err_set(r->err, ERR_INVALID, "%s: expected an object with the fields of %s", r->t->name,
                        kp_names + r->t->structs[p->type].name);
     kp_struct_init(r->t, p->type, s);
     for (unsigned i = 0; i < (unsigned)p->plain + p->tagged; i++, op++) {
@@ -204,7 +204,7 @@ int kp_message_from_json(const struct kp_message_type *t, void *m, const json_t 
                          enum kp_json_mode mode, struct arena *arena, struct errmsg *err)
 {
     if (!kp_message_has_version(t, version))
-        return err_set(err, ERR_UNSUPPORTED, "%s: version %d is not known (%d to %d are)", t->name, version,
+        return err_set(err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)", t->name, version,
                        t->min_version, t->max_version);
     struct reading r = {.t = t, .mode = mode, .arena = arena, .err = err};
     return read_struct(&r, t->by_version[version - t->min_version], m, json);

@@ -8,7 +8,7 @@ int batch_parse(struct slice bytes, size_t *size, struct errmsg *msg)
 {
     *size = 0;
     if (bytes.len < BATCH_OVERHEAD_BYTES) {
-        return err_set(msg, ERR_AGAIN, "batch is cut off after %zu bytes", bytes.len);
+        return err_set(msg, ERR_AGAIN, "batch is truncated after %zu bytes", bytes.len);
     }
     int32_t length = batch_length(bytes.data);
     if (length < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES || length > BATCH_BYTES_MAX) {
@@ -17,7 +17,7 @@ int batch_parse(struct slice bytes, size_t *size, struct errmsg *msg)
             *size = (size_t)length + BATCH_OVERHEAD_BYTES;
             return err_set(msg, ERR_UNSUPPORTED, "batch has magic %d; only 2 is supported", bytes.data[16]);
         }
-        return err_set(msg, ERR_CORRUPT, "batch length %d is not possible", length);
+        return err_set(msg, ERR_CORRUPT, "batch length %d is invalid", length);
     }
     *size = (size_t)length + BATCH_OVERHEAD_BYTES;
     if (bytes.len > 16 && batch_magic(bytes.data) != BATCH_MAGIC) {
@@ -25,10 +25,10 @@ int batch_parse(struct slice bytes, size_t *size, struct errmsg *msg)
                        batch_magic(bytes.data));
     }
     if (bytes.len < *size) {
-        return err_set(msg, ERR_AGAIN, "batch of %zu bytes is cut off after %zu", *size, bytes.len);
+        return err_set(msg, ERR_AGAIN, "batch of %zu bytes is truncated after %zu", *size, bytes.len);
     }
     if (batch_last_offset_delta(bytes.data) < 0 || batch_count(bytes.data) < 0) {
-        return err_set(msg, ERR_CORRUPT, "batch says last offset delta %d and count %d",
+        return err_set(msg, ERR_CORRUPT, "batch has an invalid last offset delta (%d) or record count (%d)",
                        batch_last_offset_delta(bytes.data), batch_count(bytes.data));
     }
     return 0;
@@ -39,7 +39,7 @@ int batch_check_crc(const uint8_t *b, struct errmsg *msg)
     uint32_t crc = crc32c(b + BATCH_CRC_START, batch_size(b) - BATCH_CRC_START);
     if (crc != batch_crc(b)) {
         return err_set(msg, ERR_CORRUPT,
-                       "checksum of the batch at offset %lld is 0x%08x, its header says 0x%08x",
+                       "checksum of the batch at offset %lld is 0x%08x, but its header has 0x%08x",
                        (long long)batch_base_offset(b), crc, batch_crc(b));
     }
     return 0;
@@ -76,7 +76,7 @@ int batch_check_run(struct slice bytes, log_offset expected_base, size_t *whole,
             return rc;
         }
         if (batch_base_offset(it.batch) < next || batch_last_offset(it.batch) < batch_base_offset(it.batch)) {
-            return err_set(msg, ERR_CORRUPT, "batch has offsets %lld to %lld where %lld or later is due",
+            return err_set(msg, ERR_CORRUPT, "batch has offsets %lld to %lld but %lld or later was expected",
                            (long long)batch_base_offset(it.batch), (long long)batch_last_offset(it.batch),
                            (long long)next);
         }

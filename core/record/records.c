@@ -24,9 +24,9 @@ void record_iter_fini(struct record_iter *it)
 static int fail(struct record_iter *it, int rc, struct errmsg *msg)
 {
     it->err = rc;
-    const char *why = rc == ERR_TOO_LARGE     ? "unpacks to more than is allowed"
+    const char *why = rc == ERR_TOO_LARGE     ? "exceeds the size limit when decompressed"
                       : rc == ERR_UNSUPPORTED ? "has an unknown codec"
-                                              : "is damaged or cut off";
+                                              : "is damaged or truncated";
     return err_set(msg, rc, "record %d of the batch at offset %lld %s", batch_count(it->batch) - it->left,
                    (long long)batch_base_offset(it->batch), why);
 }

@@ -86,9 +86,9 @@ static bool check_claims(const uint8_t *data, size_t len, const struct validate_
     } else if (batch_base_offset(data) != 0) {
         refuse(out, VALIDATE_BAD_RECORD, "the base offset of a produced batch must be 0");
     } else if (batch_count(data) <= 0) {
-        refuse(out, VALIDATE_BAD_RECORD, "the batch says that it has no records");
+        refuse(out, VALIDATE_BAD_RECORD, "the batch has no records");
     } else if ((int64_t)batch_last_offset_delta(data) + 1 != batch_count(data)) {
-        refuse(out, VALIDATE_BAD_RECORD, "last offset and count of records of the batch do not agree");
+        refuse(out, VALIDATE_BAD_RECORD, "the last offset of the batch does not match its record count");
     } else if (batch_is_control(data)) {
         refuse(out, VALIDATE_BAD_RECORD, "clients may not write control records");
     } else {
@@ -240,12 +240,12 @@ static bool check_records(const uint8_t *data, struct walk *w, struct codec_cach
         source_close(&s);
     }
     if (rc == ERR_TOO_LARGE) {
-        refuse(w->out, VALIDATE_TOO_LARGE, "the batch unpacks to more than the server takes");
+        refuse(w->out, VALIDATE_TOO_LARGE, "the batch exceeds the server's size limit when decompressed");
     } else if (rc == ERR_INVALID) {
         w->out->verdict = VALIDATE_BAD_RECORD;
     } else if (rc) {
         refuse(w->out, VALIDATE_BAD_RECORD,
-               "records of the batch are damaged, or their number is not what its header says");
+               "records of the batch are damaged, or their number does not match its header");
     } else if (w->out->errors_count > 0) {
         bool time = false;
         int32_t listed = w->out->errors_count < VALIDATE_RECORD_ERRORS_MAX ? w->out->errors_count
@@ -334,7 +334,7 @@ void validate_produce(uint8_t *data, size_t len, const struct validate_rules *ru
                            &out->rewritten, &out->size);
     if (rc == ERR_TOO_LARGE) {
         refuse(out, VALIDATE_TOO_LARGE,
-               "the batch is larger than max.message.bytes once it has the topic's compression.type");
+               "the batch is larger than max.message.bytes after recompression with the topic's compression.type");
     } else if (rc) {
         refuse(out, VALIDATE_BAD_RECORD, "records of the batch are damaged");
     } else {

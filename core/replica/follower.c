@@ -96,7 +96,7 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
     if (r->log_start > at->log_start && r->log_start > r->high_watermark)
         return pause_with(FOLLOWER_REJECT, why, "the leader's log start is above its high watermark");
     if (r->purged_below > at->log_end && (r->log_start < 0 || r->log_start > at->log_end))
-        return pause_with(FOLLOWER_REJECT, why, "the leader's log start is no offset to start over at");
+        return pause_with(FOLLOWER_REJECT, why, "the leader's log start is not a valid offset to restart at");
     return on_records(at, r, why);
 }
 

@@ -38,7 +38,7 @@ int principal_deserialize(struct slice bytes, struct arena *arena, struct reques
         return ERR_MALFORMED;
     }
     if (kp_reader_left(&r) > 0 || p.type.len == 0)
-        return err_set(msg, ERR_MALFORMED, "a principal without a type, or with bytes behind it");
+        return err_set(msg, ERR_MALFORMED, "a principal without a type, or with trailing bytes");
     ctx->principal_type = p.type;
     ctx->principal_name = p.name;
     ctx->token_authenticated = p.token_authenticated;

@@ -342,7 +342,7 @@ static int lock_metadata_dir(struct server *s, struct errmsg *msg)
     int err = s->opts.fs->ops->lock(s->opts.fs, path, &s->metadata_lock);
     if (err != 0)
         err = err_set(msg, err,
-                      err == ERR_LOCKED ? "%s is held by another process: is this node running already?"
+                      err == ERR_LOCKED ? "%s is held by another process: is this node already running?"
                                         : "%s: cannot be locked",
                       path);
     mem_free(path);

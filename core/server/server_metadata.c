@@ -61,7 +61,7 @@ void server_take_quorum_image(struct server *s, struct image *image)
     if (s->follower && !must_fetch(s)) {
         (void)metadata_follower_stop(s->follower, NULL); // it has no log that could fail to close
         s->follower = NULL;
-        log_info(s->log, "metadata", "the quorum sends the metadata log again", "offset=%lld",
+        log_info(s->log, "metadata", "receiving the metadata log from the quorum again", "offset=%lld",
                  (long long)image_offset(image));
     }
 }
@@ -70,7 +70,7 @@ static void start_fetching(struct server *s)
 {
     if (!s->lifecycle || s->follower || !must_fetch(s))
         return;
-    log_info(s->log, "metadata", "no leader sends the metadata log to this node, fetching it as an observer",
+    log_info(s->log, "metadata", "no leader is replicating the metadata log to this node; fetching it as an observer",
              "offset=%lld", (long long)(s->newest ? image_offset(s->newest) : -1));
     struct metadata_follower_opts opts = server_follower_opts(s);
     opts.on_image = fetched_cb;

@@ -187,7 +187,7 @@ static bool sources_left(const struct compaction *c)
 static int scan_failed(int rc, struct errmsg *msg)
 {
     if (rc == ERR_AGAIN || rc == ERR_CORRUPT)
-        return err_set(msg, ERR_CORRUPT, "the batch is damaged or cut off");
+        return err_set(msg, ERR_CORRUPT, "the batch is damaged or truncated");
     return err_set(msg, rc, "%s", err_text(rc));
 }
 

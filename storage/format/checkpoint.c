@@ -27,11 +27,11 @@ static int walk(struct slice text, int (*each)(void *, const struct checkpoint_e
     struct slice line;
     int64_t version, count;
     if (!text_line(&text, &line) || !text_number(line, &version))
-        return err_set(msg, ERR_CORRUPT, "line 1 is no version");
+        return err_set(msg, ERR_CORRUPT, "line 1 is not a version");
     if (version != 0)
         return err_set(msg, ERR_CORRUPT, "version %lld is not known", (long long)version);
     if (!text_line(&text, &line) || !text_number(line, &count) || count < 0)
-        return err_set(msg, ERR_CORRUPT, "line 2 is no count of entries");
+        return err_set(msg, ERR_CORRUPT, "line 2 is not an entry count");
     int64_t seen = 0;
     while (text_line(&text, &line)) {
         struct checkpoint_entry e;
@@ -47,7 +47,7 @@ static int walk(struct slice text, int (*each)(void *, const struct checkpoint_e
             return rc;
     }
     if (seen != count)
-        return err_set(msg, ERR_CORRUPT, "%lld entries where %lld were announced", (long long)seen,
+        return err_set(msg, ERR_CORRUPT, "found %lld entries, but expected %lld", (long long)seen,
                        (long long)count);
     return 0;
 }

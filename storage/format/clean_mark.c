@@ -74,7 +74,7 @@ int clean_mark_parse(struct slice text, broker_epoch *epoch, struct errmsg *msg)
     } while (take(&text, ','));
     if (!take(&text, '}') || !version_seen) {
         *epoch = -1;
-        return err_set(msg, ERR_CORRUPT, "cut off, or without a version");
+        return err_set(msg, ERR_CORRUPT, "truncated, or without a version");
     }
     return 0;
 }

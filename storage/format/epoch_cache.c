@@ -165,9 +165,9 @@ int epoch_cache_parse(struct epoch_cache *c, struct slice text, struct errmsg *m
     c->count = 0;
     c->dirty = false;
     if (!text_line(&text, &line) || !text_number(line, &version) || version != 0)
-        return err_set(msg, ERR_CORRUPT, "line 1 is not the version 0");
+        return err_set(msg, ERR_CORRUPT, "line 1 is not version 0");
     if (!text_line(&text, &line) || !text_number(line, &count) || count < 0 || count > EPOCH_ENTRIES_MAX)
-        return err_set(msg, ERR_CORRUPT, "line 2 is no count of entries");
+        return err_set(msg, ERR_CORRUPT, "line 2 is not an entry count");
     int64_t seen = 0;
     while (text_line(&text, &line)) {
         int64_t epoch, start;
@@ -179,14 +179,14 @@ int epoch_cache_parse(struct epoch_cache *c, struct slice text, struct errmsg *m
             (c->count == 0 || (c->list[c->count - 1].epoch < epoch && c->list[c->count - 1].start < start));
         if (!good) {
             c->count = 0;
-            return err_set(msg, ERR_CORRUPT, "line %lld is not a rising \"epoch start\"",
+            return err_set(msg, ERR_CORRUPT, "line %lld is not an ascending \"epoch start\"",
                            (long long)seen + 2);
         }
         push(c, (leader_epoch)epoch, start);
     }
     if (seen != count) {
         c->count = 0;
-        return err_set(msg, ERR_CORRUPT, "%lld entries where %lld were announced", (long long)seen,
+        return err_set(msg, ERR_CORRUPT, "found %lld entries, but expected %lld", (long long)seen,
                        (long long)count);
     }
     return 0;

@@ -84,9 +84,9 @@ int manifest_parse(struct slice text, const struct manifest_sums *sums,
     uint32_t sum[3];
     int64_t count, seen = 0;
     if (!check_end(text, &body))
-        return err_set(msg, ERR_CORRUPT, "the manifest is damaged or not whole");
+        return err_set(msg, ERR_CORRUPT, "the manifest is damaged or incomplete");
     if (!text_line(&body, &line) || !slice_equal_str(line, MANIFEST_TITLE) || !text_line(&body, &line))
-        return err_set(msg, ERR_CORRUPT, "the manifest is of another version");
+        return err_set(msg, ERR_CORRUPT, "the manifest has an unsupported version");
     for (int i = 0; i < 3; i++)
         if (!text_word(&line, &word) || !parse_hex(word, &sum[i]))
             return err_set(msg, ERR_CORRUPT, "the manifest has no checksums");
@@ -102,7 +102,7 @@ int manifest_parse(struct slice text, const struct manifest_sums *sums,
         seen++;
     }
     if (seen != count)
-        return err_set(msg, ERR_CORRUPT, "the manifest has %lld entries for %lld", (long long)seen,
+        return err_set(msg, ERR_CORRUPT, "the manifest has %lld entries, but expected %lld", (long long)seen,
                        (long long)count);
     int rc = 0;
     while (rc == 0 && text_line(&body, &line)) {

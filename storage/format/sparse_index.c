@@ -157,7 +157,7 @@ int sparse_index_decode_offsets(struct sparse_index *ix, struct slice bytes, uin
 {
     ix->offsets_count = 0;
     if (bytes.len % OFFSET_INDEX_ENTRY_BYTES)
-        return err_set(msg, ERR_CORRUPT, "offset index of %zu bytes: not whole entries", bytes.len);
+        return err_set(msg, ERR_CORRUPT, "offset index of %zu bytes has an incomplete entry", bytes.len);
     for (size_t at = 0; at < bytes.len; at += OFFSET_INDEX_ENTRY_BYTES) {
         uint32_t offset = bytes_load_be32(bytes.data + at), pos = bytes_load_be32(bytes.data + at + 4);
         struct offset_entry last = {0, 0};
@@ -168,7 +168,7 @@ int sparse_index_decode_offsets(struct sparse_index *ix, struct slice bytes, uin
             if (offset == 0 && pos == 0 && rest_is_zero(bytes, at))
                 return 0;
             ix->offsets_count = 0;
-            return err_set(msg, ERR_CORRUPT, "offset index: entry %zu does not rise",
+            return err_set(msg, ERR_CORRUPT, "offset index: entry %zu is out of order",
                            at / OFFSET_INDEX_ENTRY_BYTES);
         }
         push_offset(ix, offset, pos);
@@ -180,7 +180,7 @@ int sparse_index_decode_times(struct sparse_index *ix, struct slice bytes, struc
 {
     ix->times_count = 0;
     if (bytes.len % TIME_INDEX_ENTRY_BYTES)
-        return err_set(msg, ERR_CORRUPT, "time index of %zu bytes: not whole entries", bytes.len);
+        return err_set(msg, ERR_CORRUPT, "time index of %zu bytes has an incomplete entry", bytes.len);
     for (size_t at = 0; at < bytes.len; at += TIME_INDEX_ENTRY_BYTES) {
         time_ms timestamp = (time_ms)bytes_load_be64(bytes.data + at);
         uint32_t offset = bytes_load_be32(bytes.data + at + 8);
@@ -190,7 +190,7 @@ int sparse_index_decode_times(struct sparse_index *ix, struct slice bytes, struc
         if (offset > INT32_MAX || timestamp < 0 ||
             (last && (timestamp <= last->timestamp || offset <= last->offset))) {
             ix->times_count = 0;
-            return err_set(msg, ERR_CORRUPT, "time index: entry %zu does not rise",
+            return err_set(msg, ERR_CORRUPT, "time index: entry %zu is out of order",
                            at / TIME_INDEX_ENTRY_BYTES);
         }
         push_time(ix, timestamp, offset);

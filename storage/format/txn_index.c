@@ -50,7 +50,7 @@ int txn_index_decode(struct txn_index *t, struct slice bytes, struct errmsg *msg
     t->count = 0;
     t->dirty = false;
     if (bytes.len % TXN_INDEX_ENTRY_BYTES)
-        return err_set(msg, ERR_CORRUPT, "transaction index of %zu bytes: not whole entries", bytes.len);
+        return err_set(msg, ERR_CORRUPT, "transaction index of %zu bytes has an incomplete entry", bytes.len);
     for (size_t at = 0; at < bytes.len; at += TXN_INDEX_ENTRY_BYTES) {
         const uint8_t *p = bytes.data + at;
         struct txn_index_entry e = {(int64_t)bytes_load_be64(p + 2), (log_offset)bytes_load_be64(p + 10),

@@ -114,7 +114,7 @@ int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms
         return plog__failed(log, ERR_NOSPACE, NULL, "append refused");
     rc = log->loaded->count ? 0 : plog__create_files(log, now, lock, msg);
     if (rc)
-        return plog__failed(log, rc, msg, "cannot begin the log");
+        return plog__failed(log, rc, msg, "cannot start the log");
     struct slice header = slice_of(batch, BATCH_HEADER_BYTES);
     rc = plog__gaps_before_append(log, &header, 1, lock, msg);
     if (rc == 0)
@@ -167,7 +167,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
         s->cut_unsynced = true;
         log->loaded->cuts++;
         if (cut)
-            rc = err_set(msg, ERR_IO, "cannot cut segment %lld back after a failed write: %s",
+            rc = err_set(msg, ERR_IO, "cannot truncate segment %lld after a failed write: %s",
                          (long long)s->base, err_text(cut));
     }
     vfs_file_unref(f);
@@ -205,7 +205,7 @@ static int check_run(const struct partition_log *log, const struct slice *batche
         const uint8_t *b = batches[i].data;
         if (batches[i].len < BATCH_HEADER_BYTES || batch_magic(b) != BATCH_MAGIC || batch_length(b) < 0 ||
             batch_size(b) != batches[i].len || batch_last_offset_delta(b) < 0 || batches[i].len > INT32_MAX)
-            return err_set(msg, ERR_MALFORMED, "%s-%d: piece %u is not one whole batch", log->topic,
+            return err_set(msg, ERR_MALFORMED, "%s-%d: piece %u is not one complete batch", log->topic,
                            (int)log->partition, i);
         if (batch_base_offset(b) < next)
             return err_set(msg, ERR_RANGE, "%s-%d: batch at offset %lld, but the log ends at %lld",
@@ -282,7 +282,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
         log->no_producers = true;
     rc = l->count ? 0 : plog__create_files(log, now, NULL, msg);
     if (rc)
-        return plog__failed(log, rc, msg, "cannot begin the log");
+        return plog__failed(log, rc, msg, "cannot start the log");
     log->changed = true; // even where it fails: a clean stop must sync what is cut off again
     if (flags & PLOG_AS_FOLLOWER)
         rc = plog__gaps_before_append(log, batches, count, NULL, msg);

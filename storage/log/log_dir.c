@@ -236,7 +236,7 @@ int log_dir_reserve_restore(struct log_dir *d, struct errmsg *msg)
     vfs_file_unref(f);
     if (rc) {
         (void)d->fs->ops->unlink(d->fs, path);
-        return err_set(msg, rc, "cannot make the reserve file of %s: %s", d->path, err_text(rc));
+        return err_set(msg, rc, "cannot create the reserve file of %s: %s", d->path, err_text(rc));
     }
     atomic_store(&d->reserve_there, true);
     return 0;
@@ -268,7 +268,7 @@ static int make_dirs(struct vfs *fs, const char *path, struct errmsg *msg)
                 *slash = keep;
         }
         if (rc && rc != ERR_EXISTS)
-            return err_set(msg, rc, "cannot make the directory %s: %s", part, err_text(rc));
+            return err_set(msg, rc, "cannot create the directory %s: %s", part, err_text(rc));
     }
     return 0;
 }
@@ -335,8 +335,7 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
         d->has_manifest = rc == 0;
         if (rc == ERR_STATE && !d->warning.text[0])
             (void)err_set(&d->warning, rc,
-                          "the checkpoint files of %s are not those of its clean stop: another "
-                          "broker has used the directory since, or they are damaged",
+                          "the checkpoint files of %s differ from those of its clean shutdown: another broker has used the directory since, or they are damaged",
                           d->path);
         else if (rc && !d->warning.text[0])
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
@@ -397,7 +396,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
                      "%s is in use by another process: stop it, or give this node a directory of its own",
                      d->path);
     else if (rc)
-        rc = err_set(msg, rc, "cannot lock %s: %s. May the user that runs the server write there?", path,
+        rc = err_set(msg, rc, "cannot lock %s: %s. Check that the user that runs the server can write there", path,
                      err_text(rc));
     struct manifest_sums sums;
     struct errmsg why;

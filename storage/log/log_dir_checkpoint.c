@@ -121,7 +121,7 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         d->used_by_others |= rc == 0 && checkpoint_lacks_checksum(slice_of(text, len));
         mem_free(text);
         if (rc)
-            (void)err_set(&d->warning, rc, "%s cannot be read (%s): it counts as empty", path, why.text);
+            (void)err_set(&d->warning, rc, "%s cannot be read (%s): treating it as empty", path, why.text);
         *bad = rc != 0;
         return 0;
     }

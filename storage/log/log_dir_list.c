@@ -152,9 +152,9 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
     partition_id partition;
     enum log_dir_kind was;
     if (kind < LOG_DIR_DELETED || kind > LOG_DIR_FUTURE || !log_dir_parse_name(name, topic, &partition, &was))
-        return err_set(msg, ERR_INVALID, "%s is no partition directory", name);
+        return err_set(msg, ERR_INVALID, "%s is not a partition directory", name);
     if (!retired_name(to, topic, partition, uuid_text, kind))
-        return err_set(msg, ERR_INVALID, "%s is no unique part of a name", uuid_text);
+        return err_set(msg, ERR_INVALID, "%s is not a valid directory name suffix", uuid_text);
     char from_path[LAYOUT_PATH_BYTES], to_path[LAYOUT_PATH_BYTES];
     log_dir__path(d, name, from_path);
     log_dir__path(d, to, to_path);
@@ -240,6 +240,6 @@ int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id pa
 {
     char name[2 * LOG_DIR_NAME_BYTES];
     if (!retired_name(name, topic, partition, uuid_text, LOG_DIR_DELETED))
-        return err_set(msg, ERR_INVALID, "%s is no unique part of a name", uuid_text);
+        return err_set(msg, ERR_INVALID, "%s is not a valid directory name suffix", uuid_text);
     return log_dir__remove(d, name, msg);
 }

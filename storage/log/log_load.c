@@ -75,7 +75,7 @@ static int load_tail(struct partition_log *log, log_offset promised, struct errm
     if (rc == 0)
         rc = segment_scan_tail(s, &at, &next, msg);
     if (rc == 0 && promised && next != promised)
-        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, at the clean stop it ended at %lld", dir,
+        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, but ended at %lld at its clean shutdown", dir,
                      (long long)next, (long long)promised);
     else if (rc == 0 && !promised)
         rc = check_tail(log, s, &at, msg);

@@ -159,7 +159,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     if (log_dir_is_offline(dir))
         return err_set(msg, ERR_OFFLINE, "%s is offline: %s", log_dir_path(dir), log_dir_offline_reason(dir));
     if (args->partition < 0 || !*args->topic || strlen(args->topic) > 249 || strchr(args->topic, '/'))
-        return err_set(msg, ERR_INVALID, "no valid topic partition: %s-%d", args->topic,
+        return err_set(msg, ERR_INVALID, "invalid topic partition: %s-%d", args->topic,
                        (int)args->partition);
     struct log_dir_saved saved;
     log_dir__saved(dir, args->topic, args->partition, &saved);
@@ -297,7 +297,7 @@ int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg)
     if (log->loaded->count)
         return 0;
     rc = plog__create_files(log, now, NULL, msg);
-    return rc ? plog__failed(log, rc, msg, "cannot begin the log") : 0;
+    return rc ? plog__failed(log, rc, msg, "cannot start the log") : 0;
 }
 
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg)
@@ -305,7 +305,7 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
     if (uuid_equal(log->topic_id, topic_id))
         return 0;
     if (!uuid_is_zero(log->topic_id))
-        return err_set(msg, ERR_INVALID, "%s-%d has another topic id", log->topic, (int)log->partition);
+        return err_set(msg, ERR_INVALID, "%s-%d has a different topic id", log->topic, (int)log->partition);
     log->topic_id = topic_id;
     log->changed = true;
     if (!log->on_disk)

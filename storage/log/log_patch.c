@@ -248,7 +248,7 @@ int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *ms
         p->written > before ? write_at(p, batches.data, p->written - before, p->start + before, msg) : 0;
     if (write_rc || rc)
         return write_rc ? write_rc : rc;
-    return p->next > asked ? 0 : err_set(msg, ERR_AGAIN, "the response has no whole batch");
+    return p->next > asked ? 0 : err_set(msg, ERR_AGAIN, "the response has no complete batch");
 }
 
 // ---- the rest of the segment ------------------------------------------------------------------------------

@@ -80,7 +80,7 @@ static int create_dir(const struct partition_log *log, const struct segment_plac
         return rc;
     rc = log->on_disk ? 0 : at->fs->ops->mkdir(at->fs, at->dir);
     if (rc && rc != ERR_EXISTS)
-        return err_set(msg, rc, "cannot make the directory %s: %s", at->dir, err_text(rc));
+        return err_set(msg, rc, "cannot create the directory %s: %s", at->dir, err_text(rc));
     if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords
         vfs_make_private(at->fs, at->dir);
     rc = with_id ? partition_metadata_write(at->fs, at->dir, log->topic_id, false, msg) : 0;
@@ -275,7 +275,7 @@ static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
     r->fresh = NULL;
     // Left behind, it would be the first segment once those before it are gone.
     if (segment_remove_files(r->base, &r->at, LAYOUT_PLAIN, false) != 0)
-        rc = err_set(msg, ERR_IO, "cannot take back %s/%020lld.log", r->at.dir, (long long)r->base);
+        rc = err_set(msg, ERR_IO, "cannot remove the unused segment %s/%020lld.log", r->at.dir, (long long)r->base);
     return rc;
 }
 

@@ -169,7 +169,7 @@ static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted,
         rc = 0;
     else if (rc)
         rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc,
-                     "%s-%d: %020lld.log has no whole batch at byte %llu", log->topic, (int)log->partition,
+                     "%s-%d: %020lld.log has no complete batch at byte %llu", log->topic, (int)log->partition,
                      (long long)s->base, (unsigned long long)scan.pos);
     batch_scan_fini(&scan);
     vfs_file_unref(file);

@@ -117,14 +117,14 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
     }
     if (rc) {
         vfs_file_unref(file);
-        return err_set(msg, rc, "cannot keep what must be cut off %s at byte %llu: %s", path,
+        return err_set(msg, rc, "cannot save the data to be truncated from %s at byte %llu: %s", path,
                        (unsigned long long)a->pos, err_text(rc));
     }
     rc = fs->ops->truncate(file, a->pos);
     if (rc == 0)
         rc = plog__sync(file);
     vfs_file_unref(file);
-    return rc ? err_set(msg, rc, "cannot cut %s at byte %llu: %s", path, (unsigned long long)a->pos,
+    return rc ? err_set(msg, rc, "cannot truncate %s at byte %llu: %s", path, (unsigned long long)a->pos,
                         err_text(rc))
               : 0;
 }

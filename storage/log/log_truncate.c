@@ -85,7 +85,7 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     }
     vfs_file_unref(file);
     if (rc)
-        return err_set(msg, rc, "cannot cut %s/%020lld.log at offset %lld: %s", at->dir, (long long)s->base,
+        return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir, (long long)s->base,
                        (long long)offset, err_text(rc));
     *end = batch_base >= 0 && batch_base < offset ? batch_base : offset; // a batch is cut off whole
     sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
@@ -256,7 +256,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         else
             plog__note_first(log);
     }
-    return rc ? plog__failed(log, rc, msg, "cannot begin the log anew") : 0;
+    return rc ? plog__failed(log, rc, msg, "cannot restart the log") : 0;
 }
 
 int plog_advance_start(struct partition_log *log, log_offset offset, struct errmsg *msg)

@@ -52,7 +52,7 @@ def test_a_combined_nodes_broker_follows_kafka_until_its_voter_has_a_leader(clus
         second.take_off()
         third.take_off()
         with Disguise(fronts[0], real[0], worn=False):
-            kraft.wait_for('end of the fetching', lambda: logged(node, 'the quorum sends the metadata log again'), 60)
+            kraft.wait_for('end of the fetching', lambda: logged(node, 'receiving the metadata log from the quorum again'), 60)
             brokers.create_topic('after', [[1]])
             assert [brokers.produce(topic, wire.batch()) for topic in ('before', 'after')] == [1, 0]
     assert not logged(node, 'fenced this broker')

@@ -28,7 +28,7 @@ def logged(node, text):
 def wait_probing(nodes):
     """Until each broker's last word on each of the others is that it answers probes."""
     def answers(node, peer):
-        return re.findall(rf'(answers probes|no sign of life) broker={peer.id}\b', node.log_tail(10_000))[-1:] == ['answers probes']
+        return re.findall(rf'(answers probes|a broker does not respond) broker={peer.id}\b', node.log_tail(10_000))[-1:] == ['answers probes']
     kraft.wait_for('probes between all brokers', lambda: all(answers(*pair) for pair in itertools.permutations(nodes, 2)), step=0.05)
 
 
@@ -149,7 +149,8 @@ def test_a_paused_leader_accuses_nobody(cluster):
             with kraft.frozen(brokers[11], brokers[12], *brokers.controllers):
                 time.sleep(2)
         assert client.produced()[0] == wire.NONE
-    assert not logged(brokers[11], 'no sign of life') and not logged(brokers[11], 'shrank the ISR')
+    assert not logged(brokers[11], 'a broker does not respond') and not logged(brokers[11], 'no follower responds')
+    assert not logged(brokers[11], 'shrank the ISR')
 
 
 @pytest.mark.slow

@@ -136,7 +136,7 @@ def test_a_new_controller_joins_and_a_wrong_password_is_reported(cluster):
         node.format(cluster.cluster_id, '--no-initial-controllers', *sasl.ADD_SCRAM)
         node.start(wait=False)
     kraft.wait_for('error in the log', lambda: 'login to another node failed' in node.log_tail())
-    kraft.wait_for('second voter', lambda: 'is a voter now' in cluster.nodes[1].log_tail(), 60, 0.1)
+    kraft.wait_for('second voter', lambda: 'is now a voter' in cluster.nodes[1].log_tail(), 60, 0.1)
 
 
 def test_raft_messages_need_a_login_and_cluster_action(cluster):

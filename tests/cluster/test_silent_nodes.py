@@ -69,7 +69,7 @@ def test_a_broker_that_was_fenced_during_a_pause_returns_at_once_and_accuses_nob
     with kraft.frozen(brokers[11]):
         wait_line(brokers.controllers, 'fenced a broker broker=11 .*reason=silent')
     wait_line(brokers.controllers, 'unfenced a broker that has returned broker=11 ')
-    assert 'no sign of life' not in logs([brokers[11]])[before:]
+    assert not re.search('a broker does not respond|no follower responds', logs([brokers[11]])[before:])
 
 
 @pytest.mark.slow
@@ -92,7 +92,7 @@ def test_a_frozen_active_controller_loses_its_partitions_except_those_that_only_
     brokers.produce('shared', wire.batch())
     wait_watched(brokers, active)
     with kraft.frozen(active):
-        wait_line(others.nodes, f'took a silent broker out of the ISRs.* broker={active.id} .*partitions=1 partitions_waiting=1')
+        wait_line(others.nodes, f'removed a silent broker from the ISRs.* broker={active.id} .*partitions=1 partitions_waiting=1')
         assert others.produce('shared', wire.batch()) == 1
         assert replicated.partitions(others.nodes[0], 'alone')[0].leader == active.id
 

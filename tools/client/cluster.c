@@ -67,7 +67,7 @@ static int list_addresses(const struct kclient *c, struct address *list, size_t 
         if (parse_server(at, len, &list[*count]))
             ++*count;
         else if (*count == 0) // later ones are skipped, like those that do not resolve
-            return err_set(err, ERR_INVALID, "%.*s is not an address; HOST:PORT is wanted", (int)len, at);
+            return err_set(err, ERR_INVALID, "%.*s is not an address; write HOST:PORT", (int)len, at);
         at += len;
     }
     for (size_t i = 0; i < c->brokers_count; i++) {

@@ -296,7 +296,7 @@ int kclient_receive(struct kclient_conn *c, int api_key, int version, void *resp
     kp_reader_init(&r, frame, arena, err);
     if ((rc = kp_header_read_response(&r, api, version, &h)) == 0) {
         if (h.correlation_id < c->awaited)
-            rc = err_set(err, ERR_MALFORMED, "%s: an answer with correlation id %d, %d was awaited",
+            rc = err_set(err, ERR_MALFORMED, "%s: a response has correlation id %d, but %d was expected",
                          api->name, h.correlation_id, c->awaited);
         c->awaited = h.correlation_id + 1;
     }
@@ -326,10 +326,9 @@ int kclient_call(struct kclient_conn *c, int api_key, int version, const void *r
     int usable = kclient_version(c, api_key, version);
     if (usable < 0 || (version >= 0 && usable != version))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s:%u does not have %s%s (a controller's port, or another release?): name a broker's "
-                       "listener in --bootstrap-server",
+                       "%s:%u does not support %s%s (a controller's port, or another release?): name a broker's listener in --bootstrap-server",
                        c->host, c->port, kp_api_find(api_key)->name,
-                       version >= 0 ? " at the version that is needed" : "");
+                       version >= 0 ? " at the required version" : "");
     int rc = kclient_send(c, api_key, usable, request, err);
     return rc ? rc : kclient_receive(c, api_key, usable, response, arena, err);
 }

@@ -169,7 +169,7 @@ int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_respon
     if (topic && out->topics_count == 1 && out->topics[0].error_code != KE_NONE)
         return admin_refusal(a, slice_str(topic), out->topics[0].error_code, SLICE_NULL);
     if (topic && out->topics_count != 1)
-        return admin_refused(a, "%s: the server does not tell about it", topic);
+        return admin_refused(a, "%s: missing from the response", topic);
     return ADMIN_OK;
 }
 

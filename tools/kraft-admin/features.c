@@ -99,7 +99,7 @@ static int features_set(struct admin *a)
         long level = equals ? parse_level(u->feature, equals + 1) : -1;
         if (level < 0 || level > INT16_MAX)
             return admin_usage(
-                a, "--feature is NAME=LEVEL, such as group.version=1 or metadata.version=4.3-IV0");
+                a, "--feature must be NAME=LEVEL, such as group.version=1 or metadata.version=4.3-IV0");
         u->max_version_level = (int16_t)level;
         u->upgrade_type = args_flag(&a->args, "unsafe")      ? DOWNGRADE_ANY
                           : args_flag(&a->args, "downgrade") ? DOWNGRADE_SAFE

@@ -149,7 +149,7 @@ static int select_topic(struct group_client *g, const char *option, json_t *sele
     for (char *end; status == ADMIN_OK && *list; list = end) {
         long long p = strtoll(list + 1, &end, 10);
         if (end == list + 1 || (*end && *end != ','))
-            return admin_usage(g->a, "--topic is NAME or NAME:PARTITION,PARTITION, not %s", option);
+            return admin_usage(g->a, "--topic must be NAME or NAME:PARTITION,PARTITION, not %s", option);
         if (!group_find_row(existing, topic, p))
             return admin_refused(g->a, "topic %s has no partition %lld", topic, p);
         (void)group_row(selected, topic, p);

@@ -32,7 +32,7 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quo
     if (r->error_code)
         return admin_refusal(a, topic.topic_name, r->error_code, r->error_message);
     if (r->topics_count != 1 || r->topics[0].partitions_count != 1)
-        return admin_refused(a, "the server does not tell about the quorum");
+        return admin_refused(a, "the quorum is missing from the response");
     *state = &r->topics[0].partitions[0];
     if ((*state)->error_code)
         return admin_refusal(a, topic.topic_name, (*state)->error_code, (*state)->error_message);
@@ -110,7 +110,7 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
     if (text) {
         bool good = uuid_parse(slice_str(text), out);
         if (!good)
-            (void)admin_usage(a, "--directory-id is 22 characters, as kraft-format prints it");
+            (void)admin_usage(a, "--directory-id must be 22 characters, as kraft-format prints it");
         return good;
     }
     if (quorum_ask(a, &r, &s))
@@ -124,7 +124,7 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
         }
     (void)admin_refused(
         a,
-        voter ? "node %d is no voter; kraft-admin quorum describe shows who is"
+        voter ? "node %d is not a voter; kraft-admin quorum describe lists the voters"
               : "the quorum does not know node %d yet: give --directory-id ID, which kraft-format info "
                 "--config FILE prints on that node",
         id);
@@ -163,7 +163,7 @@ static int quorum_add(struct admin *a)
     for (const char *text; (text = args_each(&a->args, "listener", &next));) {
         kp_add_raft_voter_request_listener_init(&listeners[q.listeners_count]);
         if (!parse_listener(a, text, &listeners[q.listeners_count++]))
-            return admin_usage(a, "--listener is NAME://HOST:PORT");
+            return admin_usage(a, "--listener must be NAME://HOST:PORT");
     }
     if (q.listeners_count == 0)
         return admin_usage(
@@ -175,7 +175,7 @@ static int quorum_add(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
-    static const struct view view = {.line = "node {node} is a voter now"};
+    static const struct view view = {.line = "node {node} is now a voter"};
     return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
 }
 

@@ -93,7 +93,7 @@ static json_t *control_json(enum control_type type, struct slice value, struct a
         [CONTROL_KRAFT_VOTERS] = "VotersRecord",
     };
     if (value.len < 2) {
-        err_set(err, ERR_MALFORMED, "a control record without version");
+        err_set(err, ERR_MALFORMED, "a control record without a version");
         return NULL;
     }
     const struct kp_message_type *t = kp_message_by_name(slice_str(names[type]));

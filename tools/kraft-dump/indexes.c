@@ -53,7 +53,7 @@ int dump_offset_index(const struct dump_file *f, const struct dump_log_options *
         long long offset = base_of(f) + (int32_t)bytes_load_be32(p),
                   position = (int32_t)bytes_load_be32(p + 4);
         if (offset <= last || position <= last_position)
-            status = bad(f, at, "the entry does not rise");
+            status = bad(f, at, "the entry is out of order");
         last = offset;
         last_position = position;
         if (offset < opts->from || offset > opts->to)
@@ -64,7 +64,7 @@ int dump_offset_index(const struct dump_file *f, const struct dump_log_options *
         else
             printf("offset: %lld position: %lld\n", offset, position);
     }
-    return f->bytes.len % OFFSET_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is no multiple of 8") : status;
+    return f->bytes.len % OFFSET_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 8") : status;
 }
 
 int dump_time_index(const struct dump_file *f, const struct dump_log_options *opts)
@@ -78,7 +78,7 @@ int dump_time_index(const struct dump_file *f, const struct dump_log_options *op
         long long timestamp = (int64_t)bytes_load_be64(p),
                   offset = base_of(f) + (int32_t)bytes_load_be32(p + 8);
         if (timestamp < last_time || offset <= last)
-            status = bad(f, at, "the entry does not rise");
+            status = bad(f, at, "the entry is out of order");
         last_time = timestamp;
         last = offset;
         if (offset < opts->from || offset > opts->to)
@@ -89,7 +89,7 @@ int dump_time_index(const struct dump_file *f, const struct dump_log_options *op
         else
             printf("timestamp: %lld offset: %lld\n", timestamp, offset);
     }
-    return f->bytes.len % TIME_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is no multiple of 12") : status;
+    return f->bytes.len % TIME_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 12") : status;
 }
 
 int dump_txn_index(const struct dump_file *f, const struct dump_log_options *opts)
@@ -110,7 +110,7 @@ int dump_txn_index(const struct dump_file *f, const struct dump_log_options *opt
                    (long long)t.producer_id, (long long)t.first_offset, (long long)t.last_offset,
                    (long long)t.last_stable_offset);
     }
-    return f->bytes.len % TXN_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is no multiple of 34") : DUMP_OK;
+    return f->bytes.len % TXN_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 34") : DUMP_OK;
 }
 
 static void print_producer(const struct dump_file *f, const struct dump_log_options *opts,
@@ -148,7 +148,7 @@ int dump_producer_snapshot(const struct dump_file *f, const struct dump_log_opti
         status = bad(f, 0, err.text);
     } else {
         if (s.crc != crc32c(f->bytes.data + 6, f->bytes.len - 6))
-            status = bad(f, 2, "the checksum does not fit");
+            status = bad(f, 2, "the checksum does not match");
         for (int32_t i = 0; i < s.producer_entries_count; i++)
             print_producer(f, opts, &s.producer_entries[i]);
     }

@@ -157,7 +157,7 @@ static int replay_file(struct replaying *r, const char *name)
             r->next = batch_next_offset(it.batch);
     }
     if (it.rest.len > 0 && it.err != ERR_AGAIN) // a partial batch at the end is a write under way
-        complain(r, name, "no batch starts where one should");
+        complain(r, name, "no batch at the expected position");
     dump_file_close(&f);
     return DUMP_OK;
 }

@@ -36,7 +36,7 @@ static int parse_hex(struct wire *w, const json_t *hex, struct slice *out)
     for (size_t i = 0; i < len; i += 2) {
         int high = nibble(text[i]), low = nibble(text[i + 1]);
         if (high < 0 || low < 0)
-            return err_set(&w->err, ERR_INVALID, "hex has other characters than digits at %zu", i);
+            return err_set(&w->err, ERR_INVALID, "hex has an invalid character at %zu", i);
         bytes[i / 2] = (uint8_t)(high << 4 | low);
     }
     *out = slice_of(bytes, len / 2);

@@ -23,7 +23,7 @@ static void print_directory(struct vfs *fs, const struct meta_dir *m, bool metad
     }
     uuid_format(m->props.directory_id, id);
     printf("%s: cluster %s, node %d, directory %s\n", m->path, m->props.cluster_id, m->props.id,
-           uuid_is_zero(m->props.directory_id) ? "without id (one is made at the next start)" : id);
+           uuid_is_zero(m->props.directory_id) ? "without an id (one is generated at the next start)" : id);
     if (metadata) {
         char *log = path_join(m->path, "__cluster_metadata-0");
         printf("%s: %s\n", log, raft_format_exists(fs, log) ? "metadata log" : "no metadata log yet");

@@ -37,8 +37,7 @@ static int check_cluster_id(const char *id, struct errmsg *msg)
 {
     if (!id || !*id) {
         return err_set(msg, ERR_INVALID,
-                       "--cluster-id is missing: make one with kraft-format random-uuid and use it on every "
-                       "node of the cluster");
+                       "--cluster-id is missing: generate one with kraft-format random-uuid and use it on every node of the cluster");
     }
     if (strlen(id) >= META_CLUSTER_ID_BYTES || !slice_is_utf8(slice_str(id))) {
         return err_set(msg, ERR_INVALID, "--cluster-id must be UTF-8 text of at most %d bytes",
@@ -58,13 +57,11 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
                                                   : "--no-initial-controllers";
     if (given > 1) {
         return err_set(msg, ERR_INVALID,
-                       "--standalone, --initial-controllers and --no-initial-controllers exclude each other");
+                       "--standalone, --initial-controllers and --no-initial-controllers are mutually exclusive");
     }
     if (c->voters_count > 0 && given > 0) {
         return err_set(msg, ERR_INVALID,
-                       "%s starts a quorum whose voters change at run time, but controller.quorum.voters "
-                       "names fixed ones: the node "
-                       "would end up in two quorums. Remove the one or the other",
+                       "%s starts a quorum whose voters change at run time, but controller.quorum.voters names fixed ones: the node would end up in two quorums. Remove one of them",
                        option);
     }
     if (c->voters_count > 0 && wanted > 0) {
@@ -76,17 +73,15 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
                        "kraft.version=0 needs controller.quorum.voters in the configuration");
     }
     if (wanted > 1) {
-        return err_set(msg, ERR_INVALID, "kraft.version=%d is not known: 0 and 1 are", wanted);
+        return err_set(msg, ERR_INVALID, "kraft.version=%d is not supported: use 0 or 1", wanted);
     }
     if (!c->is_controller && (o->standalone || o->initial_controllers)) {
-        return err_set(msg, ERR_INVALID, "%s is for controllers, but process.roles has none on this node",
+        return err_set(msg, ERR_INVALID, "%s is for controllers, but this node's process.roles does not include controller",
                        option);
     }
     if (c->is_controller && c->voters_count == 0 && given == 0) {
         return err_set(msg, ERR_INVALID,
-                       "say how this controller gets its quorum: --standalone (a first node), "
-                       "--initial-controllers LIST (several at "
-                       "once), or --no-initial-controllers (it joins a cluster that is there)");
+                       "choose how this controller gets its quorum: --standalone (a first node), --initial-controllers LIST (several at once), or --no-initial-controllers (it joins an existing cluster)");
     }
     if (!c->is_controller && o->scram_count > 0) {
         fputs("kraft-format: warning: --add-scram has no effect on a node that is only a broker; use it on "
@@ -130,7 +125,7 @@ static int voters_from_list(struct work *w, struct errmsg *msg)
         return rc;
     }
     if (count == 0 || count > QUORUM_SERVERS_MAX) {
-        return err_set(msg, ERR_INVALID, "--initial-controllers names %d controllers: 1 to %d are possible",
+        return err_set(msg, ERR_INVALID, "--initial-controllers names %d controllers, but must name 1 to %d",
                        count, QUORUM_SERVERS_MAX);
     }
     w->voters = arena_zalloc(&w->arena, (size_t)count * sizeof *w->voters);
@@ -303,7 +298,7 @@ static void report(const struct work *w, const enum meta_dir_state *before)
     for (uint32_t i = 0; i < w->dirs->count; i++) {
         const struct meta_dir *m = &w->dirs->dirs[i];
         if (before[i] == META_DIR_FORMATTED) {
-            printf("%s was formatted already\n", m->path);
+            printf("%s was already formatted\n", m->path);
             continue;
         }
         made++;
@@ -317,7 +312,7 @@ static void report(const struct work *w, const enum meta_dir_state *before)
                m == w->metadata && w->c->is_controller ? ", with the metadata log" : "", id);
     }
     if (made == 0) {
-        printf("All directories are formatted already; nothing was changed.\n");
+        printf("All directories are already formatted; nothing was changed.\n");
     } else if (!w->o->dry_run) {
         printf("Node %d of cluster %s is ready: kraft-server %s starts it.\n", w->c->id, w->o->cluster_id,
                w->o->config_path);

@@ -196,7 +196,7 @@ static void reopen_task(struct node_task *t)
 {
     struct program *p = (struct program *)(void *)((char *)t - offsetof(struct program, reopen));
     log_lines_reopen(&p->log);
-    log_info(&p->loggers.sink, "server", "log file opened anew", "%s", "");
+    log_info(&p->loggers.sink, "server", "reopened the log file", "%s", "");
 }
 
 static int create(struct program *p, struct errmsg *msg)

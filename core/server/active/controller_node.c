@@ -287,7 +287,7 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
         return false;
     }
     if (log_limit_allow(&cn->refused_limit, node_now(cn->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
-        log_warn(cn->opts.log, "controller", "records could not be proposed", "records=%u bytes=%zu error=%s",
+        log_warn(cn->opts.log, "controller", "cannot propose metadata records", "records=%u bytes=%zu error=%s",
                  b->count, b->bytes, err_text(err));
     set_latest(cn, image_ref(b->before));
     struct list ops;
@@ -307,7 +307,7 @@ static void replay_own(struct controller_node *cn, const struct controller_op *o
     for (uint32_t i = 0; i < records->count; i++) {
         struct errmsg msg = {.text = ""};
         if (image_replay(builder, &records->items[i], offset + i, epoch, &msg) != 0)
-            node_stop(cn->opts.node, "the active controller made a record that does not replay: %s",
+            node_stop(cn->opts.node, "the active controller generated a record that cannot be replayed: %s",
                       msg.text);
         if (records->items[i].type == METADATA_CONFIG &&
             slice_equal_str(records->items[i].body.config.name, "unclean.leader.election.enable"))

@@ -34,7 +34,7 @@ static void reply(struct controller_op *op)
     struct silence_op *s = (struct silence_op *)op;
     struct controller_node *cn = op->node;
     if (op->committed && s->left > 0)
-        log_warn(cn->opts.log, "controller", "took a silent broker out of the ISRs that can do without it",
+        log_warn(cn->opts.log, "controller", "removed a silent broker from the ISRs that do not need it",
                  "broker=%d epoch=%lld reason=silent witness=%d partitions=%u partitions_waiting=%lld",
                  s->broker, (long long)s->epoch, s->witness, s->left,
                  (long long)image_set_count(cn->committed, IMAGE_SET_ISR, s->broker));
@@ -82,7 +82,7 @@ static void give_way(struct controller_node *cn, struct controller *c)
         if (!silent_brokers_reaches_all(c, b) || quorum_transfer_leadership(cn->quorum, b->id) != 0)
             continue;
         log_warn(cn->opts.log, "controller",
-                 "only this node misses a broker, handing over to a voter that reaches it", "successor=%d",
+                 "only this node cannot reach a broker; transferring leadership to a voter that can", "successor=%d",
                  b->id);
         cn->gave_way = c->now;
         cn->give_way_at = 0;

@@ -332,7 +332,7 @@ static void shutdown_timer_cb(struct node_timer *t)
     mono_us now = node_now(lc->opts.loop);
     if (now - lc->heard >= (mono_us)SHUTDOWN_SILENCE_MS * 1000 ||
         now - lc->shutdown_started >= (mono_us)SHUTDOWN_MS_MAX * 1000) {
-        log_warn(lc->opts.log, "lifecycle", "stopping without the controller's consent", "broker=%d",
+        log_warn(lc->opts.log, "lifecycle", "stopping without a completed controlled shutdown", "broker=%d",
                  lc->opts.id);
         finish_shutdown(lc);
         return;

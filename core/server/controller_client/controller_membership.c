@@ -61,7 +61,7 @@ static enum channel_verdict outcome(struct controller_membership *m, int err, in
     if (err == 0 && error == KE_NONE)
         log_info(m->opts.log, "membership", what, "controller=%d", m->opts.id);
     else
-        log_warn(m->opts.log, "membership", "a change of the quorum was refused, trying again",
+        log_warn(m->opts.log, "membership", "a quorum change was refused, retrying",
                  "controller=%d change=\"%s\" error=%s", m->opts.id, what,
                  err ? err_text(err) : kafka_error_name(error));
     return CHANNEL_DONE;
@@ -79,7 +79,7 @@ static enum channel_verdict update_answer(struct channel_request *r, int err, in
     if (err == 0 && kp_update_raft_voter_response_decode(&a, &reader, version) != 0)
         a.error_code = KE_UNKNOWN_SERVER_ERROR;
     arena_fini(&arena);
-    return outcome(FROM(r, request), err, a.error_code, "the quorum knows the new endpoint");
+    return outcome(FROM(r, request), err, a.error_code, "updated this voter's endpoint in the quorum");
 }
 
 // ---- AddRaftVoter
@@ -115,7 +115,7 @@ static enum channel_verdict join_answer(struct channel_request *r, int err, int1
     if (err == 0 && kp_add_raft_voter_response_decode(&a, &reader, version) != 0)
         a.error_code = KE_UNKNOWN_SERVER_ERROR;
     arena_fini(&arena);
-    return outcome(FROM(r, request), err, a.error_code, "this controller is a voter now");
+    return outcome(FROM(r, request), err, a.error_code, "this controller is now a voter");
 }
 
 // ---- looking

@@ -142,7 +142,7 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
 {
     log_offset at = image_offset(mf->image) + 1, end = plog_end_offset(mf->plog);
     if (at < plog_start_offset(mf->plog))
-        return err_set(msg, ERR_CORRUPT, "it begins at offset %lld and no snapshot covers what is before",
+        return err_set(msg, ERR_CORRUPT, "it begins at offset %lld and no snapshot covers the earlier offsets",
                        (long long)plog_start_offset(mf->plog));
     while (at < end) {
         struct plog_range range;
@@ -274,7 +274,7 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
                        : 0;
     if (err == ERR_NOSPACE || err == ERR_BUSY) {
         log_error(mf->opts.log, "metadata",
-                  err == ERR_BUSY ? "no descriptor for the metadata log, waiting"
+                  err == ERR_BUSY ? "no file descriptor for the metadata log, waiting"
                                   : "no space for the metadata log, waiting",
                   "dir=%s", log_dir_path(mf->opts.dir));
         return false;
@@ -302,9 +302,9 @@ static bool append(struct metadata_follower *mf, struct slice bytes)
         if (batch_base_offset(it.batch) < next)
             continue; // the batch that holds the fetch offset begins before it: we have it
         if (batch_check_crc(it.batch, &msg) != 0 || batch_base_offset(it.batch) > next) {
-            log_warn(mf->opts.log, "metadata", "a batch was thrown away", "expected=%lld got=%lld reason=%s",
+            log_warn(mf->opts.log, "metadata", "discarded a fetched metadata batch", "expected=%lld got=%lld reason=%s",
                      (long long)next, (long long)batch_base_offset(it.batch),
-                     msg.text[0] ? msg.text : "does not go on where the log ends");
+                     msg.text[0] ? msg.text : "does not start at the log end offset");
             told = true;
             break;
         }
@@ -322,7 +322,7 @@ static bool append(struct metadata_follower *mf, struct slice bytes)
     // An answer holds at least one whole batch: bytes that are none would be asked for again and again
     // unseen.
     if (bytes.len > 0 && !told && !any && count == 0)
-        log_warn(mf->opts.log, "metadata", "an answer without a batch to go on with was thrown away",
+        log_warn(mf->opts.log, "metadata", "discarded a fetch response without a usable batch",
                  "expected=%lld bytes=%zu", (long long)next, bytes.len);
     return any;
 }
@@ -427,7 +427,7 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
         kp_fetch_response_init(&a);
         kp_reader_init(&reader, body, &arena, NULL);
         if (kp_fetch_response_decode(&a, &reader, version) != 0)
-            log_warn(mf->opts.log, "metadata", "fetch answer is malformed", "bytes=%zu", body.len);
+            log_warn(mf->opts.log, "metadata", "the fetch response is malformed", "bytes=%zu", body.len);
         else if (a.error_code == KE_INCONSISTENT_CLUSTER_ID)
             node_stop(mf->opts.node, "the controllers belong to another cluster than %s (cluster id %s)",
                       mf->path, mf->opts.cluster_id);
@@ -494,7 +494,7 @@ static int open_log(struct metadata_follower *mf, struct errmsg *msg)
     int err = plog_open(mf->opts.dir, &args, &mf->plog, msg);
     log_config_unref(config);
     if (err == 0 && report.cut)
-        log_warn(mf->opts.log, "metadata", "the metadata log had a torn tail, cut there",
+        log_warn(mf->opts.log, "metadata", "truncated the torn tail of the metadata log",
                  "end_offset=%lld kept_as=%s", (long long)report.end_offset, report.kept_as);
     return err;
 }
@@ -575,7 +575,7 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
         return err;
     }
     if (image_offset(mf->image) >= 0)
-        log_info(opts->log, "metadata", "replayed from disk", "end_offset=%lld",
+        log_info(opts->log, "metadata", "replayed the metadata log from disk", "end_offset=%lld",
                  (long long)image_offset(mf->image) + 1);
     metadata_follower__publish(mf);
     metadata_follower__fetch(mf);

@@ -175,7 +175,7 @@ static void take_piece(struct metadata_follower *mf,
     struct slice bytes = p->unaligned_records.bytes;
     if (p->error_code != KE_NONE || p->position != (int64_t)s->position ||
         (bytes.len == 0 && p->size != (int64_t)s->position)) {
-        give_up(mf, p->error_code != KE_NONE ? kafka_error_name(p->error_code) : "the answer does not fit");
+        give_up(mf, p->error_code != KE_NONE ? kafka_error_name(p->error_code) : "the response does not match the request");
         return;
     }
     struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};
@@ -210,7 +210,7 @@ static enum channel_verdict piece_answer(struct channel_request *r, int err, int
     kp_reader_init(&reader, body, &arena, NULL);
     if (kp_fetch_snapshot_response_decode(&a, &reader, version) != 0 || a.error_code != KE_NONE ||
         a.topics_count != 1 || a.topics[0].partitions_count != 1)
-        give_up(mf, "the answer is malformed or an error");
+        give_up(mf, "the response is malformed or has an error");
     else
         take_piece(mf, &a.topics[0].partitions[0]);
     arena_fini(&arena);
@@ -316,7 +316,7 @@ static void snapshot_done(struct node_job *j)
         if (err == 0)
             (void)mf->opts.fs->ops->list(mf->opts.fs, mf->path, remove_older, &o);
         else
-            log_warn(mf->opts.log, "metadata", "the metadata log could not be shortened", "reason=%s",
+            log_warn(mf->opts.log, "metadata", "cannot delete old segments of the metadata log", "reason=%s",
                      msg.text);
     }
     voter_set_unref(s->info.voters);

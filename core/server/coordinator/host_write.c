@@ -179,7 +179,7 @@ void host_flush(struct host *h)
     int16_t error = append_journal(h);
     if (error == KE_RECORD_LIST_TOO_LARGE) {
         log_error(c->broker->log, c->type->name,
-                  "a change is larger than a batch may be; it is dropped and the coordinator reloads",
+                  "a change exceeds the maximum batch size; it is dropped and the coordinator reloads",
                   "topic=%s partition=%d", c->type->topic, h->index);
         host_unload(h, KE_COORDINATOR_NOT_AVAILABLE);
         host_retry_after(h, RETRY_MS);

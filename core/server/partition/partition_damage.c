@@ -129,7 +129,7 @@ void partition_skip_missing_locked(struct partition *p, log_offset offset)
     log_offset old_start = p->state.log_start;
     if (offset <= old_start || plog_advance_start(p->log, offset, NULL) != 0)
         return;
-    log_warn(p->manager->broker->log, "log", "the oldest segments are missing, the log starts after them",
+    log_warn(p->manager->broker->log, "log", "the oldest segments are missing; the log now starts after them",
              "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)old_start,
              (long long)offset);
     if (partition_state_log_start(&p->state, offset))

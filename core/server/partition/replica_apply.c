@@ -165,7 +165,7 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
         (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
     if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
         return true;
-    log_warn(m->broker->log, "log", "log belongs to an older topic of this name, kept aside",
+    log_warn(m->broker->log, "log", "log belongs to an older topic of this name and was set aside",
              "log=%s reason=%s", s->name, why.text);
     return false;
 }
@@ -182,7 +182,7 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     for (struct stored_log *next = s = wanted_first(m, s, wanted); s != NULL; s = next) {
         next = s->twin;
         if (log != NULL) {
-            log_warn(m->broker->log, "log", "log is in another directory as well, this one is kept aside",
+            log_warn(m->broker->log, "log", "log also exists in another directory; this copy was set aside",
                      "log=%s dir=%s", key, log_dir_path(m->dirs[s->dir].dir));
             keep_aside(m, s);
         } else if (is_of_topic(m, s, topic_id(d->topic))) {
@@ -569,7 +569,7 @@ void replica_retire_strays(struct replica_manager *m)
     while ((slot = hmap_next(&m->stored, &at)) != NULL) {
         for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
             next = s->twin;
-            log_warn(m->broker->log, "log", "log is not in the cluster's metadata, kept aside as stray",
+            log_warn(m->broker->log, "log", "log is not in the cluster's metadata and was set aside as stray",
                      "log=%s dir=%s", s->name, log_dir_path(m->dirs[s->dir].dir));
             keep_aside(m, s);
         }

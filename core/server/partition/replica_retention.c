@@ -67,7 +67,7 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     r->held_back = held_back;
     mutex_unlock(&r->lock);
     if (is_news)
-        log_warn(m->broker->log, "log", "this node's clock is ahead of all others, retention goes by theirs",
+        log_warn(m->broker->log, "log", "this node's clock is ahead of all others; retention uses their time",
                  "ahead_ms=%lld", (long long)(own.wall - agreed));
     return agreed;
 }

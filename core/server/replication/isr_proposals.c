@@ -169,7 +169,7 @@ static const char *describe_change(const struct proposal *p, struct strbuf *fiel
     strbuf_add_str(fields, p->hands_over ? "leader=" : "isr=");
     print_ids(fields, p->members, p->count);
     if (p->hands_over)
-        return "handed over the leadership: no follower shows a sign of life";
+        return "handed over the leadership: no follower responds";
     if (p->expands)
         return "expanded the ISR";
     strbuf_add_str(fields, " removed=");

@@ -71,7 +71,7 @@ static void write_line(struct log_sink *sink, const struct log_line *line)
     // A start cuts a log at the first damage, with all that came after it: also what was written after the
     // rot. A log whose topic id cannot be read is kept aside whole.
     bool damaged = strstr(line->message, "truncated a corrupt log") || strstr(line->message, "torn tail") ||
-                   strstr(line->message, "kept aside");
+                   strstr(line->message, "was set aside");
     if (damaged && vfs_faulty_rotten(world_host_disk(n->host)) > 0)
         disk_changed(n, CAUSE_ROTTED);
     struct sim_note note = {

@@ -495,7 +495,7 @@ static void checkpoints_that_changed_since_a_clean_stop_are_told_of(void **state
     store_close_dir(&s);
     assert_int_equal(vfs_faulty_corrupt(s.disk, "/data/recovery-point-offset-checkpoint", 4, 0x20), 0);
     store_open_dir(&s);
-    assert_non_null(strstr(log_dir_warning(s.dir), "are not those of its clean stop"));
+    assert_non_null(strstr(log_dir_warning(s.dir), "differ from those of its clean shutdown"));
     store_fini(&s);
 }
 

@@ -88,14 +88,14 @@ class Format(unittest.TestCase):
         one = self.run_ok("random-uuid").strip()
         self.refused("does not list this node", "-I", f"2@h:1:{one}")
         self.refused("22 characters", "-I", "1@h:1:abc")
-        self.refused("no voter", "-I", "h:1")
+        self.refused("not a voter", "-I", "h:1")
         self.refused("twice", "-I", f"1@h:1:{one},1@g:1:{one}")
         self.refused("same directory id", "-I", f"1@h:1:{one},2@g:1:{one}")
 
     def test_a_controller_must_say_how_it_gets_its_quorum(self):
         self.refused("--standalone (a first node)")
         for pair in (("-s", "-N"), ("-s", "-I", "1@h:1:x"), ("-N", "-I", "1@h:1:x")):
-            self.refused("exclude each other", *pair)
+            self.refused("mutually exclusive", *pair)
         self.assertEqual(self.format("--no-initial-controllers").returncode, 0)
 
     def test_fixed_voters_exclude_a_quorum_that_changes(self):

@@ -119,7 +119,7 @@ int bench_worker_connect(struct bench_worker *w, int api_key, int version_max, i
     }
     *version = kclient_version(w->conn, api_key, version_max);
     if (*version < 0)
-        return err_set(&w->err, ERR_UNSUPPORTED, "broker %d supports no version of %s that this tool does",
+        return err_set(&w->err, ERR_UNSUPPORTED, "broker %d and this tool have no version of %s in common",
                        w->broker, kp_api_find(api_key)->name);
     return 0;
 }

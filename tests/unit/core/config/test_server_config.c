@@ -168,7 +168,7 @@ static void odd_keys_are_warned_about(void **state)
     assert_non_null(c);
     assert_int_equal(c->num_partitions, 4);
     assert_string_equal(warnings,
-                        "num.partitions stands twice in the file: line 9 holds, line 7 has no effect\n");
+                        "num.partitions appears twice in the file: line 9 is used and line 7 is ignored\n");
     server_config_free(c);
 }
 
