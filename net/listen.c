@@ -261,8 +261,8 @@ int listener_bind(struct node *n, const struct node_listen_opts *o, int fds[NET_
     }
     if (count == -EADDRINUSE)
         return err_set(msg, ERR_EXISTS,
-                       "port %u of %s is in use: stop the process that listens there, or choose another port", o->port,
-                       host[0] ? host : "this host");
+                       "port %u of %s is in use: stop the process that listens there, or choose another port",
+                       o->port, host[0] ? host : "this host");
     if (count == -EACCES)
         return err_set(msg, ERR_IO, "port %u cannot be opened by this user: choose a port above 1023",
                        o->port);

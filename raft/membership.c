@@ -161,7 +161,8 @@ void quorum__change_settle(struct quorum *q)
         return;
     if (q->raft.state != RAFT_LEADER) {
         quorum__change_answer(
-            q, ERR_CANCELED, "leadership was lost and the outcome is unknown; run kraft-admin quorum describe");
+            q, ERR_CANCELED,
+            "leadership was lost and the outcome is unknown; run kraft-admin quorum describe");
         return;
     }
     if (!library_is_changing(q))
@@ -274,12 +275,15 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
         answer(q, cb, data, ERR_STATE, "node %d is the last voter: add another one first", (int)id);
     } else if (s->id == q->self) {
         (void)quorum_transfer_leadership(q, -1);
-        answer(q, cb, data, ERR_NOTLEADER,
-               "node %d is the active controller: it is transferring leadership first; retry with the new one", (int)id);
+        answer(
+            q, cb, data, ERR_NOTLEADER,
+            "node %d is the active controller: it is transferring leadership first; retry with the new one",
+            (int)id);
     } else if (s->role == RAFT_VOTER && reached < left / 2 + 1) {
         // The removal itself would wait for a majority of those who are left, and with it everything else.
         answer(q, cb, data, ERR_STATE,
-               "without node %d only %u of %u voters can be reached, which is not a majority: start the others or remove them first",
+               "without node %d only %u of %u voters can be reached, which is not a majority: start the "
+               "others or remove them first",
                (int)id, reached, left);
     } else {
         begin(q, s->id, &s->voter, cb, data);
@@ -441,8 +445,8 @@ void quorum__replaced_settle(struct quorum *q)
     }
     raft_id id = most_advanced(q, q->replaced_peer);
     if (id != 0 && transfer_to(q, id) == 0)
-        log_info(q->log, "raft", "transferring leadership because a voter returned with a replaced disk", "node=%d",
-                 (int)(q->replaced_peer - 1));
+        log_info(q->log, "raft", "transferring leadership because a voter returned with a replaced disk",
+                 "node=%d", (int)(q->replaced_peer - 1));
 }
 
 // ---- description

@@ -292,7 +292,8 @@ static void group_work(struct node_job *j)
     m->job_err = do_group(m, &msg);
     if (m->job_err && m->job_err != ERR_NOSPACE)
         node_stop(m->opts.node,
-                  "metadata log %s: %s. The node stops rather than serve metadata that is not on disk; repair the disk and restart it",
+                  "metadata log %s: %s. The node stops rather than serve metadata that is not on disk; "
+                  "repair the disk and restart it",
                   m->opts.dir, msg.text);
 }
 

@@ -49,8 +49,7 @@ int endpoint_parse_host_port(struct slice text, struct slice *host, uint16_t *po
     }
     for (size_t i = 0; i < h.len; i++) {
         if (h.data[i] <= ' ' || h.data[i] == '/' || h.data[i] == '@' || h.data[i] == ',') {
-            return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" has an invalid host name",
-                           SLICE_ARG(text));
+            return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" has an invalid host name", SLICE_ARG(text));
         }
     }
     *host = h;
@@ -76,7 +75,8 @@ int endpoint_parse_listener(struct slice text, struct arena *arena, struct confi
     struct slice host;
     if (!mark || mark == text.data) {
         return err_set(msg, ERR_INVALID,
-                       "\"" SLICE_FMT "\" is not a listener; write NAME://host:port, such as PLAINTEXT://0.0.0.0:9092",
+                       "\"" SLICE_FMT
+                       "\" is not a listener; write NAME://host:port, such as PLAINTEXT://0.0.0.0:9092",
                        SLICE_ARG(text));
     }
     size_t head = (size_t)(mark - text.data) + 3;
@@ -110,16 +110,17 @@ static int parse_voter(struct slice one, bool with_directory, struct arena *aren
         if (colon == 0 || !uuid_parse(slice_of(rest.data + colon, rest.len - colon), &out->directory) ||
             uuid_is_reserved(out->directory)) {
             return err_set(msg, ERR_INVALID,
-                           "\"" SLICE_FMT "\" is not a voter; write %s, with a directory id of 22 characters (kraft-format random-uuid makes one)",
+                           "\"" SLICE_FMT "\" is not a voter; write %s, with a directory id of 22 characters "
+                                          "(kraft-format random-uuid makes one)",
                            SLICE_ARG(one), form);
         }
         rest.len = colon - 1;
     }
     int rc = endpoint_parse_host_port(rest, &host, &out->port, msg);
     if (rc == 0 && (host.len == 0 || out->port == 0)) {
-        rc =
-            err_set(msg, ERR_INVALID,
-                    "\"" SLICE_FMT "\": a voter needs a host and a port that other nodes can reach", SLICE_ARG(one));
+        rc = err_set(msg, ERR_INVALID,
+                     "\"" SLICE_FMT "\": a voter needs a host and a port that other nodes can reach",
+                     SLICE_ARG(one));
     }
     if (rc) {
         err_prefix(msg, "voter %s", form);

@@ -312,8 +312,10 @@ static int make_quorum(struct server_config *c, struct errmsg *msg)
         return rc;
     }
     if (c->voters_count == 0 && c->bootstrap_count == 0) {
-        return err_set(msg, ERR_INVALID,
-                       "no controllers are configured: write controller.quorum.bootstrap.servers=HOST:PORT[,...] with the controller listeners of the cluster (for a single node its own)");
+        return err_set(
+            msg, ERR_INVALID,
+            "no controllers are configured: write controller.quorum.bootstrap.servers=HOST:PORT[,...] with "
+            "the controller listeners of the cluster (for a single node its own)");
     }
     bool listed = false;
     for (uint32_t i = 0; i < c->voters_count; i++) {

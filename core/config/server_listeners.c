@@ -85,7 +85,8 @@ static int security_of(struct server_config *c, struct slice name, enum security
         }
         if (!security_protocol_parse(config_trim(protocol), out)) {
             return err_set(msg, ERR_INVALID,
-                           "listener.security.protocol.map: \"" SLICE_FMT "\" is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+                           "listener.security.protocol.map: \"" SLICE_FMT
+                           "\" is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
                            SLICE_ARG(protocol));
         }
         return 0;
@@ -263,10 +264,10 @@ static int make_inter_broker(struct server_config *c, struct errmsg *msg)
         c->inter_broker_listener = TEXT(c->advertised[0].name); // no choice
         return 0;
     }
-    return err_set(
-        msg, ERR_INVALID,
-        "the inter-broker listener %s is not advertised: set inter.broker.listener.name to an advertised listener, such as %s",
-        wanted, TEXT(c->advertised[0].name));
+    return err_set(msg, ERR_INVALID,
+                   "the inter-broker listener %s is not advertised: set inter.broker.listener.name to an "
+                   "advertised listener, such as %s",
+                   wanted, TEXT(c->advertised[0].name));
 }
 
 // With another builder, ACLs would apply to other names than their author expects.

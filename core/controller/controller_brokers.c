@@ -65,7 +65,8 @@ static struct refusal check_features(struct controller *c, const struct kp_broke
         if (level < min || level > max)
             return controller__refuse(
                 c, KE_UNSUPPORTED_VERSION,
-                "Broker %d supports levels %d to %d of " SLICE_FMT ", but the cluster is at level %d: use a compatible release, or change the level.",
+                "Broker %d supports levels %d to %d of " SLICE_FMT
+                ", but the cluster is at level %d: use a compatible release, or change the level.",
                 in->broker_id, min, max, SLICE_ARG(name), level);
     }
     return NO_REFUSAL;
@@ -158,7 +159,8 @@ static struct refusal check_registration(struct controller *c,
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a broker id.", in->broker_id);
     if (!slice_equal(in->cluster_id, c->opts->cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
-                                  "Broker %d belongs to cluster " SLICE_FMT ", but this is cluster " SLICE_FMT ".",
+                                  "Broker %d belongs to cluster " SLICE_FMT ", but this is cluster " SLICE_FMT
+                                  ".",
                                   in->broker_id, SLICE_ARG(in->cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (in->is_migrating_zk_broker)
         return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED,
@@ -261,7 +263,8 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
             controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED, "Broker %d is not registered.", in->broker_id);
     else if (!b->fenced)
         no = controller__refuse(c, KE_INVALID_REQUEST,
-                                "Broker %d is still running: stop it before you unregister it.", in->broker_id);
+                                "Broker %d is still running: stop it before you unregister it.",
+                                in->broker_id);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)

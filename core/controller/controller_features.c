@@ -63,8 +63,7 @@ static struct refusal check_direction(struct controller *c, struct slice name, i
                                       int type)
 {
     if (type != UPGRADE && type != SAFE_DOWNGRADE && type != UNSAFE_DOWNGRADE)
-        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "%d is not a valid upgrade type.",
-                                  type);
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "%d is not a valid upgrade type.", type);
     if (level < now && type == UPGRADE)
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
                                   SLICE_FMT

@@ -23,8 +23,7 @@ static struct refusal check_name(struct controller *c, struct slice name, struct
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,
                                   "Topic name '" SLICE_FMT "' is not allowed: %s.", SLICE_ARG(shown), wrong);
     if (slice_equal_str(name, TOPIC_CLUSTER_METADATA))
-        return controller__refuse(c, KE_INVALID_REQUEST,
-                                  "Topic '%s' is reserved and cannot be created.",
+        return controller__refuse(c, KE_INVALID_REQUEST, "Topic '%s' is reserved and cannot be created.",
                                   TOPIC_CLUSTER_METADATA);
     if (image_topic_named(c->image, name))
         return controller__refuse(c, KE_TOPIC_ALREADY_EXISTS, "Topic '" SLICE_FMT "' already exists.",
@@ -32,7 +31,8 @@ static struct refusal check_name(struct controller *c, struct slice name, struct
     const struct image_topic *other = image_topic_colliding(c->image, name);
     if (other)
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,
-                                  "Topic '" SLICE_FMT "' collides with the existing topic '" SLICE_FMT "': metric names do not distinguish '.' from '_'.",
+                                  "Topic '" SLICE_FMT "' collides with the existing topic '" SLICE_FMT
+                                  "': metric names do not distinguish '.' from '_'.",
                                   SLICE_ARG(name), SLICE_ARG(topic_name(other)));
     if (controller__seen(shapes, topic_name_shape(name, c->arena)))
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,

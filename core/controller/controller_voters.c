@@ -11,17 +11,19 @@ static struct refusal check(struct controller *c, struct slice cluster_id, node_
 {
     if (!slice_is_null(cluster_id) && !slice_equal(cluster_id, c->opts->cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
-                                  "The request is for cluster " SLICE_FMT ", but this is cluster " SLICE_FMT ".",
+                                  "The request is for cluster " SLICE_FMT ", but this is cluster " SLICE_FMT
+                                  ".",
                                   SLICE_ARG(cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (c->kraft_version < 1)
-        return controller__refuse(
-            c, KE_UNSUPPORTED_VERSION,
-            "The voters are fixed by controller.quorum.voters of every node (kraft.version 0) and cannot be changed at run time.");
+        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                                  "The voters are fixed by controller.quorum.voters of every node "
+                                  "(kraft.version 0) and cannot be changed at run time.");
     if (voter < 0)
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a node id.", voter);
     if (uuid_is_zero(directory))
-        return controller__refuse(c, KE_INVALID_REQUEST,
-                                  "A voter must be identified by its node id and the id of its metadata directory.");
+        return controller__refuse(
+            c, KE_INVALID_REQUEST,
+            "A voter must be identified by its node id and the id of its metadata directory.");
     return NO_REFUSAL;
 }
 

@@ -359,8 +359,8 @@ static int decode_struct(const struct kp_message_type *t, unsigned program, uint
 int kp_message_decode(const struct kp_message_type *t, void *m, struct kp_reader *r, int version)
 {
     if (!kp_message_has_version(t, version))
-        return err_set(r->err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)", t->name,
-                       version, t->min_version, t->max_version);
+        return err_set(r->err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)",
+                       t->name, version, t->min_version, t->max_version);
     struct_decoder *unrolled = unrolled_decoder(t, version);
     return unrolled ? unrolled(t, m, r) : decode_struct(t, t->by_version[version - t->min_version], m, r);
 }

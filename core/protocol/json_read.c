@@ -204,8 +204,8 @@ int kp_message_from_json(const struct kp_message_type *t, void *m, const json_t 
                          enum kp_json_mode mode, struct arena *arena, struct errmsg *err)
 {
     if (!kp_message_has_version(t, version))
-        return err_set(err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)", t->name, version,
-                       t->min_version, t->max_version);
+        return err_set(err, ERR_UNSUPPORTED, "%s: version %d is not supported (only %d to %d are)", t->name,
+                       version, t->min_version, t->max_version);
     struct reading r = {.t = t, .mode = mode, .arena = arena, .err = err};
     return read_struct(&r, t->by_version[version - t->min_version], m, json);
 }

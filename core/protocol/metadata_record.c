@@ -42,8 +42,9 @@ int metadata_record_decode(struct metadata_record *m, struct slice value, struct
         return err_set(err, ERR_UNSUPPORTED,
                        "metadata record: type %u is not known; a newer release wrote it", type);
     if (version > INT16_MAX || !kp_message_has_version(t, (int)version))
-        return err_set(err, ERR_UNSUPPORTED, "metadata record: %s version %u is not supported (only %d to %d are)",
-                       t->name, version, t->min_version, t->max_version);
+        return err_set(err, ERR_UNSUPPORTED,
+                       "metadata record: %s version %u is not supported (only %d to %d are)", t->name,
+                       version, t->min_version, t->max_version);
     m->type = (enum metadata_record_type)type;
     m->version = (int16_t)version;
     if ((rc = kp_message_decode(t, &m->body, &r, (int)version)))

@@ -334,7 +334,8 @@ void validate_produce(uint8_t *data, size_t len, const struct validate_rules *ru
                            &out->rewritten, &out->size);
     if (rc == ERR_TOO_LARGE) {
         refuse(out, VALIDATE_TOO_LARGE,
-               "the batch is larger than max.message.bytes after recompression with the topic's compression.type");
+               "the batch is larger than max.message.bytes after recompression with the topic's "
+               "compression.type");
     } else if (rc) {
         refuse(out, VALIDATE_BAD_RECORD, "records of the batch are damaged");
     } else {

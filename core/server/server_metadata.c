@@ -70,7 +70,8 @@ static void start_fetching(struct server *s)
 {
     if (!s->lifecycle || s->follower || !must_fetch(s))
         return;
-    log_info(s->log, "metadata", "no leader is replicating the metadata log to this node; fetching it as an observer",
+    log_info(s->log, "metadata",
+             "no leader is replicating the metadata log to this node; fetching it as an observer",
              "offset=%lld", (long long)(s->newest ? image_offset(s->newest) : -1));
     struct metadata_follower_opts opts = server_follower_opts(s);
     opts.on_image = fetched_cb;

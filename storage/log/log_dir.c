@@ -335,7 +335,8 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
         d->has_manifest = rc == 0;
         if (rc == ERR_STATE && !d->warning.text[0])
             (void)err_set(&d->warning, rc,
-                          "the checkpoint files of %s differ from those of its clean shutdown: another broker has used the directory since, or they are damaged",
+                          "the checkpoint files of %s differ from those of its clean shutdown: another "
+                          "broker has used the directory since, or they are damaged",
                           d->path);
         else if (rc && !d->warning.text[0])
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
@@ -396,8 +397,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
                      "%s is in use by another process: stop it, or give this node a directory of its own",
                      d->path);
     else if (rc)
-        rc = err_set(msg, rc, "cannot lock %s: %s. Check that the user that runs the server can write there", path,
-                     err_text(rc));
+        rc = err_set(msg, rc, "cannot lock %s: %s. Check that the user that runs the server can write there",
+                     path, err_text(rc));
     struct manifest_sums sums;
     struct errmsg why;
     if (rc == 0)

@@ -159,8 +159,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     if (log_dir_is_offline(dir))
         return err_set(msg, ERR_OFFLINE, "%s is offline: %s", log_dir_path(dir), log_dir_offline_reason(dir));
     if (args->partition < 0 || !*args->topic || strlen(args->topic) > 249 || strchr(args->topic, '/'))
-        return err_set(msg, ERR_INVALID, "invalid topic partition: %s-%d", args->topic,
-                       (int)args->partition);
+        return err_set(msg, ERR_INVALID, "invalid topic partition: %s-%d", args->topic, (int)args->partition);
     struct log_dir_saved saved;
     log_dir__saved(dir, args->topic, args->partition, &saved);
     struct partition_log *log = plog__new(dir, args);

@@ -275,7 +275,8 @@ static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
     r->fresh = NULL;
     // Left behind, it would be the first segment once those before it are gone.
     if (segment_remove_files(r->base, &r->at, LAYOUT_PLAIN, false) != 0)
-        rc = err_set(msg, ERR_IO, "cannot remove the unused segment %s/%020lld.log", r->at.dir, (long long)r->base);
+        rc = err_set(msg, ERR_IO, "cannot remove the unused segment %s/%020lld.log", r->at.dir,
+                     (long long)r->base);
     return rc;
 }
 

@@ -85,8 +85,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     }
     vfs_file_unref(file);
     if (rc)
-        return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir, (long long)s->base,
-                       (long long)offset, err_text(rc));
+        return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir,
+                       (long long)s->base, (long long)offset, err_text(rc));
     *end = batch_base >= 0 && batch_base < offset ? batch_base : offset; // a batch is cut off whole
     sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
     while (s->index->offsets_count && s->index->offsets[s->index->offsets_count - 1].pos >= s->size)

@@ -262,8 +262,9 @@ int segment_scan_tail(struct segment *s, const struct segment_place *at, log_off
     if (rc == ERR_NOTFOUND)
         rc = 0;
     else
-        rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no complete batch at byte %llu",
-                     at->dir, (long long)s->base, (unsigned long long)scan.pos);
+        rc =
+            err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no complete batch at byte %llu",
+                    at->dir, (long long)s->base, (unsigned long long)scan.pos);
     batch_scan_fini(&scan);
     vfs_file_unref(file);
     return rc;

@@ -18,7 +18,7 @@ from group_wire import NOT_AVAILABLE, NOT_COORDINATOR, OFFSETS_TOPIC, Member, co
 
 SETTINGS = {'group.initial.rebalance.delay.ms': 0, 'group.consumer.assignment.interval.ms': 0,
             'offsets.topic.num.partitions': 1, 'kraft.network.loops': 2}
-RECORDED = os.path.join(kraft.TOP, '..', 'shared', 'vectors', 'groups')
+RECORDED = os.path.join(kraft.SHARED, 'vectors', 'groups')
 
 
 def start_single(cluster, extra=None):
@@ -236,7 +236,7 @@ def test_config_resources_are_listed_by_type(cluster):
 
 
 @pytest.mark.extended
-@pytest.mark.skipif(not os.path.isdir(RECORDED), reason="Apache Kafka's recorded conversations are absent")
+@pytest.mark.skipif(not os.path.isdir(RECORDED), reason=f'{RECORDED} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('subject', ['admin', 'classic', 'consumer', 'migrate', 'offsets'])
 def test_conversations_recorded_from_kafka(cluster, subject):
     with open(os.path.join(RECORDED, 'server.properties')) as f:

@@ -23,6 +23,40 @@ TOPICS = 'kafka_server_brokertopicmetrics_'
 ERRORS = 'kafka_network_requestmetrics_errors_total'
 UNSTABLE = 'kafka_cluster_partition_laststableoffsetlag'
 MONITORING = Path(kraft.TOP, 'deploy', 'monitoring')
+# What the dashboards of Strimzi and kafka_exporter query, by family.
+DASHBOARD_METRICS = {
+    'kafka': 'brokers broker_info topic_partitions',
+    'kafka_cluster_partition': 'atminisr insyncreplicascount replicascount underminisr underreplicated',
+    'kafka_consumergroup': 'current_offset current_offset_sum lag lag_sum members',
+    'kafka_controller_controllereventmanager': 'eventqueueprocessingtimems eventqueuetimems',
+    'kafka_controller_controllerstats': 'uncleanleaderelections_total',
+    'kafka_controller_kafkacontroller': 'activebrokercount activecontrollercount fencedbrokercount globalpartitioncount globaltopiccount '
+                                        'lastappliedrecordlagms metadataerrorcount offlinepartitionscount preferredreplicaimbalancecount',
+    'kafka_coordinator_group_groupmetadatamanager': 'numgroups numgroupscompletingrebalance numgroupsdead numgroupsempty numgroupspreparingrebalance '
+                                                    'numgroupsstable',
+    'kafka_log_log': 'logendoffset logstartoffset numlogsegments size',
+    'kafka_log_logflushstats': 'logflushrateandtimems',
+    'kafka_log_logmanager': 'offlinelogdirectorycount remaininglogstorecover remainingsegmentstorecover',
+    'kafka_network_requestchannel': 'requestqueuesize responsequeuesize',
+    'kafka_network_requestmetrics': 'errors_total localtimems remotetimems requestqueuetimems requests_total responsequeuetimems throttletimems '
+                                    'totaltimems',
+    'kafka_network_socketserver': 'networkprocessoravgidle_percent',
+    'kafka_server': 'delayedoperationpurgatory_purgatorysize kafkarequesthandlerpool_requesthandleravgidle_percent replicafetchermanager_maxlag '
+                    'socket_server_metrics_connection_count socketservermetrics_connections',
+    'kafka_server_brokermetadatametrics': 'last_applied_record_lag_ms last_applied_record_offset metadata_apply_error_count metadata_load_error_count',
+    'kafka_server_brokertopicmetrics': 'bytesin_total bytesout_total bytesrejected_total failedfetchrequests_total failedproducerequests_total '
+                                       'fetchmessageconversions_total messagesin_total producemessageconversions_total replicationbytesin_total '
+                                       'replicationbytesout_total totalfetchrequests_total totalproducerequests_total',
+    'kafka_server_fetchsessioncache': 'incrementalfetchsessionevictions_total numincrementalfetchpartitionscached numincrementalfetchsessions',
+    'kafka_server_kafkaserver': 'brokerstate linux_disk_read_bytes linux_disk_write_bytes',
+    'kafka_server_raftchannelmetrics': 'incoming_byte_total outgoing_byte_total request_total response_total',
+    'kafka_server_raftmetrics': 'append_records_rate commit_latency_avg commit_latency_max current_epoch current_leader current_state current_vote '
+                                'election_latency_avg election_latency_max fetch_records_rate high_watermark log_end_offset poll_idle_ratio_avg',
+    'kafka_server_replicamanager': 'atminisrpartitioncount isrexpands_total isrshrinks_total leadercount offlinereplicacount partitioncount '
+                                   'reassigningpartitions underminisrpartitioncount underreplicatedpartitions',
+    'kafka_topic_partition': 'current_offset in_sync_replica leader leader_is_preferred oldest_offset replicas under_replicated_partition',
+    'process': 'cpu_seconds_total max_fds open_fds resident_memory_bytes start_time_seconds virtual_memory_bytes',
+}
 
 
 def risks(node, **query):
@@ -94,15 +128,8 @@ def test_the_alerts_and_the_dashboard_use_existing_names(busy):
 
 
 def test_the_names_of_existing_dashboards_are_exported(busy):
-    facts = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP, '..', 'shared')), 'facts', 'observability.md')
-    if not facts.exists():
-        pytest.skip(f'{facts} is missing; set KRAFT_SHARED')
-    exported, missing = Metrics(*busy.all).series, []
-    for cell in re.findall(r'^\| ((?:kafka|process)_.*?) \|', facts.read_text(), re.M):
-        group = re.fullmatch(r'(\w+)\{(.*)\}(\w*)', cell)
-        names = [group[1] + part + group[3] for part in group[2].split(', ')] if group else cell.split(', ')
-        missing += [name for name in names if not any(found.endswith(name) for found in exported)]
-    assert missing == ['kafka_network_requestmetrics_responsesendtimems', '_minfetchrate']
+    wanted = {f'{family}_{name}' for family, names in DASHBOARD_METRICS.items() for name in names.split()}
+    assert wanted - set(Metrics(*busy.all).series) == set()
 
 
 def test_an_unregistered_broker_leaves_the_quorum_table(cluster):

@@ -9,12 +9,12 @@ import pytest
 
 import kraft
 
-VECTORS = os.path.join(kraft.TOP, '..', 'shared', 'vectors', 'replica')
+VECTORS = os.path.join(kraft.SHARED, 'vectors', 'replica')
 SCENARIOS = sorted(path for role in ('leader', 'follower') for path in glob.glob(f'{VECTORS}/scenarios/{role}-*.jsonl'))
 # Lines that differ because Kraft reports a new high watermark one response earlier, as the vectors' README allows.
 EARLIER = {'follower-sessions.jsonl': ['9', '10']}
 
-pytestmark = [pytest.mark.extended, pytest.mark.skipif(not SCENARIOS, reason='../shared/vectors/replica is absent')]
+pytestmark = [pytest.mark.extended, pytest.mark.skipif(not SCENARIOS, reason=f'{VECTORS} is missing; set KRAFT_SHARED')]
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 import kraft
+import monitoring
 import wire
 
 VECTORS = os.path.join(kraft.TOP, 'tests', 'vectors')
@@ -58,10 +59,20 @@ def test_refusals_say_why_and_exit_1(shared_node):
     assert 'INVALID_CONFIG' in admin(n, 'configs', 'alter', '--topic', 'twice', '--set', 'no.such.key=1', status=1).stderr
 
 
-def test_a_bad_command_line_exits_2_and_sends_nothing(shared_node):
+def test_a_bad_command_line_exits_2_and_sends_nothing(cluster):
+    """Nothing but ApiVersions and Metadata, with which the tool connects."""
+    node = monitoring.single(cluster)
+
+    def requests():
+        metrics = monitoring.Metrics(node)
+        return sum(sum(metrics.values('kafka_network_requestmetrics_requests_total', request=name))
+                   for name in ('CreateTopics', 'DescribeTopicPartitions', 'ListOffsets', 'FetchConsumer'))
     for args in (['topics', 'create'], ['topics', 'create', '--colour', 'red'], ['topics', 'create', '--topic', 't', '--partitions', 'many'],
                  ['paint'], ['topics'], ['topics', 'list', 't'], ['topics', 'offsets', 't', 'u'], ['consume', '--topic', 't', '--offset', '5'], ['topics', 'list', '--output', 'xml']):
-        admin(shared_node, *args, status=2)
+        admin(node, *args, status=2)
+    assert requests() == 0
+    admin(node, 'topics', 'create', '--topic', 't')
+    kraft.wait_for('a good command to be counted', requests)
 
 
 def test_a_group_of_commands_tells_what_is_in_it(shared_node):

@@ -19,7 +19,7 @@ from txn_wire import STATE_TOPIC, Producer, read
 
 SETTINGS = {'transaction.state.log.num.partitions': 1, 'offsets.topic.num.partitions': 2, 'kraft.network.loops': 2}
 UNVERIFIED = {'transaction.partition.verification.enable': 'false'}
-RECORDED = os.path.join(kraft.TOP, '..', 'shared', 'vectors', 'txn', 'flows')
+RECORDED = os.path.join(kraft.SHARED, 'vectors', 'txn', 'flows')
 both_versions = pytest.mark.parametrize('version', [1, 2])
 
 
@@ -237,7 +237,7 @@ def test_kafkas_transactions_command(cluster):
 
 
 @pytest.mark.extended
-@pytest.mark.skipif(not os.path.isdir(RECORDED), reason="Apache Kafka's recorded conversations are absent")
+@pytest.mark.skipif(not os.path.isdir(RECORDED), reason=f'{RECORDED} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('initials', ['a-f', 'g-m', 'n-p', 'q-z'])
 def test_conversations_recorded_from_kafka(cluster, initials):
     with open(os.path.join(RECORDED, 'server.properties')) as f:

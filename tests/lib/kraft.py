@@ -13,6 +13,7 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get('KRAFT_BUILD', os.path.join(TOP, 'build'))
+SHARED = os.environ.get('KRAFT_SHARED', os.path.join(TOP, '..', 'shared'))  # what was recorded from Apache Kafka
 HOST = '127.0.0.1'
 SANITIZED = any(k in os.environ for k in ('ASAN_OPTIONS', 'TSAN_OPTIONS'))  # memory is then not measured
 

@@ -326,7 +326,8 @@ int kclient_call(struct kclient_conn *c, int api_key, int version, const void *r
     int usable = kclient_version(c, api_key, version);
     if (usable < 0 || (version >= 0 && usable != version))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s:%u does not support %s%s (a controller's port, or another release?): name a broker's listener in --bootstrap-server",
+                       "%s:%u does not support %s%s (a controller's port, or another release?): name a "
+                       "broker's listener in --bootstrap-server",
                        c->host, c->port, kp_api_find(api_key)->name,
                        version >= 0 ? " at the required version" : "");
     int rc = kclient_send(c, api_key, usable, request, err);

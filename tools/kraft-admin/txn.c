@@ -72,7 +72,8 @@ static int list(struct group_client *g)
         valid |= args_is(&g->a->args, "state", states[i]);
     if (!valid)
         return admin_usage(
-            g->a, "--state must be Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort");
+            g->a,
+            "--state must be Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort");
     json_t *found;
     int status = txn_find_all(g, &found);
     const struct view view = {.empty = status ? NULL : "no transactional ids",

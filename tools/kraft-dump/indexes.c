@@ -64,7 +64,8 @@ int dump_offset_index(const struct dump_file *f, const struct dump_log_options *
         else
             printf("offset: %lld position: %lld\n", offset, position);
     }
-    return f->bytes.len % OFFSET_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 8") : status;
+    return f->bytes.len % OFFSET_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 8")
+                                             : status;
 }
 
 int dump_time_index(const struct dump_file *f, const struct dump_log_options *opts)
@@ -89,7 +90,8 @@ int dump_time_index(const struct dump_file *f, const struct dump_log_options *op
         else
             printf("timestamp: %lld offset: %lld\n", timestamp, offset);
     }
-    return f->bytes.len % TIME_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 12") : status;
+    return f->bytes.len % TIME_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 12")
+                                           : status;
 }
 
 int dump_txn_index(const struct dump_file *f, const struct dump_log_options *opts)
@@ -110,7 +112,8 @@ int dump_txn_index(const struct dump_file *f, const struct dump_log_options *opt
                    (long long)t.producer_id, (long long)t.first_offset, (long long)t.last_offset,
                    (long long)t.last_stable_offset);
     }
-    return f->bytes.len % TXN_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 34") : DUMP_OK;
+    return f->bytes.len % TXN_ENTRY_BYTES ? bad(f, f->bytes.len, "the size is not a multiple of 34")
+                                          : DUMP_OK;
 }
 
 static void print_producer(const struct dump_file *f, const struct dump_log_options *opts,

@@ -37,7 +37,8 @@ static int check_cluster_id(const char *id, struct errmsg *msg)
 {
     if (!id || !*id) {
         return err_set(msg, ERR_INVALID,
-                       "--cluster-id is missing: generate one with kraft-format random-uuid and use it on every node of the cluster");
+                       "--cluster-id is missing: generate one with kraft-format random-uuid and use it on "
+                       "every node of the cluster");
     }
     if (strlen(id) >= META_CLUSTER_ID_BYTES || !slice_is_utf8(slice_str(id))) {
         return err_set(msg, ERR_INVALID, "--cluster-id must be UTF-8 text of at most %d bytes",
@@ -56,12 +57,14 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
                          : o->initial_controllers ? "--initial-controllers"
                                                   : "--no-initial-controllers";
     if (given > 1) {
-        return err_set(msg, ERR_INVALID,
-                       "--standalone, --initial-controllers and --no-initial-controllers are mutually exclusive");
+        return err_set(
+            msg, ERR_INVALID,
+            "--standalone, --initial-controllers and --no-initial-controllers are mutually exclusive");
     }
     if (c->voters_count > 0 && given > 0) {
         return err_set(msg, ERR_INVALID,
-                       "%s starts a quorum whose voters change at run time, but controller.quorum.voters names fixed ones: the node would end up in two quorums. Remove one of them",
+                       "%s starts a quorum whose voters change at run time, but controller.quorum.voters "
+                       "names fixed ones: the node would end up in two quorums. Remove one of them",
                        option);
     }
     if (c->voters_count > 0 && wanted > 0) {
@@ -76,12 +79,15 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
         return err_set(msg, ERR_INVALID, "kraft.version=%d is not supported: use 0 or 1", wanted);
     }
     if (!c->is_controller && (o->standalone || o->initial_controllers)) {
-        return err_set(msg, ERR_INVALID, "%s is for controllers, but this node's process.roles does not include controller",
+        return err_set(msg, ERR_INVALID,
+                       "%s is for controllers, but this node's process.roles does not include controller",
                        option);
     }
     if (c->is_controller && c->voters_count == 0 && given == 0) {
-        return err_set(msg, ERR_INVALID,
-                       "choose how this controller gets its quorum: --standalone (a first node), --initial-controllers LIST (several at once), or --no-initial-controllers (it joins an existing cluster)");
+        return err_set(
+            msg, ERR_INVALID,
+            "choose how this controller gets its quorum: --standalone (a first node), --initial-controllers "
+            "LIST (several at once), or --no-initial-controllers (it joins an existing cluster)");
     }
     if (!c->is_controller && o->scram_count > 0) {
         fputs("kraft-format: warning: --add-scram has no effect on a node that is only a broker; use it on "

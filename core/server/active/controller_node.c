@@ -287,8 +287,8 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
         return false;
     }
     if (log_limit_allow(&cn->refused_limit, node_now(cn->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
-        log_warn(cn->opts.log, "controller", "cannot propose metadata records", "records=%u bytes=%zu error=%s",
-                 b->count, b->bytes, err_text(err));
+        log_warn(cn->opts.log, "controller", "cannot propose metadata records",
+                 "records=%u bytes=%zu error=%s", b->count, b->bytes, err_text(err));
     set_latest(cn, image_ref(b->before));
     struct list ops;
     list_init(&ops);

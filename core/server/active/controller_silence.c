@@ -82,8 +82,8 @@ static void give_way(struct controller_node *cn, struct controller *c)
         if (!silent_brokers_reaches_all(c, b) || quorum_transfer_leadership(cn->quorum, b->id) != 0)
             continue;
         log_warn(cn->opts.log, "controller",
-                 "only this node cannot reach a broker; transferring leadership to a voter that can", "successor=%d",
-                 b->id);
+                 "only this node cannot reach a broker; transferring leadership to a voter that can",
+                 "successor=%d", b->id);
         cn->gave_way = c->now;
         cn->give_way_at = 0;
         return;

@@ -142,7 +142,8 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
 {
     log_offset at = image_offset(mf->image) + 1, end = plog_end_offset(mf->plog);
     if (at < plog_start_offset(mf->plog))
-        return err_set(msg, ERR_CORRUPT, "it begins at offset %lld and no snapshot covers the earlier offsets",
+        return err_set(msg, ERR_CORRUPT,
+                       "it begins at offset %lld and no snapshot covers the earlier offsets",
                        (long long)plog_start_offset(mf->plog));
     while (at < end) {
         struct plog_range range;
@@ -302,8 +303,9 @@ static bool append(struct metadata_follower *mf, struct slice bytes)
         if (batch_base_offset(it.batch) < next)
             continue; // the batch that holds the fetch offset begins before it: we have it
         if (batch_check_crc(it.batch, &msg) != 0 || batch_base_offset(it.batch) > next) {
-            log_warn(mf->opts.log, "metadata", "discarded a fetched metadata batch", "expected=%lld got=%lld reason=%s",
-                     (long long)next, (long long)batch_base_offset(it.batch),
+            log_warn(mf->opts.log, "metadata", "discarded a fetched metadata batch",
+                     "expected=%lld got=%lld reason=%s", (long long)next,
+                     (long long)batch_base_offset(it.batch),
                      msg.text[0] ? msg.text : "does not start at the log end offset");
             told = true;
             break;

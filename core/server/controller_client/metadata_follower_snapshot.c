@@ -175,7 +175,8 @@ static void take_piece(struct metadata_follower *mf,
     struct slice bytes = p->unaligned_records.bytes;
     if (p->error_code != KE_NONE || p->position != (int64_t)s->position ||
         (bytes.len == 0 && p->size != (int64_t)s->position)) {
-        give_up(mf, p->error_code != KE_NONE ? kafka_error_name(p->error_code) : "the response does not match the request");
+        give_up(mf, p->error_code != KE_NONE ? kafka_error_name(p->error_code)
+                                             : "the response does not match the request");
         return;
     }
     struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};

@@ -122,8 +122,8 @@ void visit_run(struct visit *v, struct shard *s)
         v->call.message = NULL;
         size_t before = v->call.arena->used;
         if (v->over_budget || shard_call_is_full(&v->call))
-            d->items[i].error =
-                shard_refuse(&v->call, KE_INVALID_REQUEST, "The response is too large; request less at once.");
+            d->items[i].error = shard_refuse(&v->call, KE_INVALID_REQUEST,
+                                             "The response is too large; request less at once.");
         else
             d->items[i].error = d->op->run(s, &v->call, d->state, i);
         d->items[i].message = v->call.message;

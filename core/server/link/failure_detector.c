@@ -261,8 +261,8 @@ static void log_verdict(struct peer *p, enum peer_state state, mono_us quiet)
 {
     struct log_sink *log = p->owner->opts.log;
     if (peer_is_missed(state) && !peer_is_missed(p->reported))
-        log_warn(log, "replica", "a broker does not respond", "broker=%d silent_ms=%llu refused=%s",
-                 p->id, (unsigned long long)(quiet / 1000), state == PEER_DEAD ? "true" : "false");
+        log_warn(log, "replica", "a broker does not respond", "broker=%d silent_ms=%llu refused=%s", p->id,
+                 (unsigned long long)(quiet / 1000), state == PEER_DEAD ? "true" : "false");
     else if (state == PEER_ALIVE && !p->announced)
         log_info(log, "replica", "a broker answers probes", "broker=%d", p->id);
     if (state != PEER_UNKNOWN)

@@ -130,8 +130,8 @@ void data_plane_tell_full(struct data_plane *d, struct partition *p)
     const char *path = p->log != NULL ? log_dir_path(plog_dir(p->log)) : "";
     mutex_unlock(&p->lock);
     log_error(b->log, "log",
-              "the disk is full: produce is refused until space is freed; reads and deletes still work", "dir=%s",
-              path);
+              "the disk is full: produce is refused until space is freed; reads and deletes still work",
+              "dir=%s", path);
 }
 
 void data_plane_flush(struct data_plane *d)

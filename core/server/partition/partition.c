@@ -215,7 +215,8 @@ static void adopt_log_start(struct partition *p)
 {
     log_offset start = plog_start_offset(p->log);
     if (start > p->state.log_start && p->manager != NULL) {
-        log_warn(p->manager->broker->log, "log", "the oldest segments are missing; the log now starts after them",
+        log_warn(p->manager->broker->log, "log",
+                 "the oldest segments are missing; the log now starts after them",
                  "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index,
                  (long long)p->state.log_start, (long long)start);
     }

@@ -73,14 +73,15 @@ static int read_options(struct admin *a, struct bench_options *o)
     if (!read_numbers(args, o))
         return admin_usage(a, "%s", args->error);
     if (!read_rate(args_value(args, "rate"), o))
-        return admin_usage(
-            a, "--rate must be records per second (5000), bytes per second (50MB) or max, and from 1 to 1000000000 records");
+        return admin_usage(a, "--rate must be records per second (5000), bytes per second (50MB) or max, and "
+                              "from 1 to 1000000000 records");
     if (!units_parse_rate(fill ? fill : "256MB", &o->fill_bytes) || o->fill_bytes == 0)
         return admin_usage(a, "--fill must be a size, such as 500MB");
     if (codec && !codec_from_name(slice_str(codec), &o->codec))
         return admin_usage(a, "--compression must be none, gzip, snappy, lz4 or zstd");
     if (acks && strcmp(acks, "1") != 0 && strcmp(acks, "all") != 0 && strcmp(acks, "-1") != 0)
-        return admin_usage(a, "--acks must be 1 or all; without an acknowledgement there is nothing to measure");
+        return admin_usage(a,
+                           "--acks must be 1 or all; without an acknowledgement there is nothing to measure");
     o->acks = args_is(args, "acks", "1") ? 1 : -1;
     o->quiet = args_flag(args, "quiet");
     o->existing = args_flag(args, "existing-topic");

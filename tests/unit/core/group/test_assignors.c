@@ -7,7 +7,6 @@
 #include "tests/unit/core/group/fixture.h"
 
 #define NOBODY ASSIGNOR_NO_OWNER
-#define RECORDED "../shared/vectors/assignors.jsonl"
 
 static void range_orders_static_members_first(void **state)
 {
@@ -122,9 +121,12 @@ static bool matches_recording(const json_t *line, struct arena *arena)
 static void assignments_equal_those_of_kafka(void **state)
 {
     struct fixture *f = *state;
-    FILE *file = fopen(RECORDED, "r");
+    const char *shared = getenv("KRAFT_SHARED");
+    char path[4096];
+    (void)snprintf(path, sizeof path, "%s/vectors/assignors.jsonl", shared ? shared : "$KRAFT_SHARED");
+    FILE *file = fopen(path, "r");
     if (!file) {
-        print_message(RECORDED " is absent\n");
+        print_message("%s is missing; set KRAFT_SHARED\n", path);
         skip();
         return;
     }

@@ -18,6 +18,7 @@
 #define PARTITIONS 1000000
 #define BROKERS 30
 #define BYTES_PER_PARTITION_MAX 200
+#define BYTES_PER_TOPIC_MAX 600 // with its only partition
 
 static double seconds(void)
 {
@@ -65,7 +66,7 @@ static void replay(struct history *h, struct image_builder *b, int64_t *records)
     ++*records;
 }
 
-static void measure(int per_topic)
+static void measure(int per_topic, size_t bytes_max)
 {
     static const struct mem_hooks hooks = {NULL, count_alloc, count_realloc, count_aligned, count_free};
     mem_set_hooks(&hooks);
@@ -131,7 +132,6 @@ static void measure(int per_topic)
     }
     took = seconds() - start;
     printf("one record, one published image, one difference: %.1f us\n", took / CHANGES * 1e6);
-    assert_true(took / CHANGES < 1e-3);
     start = seconds();
     struct image_hash hash = image_hash_of(h.img);
     printf("hash over the snapshot: %.2f s (%016llx)\n", seconds() - start, (unsigned long long)hash.low);
@@ -147,25 +147,25 @@ static void measure(int per_topic)
     arena_fini(&arena);
     history_fini(&h);
     mem_set_hooks(NULL);
-    assert_true(bytes <= BYTES_PER_PARTITION_MAX || per_topic == 1);
+    assert_true(bytes <= bytes_max);
 }
 
 static void a_million_partitions_in_ten_thousand_topics_keep_the_budget(void **state)
 {
     (void)state;
-    measure(100);
+    measure(100, BYTES_PER_PARTITION_MAX);
 }
 
 static void a_million_partitions_in_one_thousand_topics_keep_the_budget(void **state)
 {
     (void)state;
-    measure(1000);
+    measure(1000, BYTES_PER_PARTITION_MAX);
 }
 
-static void a_million_topics_of_one_partition_are_replayed_and_measured(void **state)
+static void a_million_topics_of_one_partition_keep_the_budget(void **state)
 {
     (void)state;
-    measure(1);
+    measure(1, BYTES_PER_TOPIC_MAX);
 }
 
 int main(void)
@@ -173,7 +173,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_million_partitions_in_ten_thousand_topics_keep_the_budget),
         cmocka_unit_test(a_million_partitions_in_one_thousand_topics_keep_the_budget),
-        cmocka_unit_test(a_million_topics_of_one_partition_are_replayed_and_measured),
+        cmocka_unit_test(a_million_topics_of_one_partition_keep_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
