@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Recognizes messages in the formats v0 and v1, which Kafka wrote before 0.11. Kraft does not serve them.
+// Recognizes messages in the formats v0 and v1, which Kafka wrote before 0.11. Kraft serves them once
+// they are converted (legacy_convert.h).
 //
 //   offset size
 //        0    8 offset (of the last inner message, if it is compressed)

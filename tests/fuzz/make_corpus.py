@@ -63,6 +63,17 @@ def batch(v):
             yield bytes([choice]) + bytes.fromhex(line["hex"])
 
 
+def legacy_message(v):
+    """A byte that chooses a wrapper, then v0 or v1 messages; the target fills in their checksums."""
+    def message(magic, offset, key, value):
+        body = bytes([magic, 0]) + struct.pack(">q", 1000 + offset) * magic + key + struct.pack(">i", len(value)) + value
+        return struct.pack(">qii", offset, 4 + len(body), 0) + body
+    for magic in (0, 1):
+        messages = [message(magic, 3, b"\xff" * 4, b"value"), message(magic, 4, b"\0\0\0\1k", b""), message(magic, 9, bytes(4), b"v" * 40)]
+        for wrapper in (0, 1, 2, 3, 4, 9):
+            yield bytes([magic << 7 | wrapper]) + b"".join(messages if wrapper else messages[:1])
+
+
 def raft_messages(v):
     """One of each kind of frame on a quorum connection, without its length."""
     def text(t):
@@ -167,7 +178,8 @@ def properties(v):
           b"listener.security.protocol.map=C:PLAINTEXT\nlog.retention.hours=1\nlog.retention.ms=5\nlog.cleanup.policy=compact,delete\n"
 
 
-TARGETS = (jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, storage_files, storage_log, properties)
+TARGETS = (jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, legacy_message, storage_files, storage_log,
+           properties)
 
 
 def main():

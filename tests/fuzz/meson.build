@@ -8,6 +8,7 @@ targets = {
   'batch': [record_dep],
   'jaas': [security_dep],
   'keystore': [tls_dep],
+  'legacy_message': [record_dep],
   'mapping_rules': [tls_dep],
   'metadata_records': [protocol_dep],
   'properties': [base_dep, config_dep],

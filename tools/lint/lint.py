@@ -26,7 +26,7 @@ STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/compaction']
 ROOMS = {
     'core/base': ([], ['xxhash.h']),
     'core/protocol': (core('base'), ['jansson.h']),
-    'core/record': (core('base'), ['lz4.h', 'lz4frame.h', 'lz4hc.h', 'zstd.h', 'zlib.h', 'snappy-c.h', 'isa-l.h', 'isa-l/']),
+    'core/record': (core('base'), ['lz4.h', 'lz4frame.h', 'lz4hc.h', 'zstd.h', 'zlib.h', 'snappy-c.h', 'isa-l.h', 'isa-l/', 'xxhash.h']),
     'core/config': (core('base'), []),
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach t : ['batch', 'codec', 'crc32c', 'filter', 'validate']
+foreach t : ['batch', 'codec', 'crc32c', 'filter', 'legacy', 'validate']
   test('record/' + t, executable('test_record_' + t, 'test_' + t + '.c', dependencies: [record_dep, cmocka_dep]),
     suite: 'quick')
 endforeach
