@@ -3,6 +3,7 @@
 #include "storage/format/batch_scan.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/legacy_message.h"
 
 void batch_scan_init(struct batch_scan *s, struct vfs_file *file, uint64_t pos, uint64_t end, uint8_t *buf,
                      size_t cap)
@@ -75,5 +76,20 @@ int batch_scan_whole(struct batch_scan *s, const uint8_t **batch, size_t *size)
         rc = fill(s, *size);
     if (rc == 0)
         *batch = s->buf + (s->pos - s->buf_pos);
+    return rc;
+}
+
+int batch_scan_legacy(struct batch_scan *s, const uint8_t **message, size_t *size)
+{
+    *size = 0;
+    if (s->pos >= s->end)
+        return ERR_NOTFOUND;
+    int rc = s->end - s->pos < LEGACY_HEAD_BYTES ? ERR_AGAIN : fill(s, LEGACY_HEAD_BYTES);
+    if (rc)
+        return rc;
+    *size = legacy_message_size(s->buf + (s->pos - s->buf_pos));
+    rc = *size == 0 ? ERR_CORRUPT : *size > s->end - s->pos ? ERR_AGAIN : fill(s, *size);
+    if (rc == 0)
+        *message = s->buf + (s->pos - s->buf_pos);
     return rc;
 }

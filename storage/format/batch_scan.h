@@ -51,6 +51,9 @@ void batch_scan_fini(struct batch_scan *s);
 int batch_scan_header(struct batch_scan *s, const uint8_t **header, size_t *size);
 // The same with all bytes of the batch. Does not check the checksum.
 int batch_scan_whole(struct batch_scan *s, const uint8_t **batch, size_t *size);
+// For a position without a batch: all bytes of the v0 or v1 message there, with the errors above. Does not
+// check the checksum.
+int batch_scan_legacy(struct batch_scan *s, const uint8_t **message, size_t *size);
 static inline void batch_scan_skip(struct batch_scan *s, size_t size)
 {
     s->pos += size;

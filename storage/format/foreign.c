@@ -9,13 +9,11 @@ static const struct {
     const char *what, *remedy;
 } texts[] = {
     [FOREIGN_OLD_MESSAGES] = {"holds messages in the format v0 or v1, which Kraft cannot read",
-                              "Run Apache Kafka on it until retention has removed them, or copy the topic to "
-                              "a new one and delete it"},
+                              "With the node stopped, convert them with kraft-format adopt --config FILE"},
     [FOREIGN_NEWER_FORMAT] = {"has a format version that this release does not know",
                               "Run the software that wrote it. If it is damaged instead, move it away"},
     [FOREIGN_WIDE_SEGMENT] = {"spans more than 2^31 offsets or bytes, which Kraft cannot index",
-                              "Run Apache Kafka on it until the segment is split or removed, or copy the "
-                              "topic to a new one and delete it"},
+                              "With the node stopped, split it with kraft-format adopt --config FILE"},
     [FOREIGN_TIERED] = {"has its oldest records in Apache Kafka's remote storage, which Kraft cannot read",
                         "Serve it with Kafka, or turn tiering off there first. If the topic is not tiered, "
                         "delete its leader-epoch-checkpoint and restart"},

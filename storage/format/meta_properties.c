@@ -45,15 +45,13 @@ static const struct property *strange_key(const struct properties *p)
 static int take_fields(const struct properties *p, struct meta_properties *out, struct errmsg *msg)
 {
     struct slice version = properties_get(p, "version"), cluster = properties_get(p, "cluster.id");
-    struct slice id = properties_get(p, "node.id"), directory = properties_get(p, "directory.id");
+    out->version_0 = slice_equal_str(version, "0");
+    const char *id_key = out->version_0 ? "broker.id" : "node.id";
+    struct slice id = properties_get(p, id_key), directory = properties_get(p, "directory.id");
     if (slice_is_null(version)) {
         return err_set(msg, ERR_CORRUPT, "has no \"version\"");
     }
-    if (slice_equal_str(version, "0")) {
-        return err_set(msg, ERR_UNSUPPORTED,
-                       "has version 0: it is from a cluster with ZooKeeper; migrate it with Kafka 3.9 first");
-    }
-    if (!slice_equal_str(version, "1")) {
+    if (!out->version_0 && !slice_equal_str(version, "1")) {
         return err_set(msg, ERR_UNSUPPORTED, "has version " SLICE_FMT ", which this release does not know",
                        SLICE_ARG(version));
     }
@@ -61,7 +59,7 @@ static int take_fields(const struct properties *p, struct meta_properties *out, 
         return err_set(msg, ERR_CORRUPT, "has no cluster.id");
     }
     if (slice_is_null(id) || !read_id(id, &out->id)) {
-        return err_set(msg, ERR_CORRUPT, "has no node.id");
+        return err_set(msg, ERR_CORRUPT, "has no %s", id_key);
     }
     // A directory without an id is given one. The file has no checksum: a damaged key must not look like
     // that.
@@ -139,12 +137,30 @@ int meta_properties_write(struct vfs *fs, const char *dir, const struct meta_pro
 
 // ---- all directories of a node
 
-static void read_one(struct vfs *fs, struct meta_dirs *d, const char *path)
+// ZooKeeper holds the topics of a broker that has no metadata log, so all its logs would be set aside.
+static int check_migrated(struct vfs *fs, const char *dir, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    if (!layout_join(path, dir, "__cluster_metadata-0") || fs->ops->stat(fs, path, &st) != ERR_NOTFOUND) {
+        return 0;
+    }
+    return err_set(msg, ERR_UNSUPPORTED,
+                   "%s has a " META_PROPERTIES_NAME " of version 0 and no metadata log, so it is from a "
+                   "cluster that uses ZooKeeper. Migrate that cluster to KRaft with Kafka 3.9 first. If that "
+                   "is done and you removed the metadata log, create the empty directory %s",
+                   dir, path);
+}
+
+static void read_one(struct vfs *fs, struct meta_dirs *d, const char *path, const char *metadata_dir)
 {
     struct meta_dir *m = &d->dirs[d->count++];
     m->path = path;
     m->why.text[0] = '\0';
     int rc = meta_properties_read(fs, path, &m->props, &m->why);
+    if (rc == 0 && m->props.version_0 && strcmp(path, metadata_dir) == 0) {
+        rc = check_migrated(fs, path, &m->why);
+    }
     m->state = rc == 0 ? META_DIR_FORMATTED : rc == ERR_NOTFOUND ? META_DIR_EMPTY : META_DIR_FAILED;
     m->err = rc;
     if (rc == 0 && d->cluster_id[0] == '\0') {
@@ -162,11 +178,11 @@ int meta_dirs_read(struct vfs *fs, const char *const *paths, uint32_t count, con
     }
     bool among = false;
     for (uint32_t i = 0; i < count; i++) {
-        read_one(fs, out, paths[i]);
+        read_one(fs, out, paths[i], metadata_dir);
         among = among || strcmp(paths[i], metadata_dir) == 0;
     }
     if (!among) {
-        read_one(fs, out, metadata_dir);
+        read_one(fs, out, metadata_dir, metadata_dir);
     }
     return 0;
 }

@@ -6,6 +6,7 @@
 //   cluster.id=22 characters
 //   node.id=number
 //   directory.id=22 characters of base64; random for each directory; older releases did not write it
+// Version 0 has broker.id instead of node.id. A broker keeps it when Kafka migrates it from ZooKeeper.
 // Written last when a directory is formatted, synced and renamed into place: a directory without it is not
 // formatted.
 #ifndef KRAFT_STORAGE_META_PROPERTIES_H
@@ -25,6 +26,7 @@ struct meta_properties {
     char cluster_id[META_CLUSTER_ID_BYTES]; // as text: older clusters have ids that are no uuid
     node_id id;                             // node.id
     struct uuid directory_id;               // zero: the file has none
+    bool version_0;                         // as read; Kraft writes version 1
 };
 
 // ERR_CORRUPT: no such text; ERR_UNSUPPORTED: another version. The message says what is wrong, without the

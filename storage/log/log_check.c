@@ -151,7 +151,7 @@ static void walk(struct check *c)
             c->out->digest += batch_last_offset(b) >= c->from ? digest_of(b) : 0;
             c->out->bytes += size;
             segment_walk_accept(w, b);
-        } else if (segment_walk_old_message(w)) {
+        } else if (segment_walk_old_message(w) || segment_walk_wide_batch(w)) {
             c->out->bytes += w->scan.pos - pos;
         } else {
             c->hole = segment_walk_skip(w);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/legacy_message.h"
 #include "storage/format/batch_scan.h"
 #include "storage/log/segment.h"
 #include "storage/small_file.h"
@@ -76,8 +77,13 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
     batch_scan_init(&scan, file, 0, size, NULL, BATCH_SCAN_LONG_BYTES);
     const uint8_t *b;
     size_t len;
-    while (rc == 0 && (rc = batch_scan_header(&scan, &b, &len)) == 0) {
-        *end = batch_next_offset(b);
+    while (rc == 0) {
+        rc = batch_scan_header(&scan, &b, &len);
+        if (rc == 0)
+            *end = batch_next_offset(b);
+        else if (rc != ERR_IO && (rc = batch_scan_legacy(&scan, &b, &len)) == 0 &&
+                 legacy_message_is_valid(b, len) && batch_base_offset(b) < INT64_MAX)
+            *end = batch_base_offset(b) + 1; // Apache Kafka was compacting
         batch_scan_skip(&scan, len);
     }
     batch_scan_fini(&scan);
@@ -103,9 +109,19 @@ static int remove_replaced(const struct segment_place *at, struct listing *l, co
     return rc ? rc : segment_sync_names(at, msg);
 }
 
-// The .log goes first: after another crash, indexes beside a .log.swap would be taken for old ones.
+static int by_file_offset(const void *a, const void *b)
+{
+    const struct layout_name *x = &((const struct found *)a)->what, *y = &((const struct found *)b)->what;
+    if (x->offset != y->offset)
+        return x->offset < y->offset ? -1 : 1;
+    return strcmp(((const struct found *)a)->name, ((const struct found *)b)->name);
+}
+
+// The .log goes first: after another crash, indexes beside a .log.swap would be taken for old ones. The
+// oldest goes first: Apache Kafka deletes every segment that lies between two swap files.
 static int finish_swaps(const struct segment_place *at, struct listing *l, bool *changed, struct errmsg *msg)
 {
+    qsort(l->list, l->count, sizeof *l->list, by_file_offset);
     for (unsigned kind = LAYOUT_LOG; kind < LAYOUT_KINDS; kind++) {
         for (struct found *f = l->list; f < l->list + l->count; f++) {
             if (f->what.kind != kind || f->what.state != LAYOUT_SWAP)

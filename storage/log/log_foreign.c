@@ -30,7 +30,8 @@
 // ---- who used the directory last
 enum origin {
     ORIGIN_KRAFT,
-    ORIGIN_UNCLEAR, // Kafka after Kraft, Kafka killed, or Kraft with damaged files
+    ORIGIN_UNCLEAR, // Kraft with damaged files, or other software after it
+    ORIGIN_OTHER,   // Kafka killed, or Kafka after Kraft; also Kraft's first release
     ORIGIN_KAFKA,   // stopped cleanly, and never Kraft's: a version number is believed without a checksum
 };
 
@@ -75,22 +76,46 @@ static bool manifest_is_current(struct vfs *fs, const char *dir)
     return current;
 }
 
+static int skip_checkpoint_entry(void *data, const struct checkpoint_entry *e)
+{
+    return 0;
+}
+
+static bool is_checkpoint(struct slice text)
+{
+    return checkpoint_parse(text, skip_checkpoint_entry, NULL, NULL) == 0;
+}
+
+// Kafka rewrites this checkpoint every few seconds, without Kraft's checksum.
+static bool has_foreign_checkpoint(struct vfs *fs, const char *dir)
+{
+    size_t len;
+    char *text = read_file(fs, dir, CHECKPOINT_HIGH_WATERMARK, &len);
+    bool foreign =
+        text && checkpoint_lacks_checksum(slice_of(text, len)) && is_checkpoint(slice_of(text, len));
+    mem_free(text);
+    return foreign;
+}
+
 // Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with
 // the mark alone.
 static enum origin origin_of(struct vfs *fs, const char *dir)
 {
-    if (exists(fs, dir, MANIFEST_NAME))
-        return manifest_is_current(fs, dir) ? ORIGIN_KRAFT : ORIGIN_UNCLEAR;
-    bool ours = exists(fs, dir, LOG_DIR_RESERVE_NAME) || exists(fs, dir, LOG_DIR_DOUBT_NAME);
-    if (exists(fs, dir, CLEAN_MARK_NAME))
-        return ours ? ORIGIN_UNCLEAR : ORIGIN_KAFKA;
-    return ours ? ORIGIN_KRAFT : ORIGIN_UNCLEAR;
+    bool manifest = exists(fs, dir, MANIFEST_NAME), clean = exists(fs, dir, CLEAN_MARK_NAME);
+    if (manifest && manifest_is_current(fs, dir))
+        return ORIGIN_KRAFT;
+    if (!manifest && !exists(fs, dir, LOG_DIR_RESERVE_NAME) && !exists(fs, dir, LOG_DIR_DOUBT_NAME))
+        return clean ? ORIGIN_KAFKA : ORIGIN_OTHER;
+    if (has_foreign_checkpoint(fs, dir))
+        return ORIGIN_OTHER;
+    return manifest || clean ? ORIGIN_UNCLEAR : ORIGIN_KRAFT;
 }
 
 struct inspection {
     struct vfs *fs;
     const char *dir;    // the log directory, or a partition's
     enum origin origin; // of the log directory
+    bool converting;    // old messages and wide segments pass
     struct errmsg *msg; // takes the first finding
     log_offset *bases;  // of a partition's segments
     unsigned count, cap;
@@ -103,16 +128,6 @@ static int found(const struct inspection *in, enum foreign_kind kind, const char
 }
 
 // ---- versions of small files
-static int skip_checkpoint_entry(void *data, const struct checkpoint_entry *e)
-{
-    return 0;
-}
-
-static bool is_checkpoint(struct slice text)
-{
-    return checkpoint_parse(text, skip_checkpoint_entry, NULL, NULL) == 0;
-}
-
 static bool is_epoch_file(struct slice text)
 {
     struct epoch_cache epochs;
@@ -227,12 +242,13 @@ static int walk(const struct inspection *in, const struct segment_view *s, uint6
     batch_scan_fini(&scan);
     bool unreadable = rc == ERR_CORRUPT || rc == ERR_AGAIN;
     if (unreadable && foreign_old_message_at(s->file, pos, s->size) > 0)
-        return foreign_error(in->msg, FOREIGN_OLD_MESSAGES, s->path);
+        return in->converting ? 0 : foreign_error(in->msg, FOREIGN_OLD_MESSAGES, s->path);
     if (unreadable && is_newer_batch(in, s, pos, next))
         return foreign_error(in->msg, FOREIGN_NEWER_FORMAT, s->path);
-    // No checksum covers a base offset, so a single wide batch needs a witness: the next segment's name.
-    if (wide > 1 || (wide == 1 && (s->next_base < INT64_MAX || in->origin == ORIGIN_KAFKA)))
-        return foreign_error(in->msg, FOREIGN_WIDE_SEGMENT, s->path);
+    // No checksum covers a base offset, so where Kraft may have written last, a single wide batch needs a
+    // witness: the next segment's name.
+    if (wide > 1 || (wide == 1 && (s->next_base < INT64_MAX || in->origin != ORIGIN_UNCLEAR)))
+        return in->converting ? 0 : foreign_error(in->msg, FOREIGN_WIDE_SEGMENT, s->path);
     return 0;
 }
 
@@ -268,11 +284,26 @@ static int check_segment(const struct inspection *in, unsigned i)
     return rc;
 }
 
+// A compacted segment that is about to replace others.
+static int check_swap(const struct inspection *in, const char *name)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_file *file;
+    uint64_t size;
+    if (!layout_join(path, in->dir, name) || in->fs->ops->open(in->fs, path, VFS_READ, &file, NULL) != 0)
+        return 0;
+    bool old = in->fs->ops->size(file, &size) == 0 && foreign_old_message_at(file, 0, size) > 0;
+    vfs_file_unref(file);
+    return old ? foreign_error(in->msg, FOREIGN_OLD_MESSAGES, path) : 0;
+}
+
 // ---- the directory
 static int check_file_cb(void *data, const char *name, bool is_dir)
 {
     struct inspection *in = data;
     struct layout_name file = layout_parse(name);
+    if (!is_dir && file.kind == LAYOUT_LOG && file.state == LAYOUT_SWAP)
+        return in->converting ? 0 : check_swap(in, name);
     if (is_dir || file.state != LAYOUT_PLAIN)
         return 0;
     if (file.kind == LAYOUT_SNAPSHOT || file.kind == LAYOUT_TXNINDEX)
@@ -318,7 +349,8 @@ static int check_partition_cb(void *data, const char *name, bool is_dir)
     char dir[LAYOUT_PATH_BYTES];
     if (!is_replica(name, is_dir, true) || !layout_join(dir, top->dir, name))
         return 0;
-    struct inspection in = {.fs = top->fs, .dir = dir, .origin = top->origin, .msg = top->msg};
+    struct inspection in = {
+        .fs = top->fs, .dir = dir, .origin = top->origin, .converting = top->converting, .msg = top->msg};
     int rc = list_segments(&in);
     if (rc == 0)
         rc = check_text_version(&in, PARTITION_METADATA_NAME, "version: ", is_partition_metadata);
@@ -330,11 +362,12 @@ static int check_partition_cb(void *data, const char *name, bool is_dir)
     return rc == ERR_UNSUPPORTED ? rc : 0;
 }
 
-int log_foreign_check(struct vfs *fs, const char *path, struct errmsg *msg)
+static int check_directory(struct vfs *fs, const char *path, bool converting, struct errmsg *msg)
 {
     static const char *const checkpoints[] = {CHECKPOINT_RECOVERY_POINT, CHECKPOINT_HIGH_WATERMARK,
                                               CHECKPOINT_LOG_START, CHECKPOINT_CLEANER};
-    struct inspection in = {.fs = fs, .dir = path, .origin = origin_of(fs, path), .msg = msg};
+    struct inspection in = {
+        .fs = fs, .dir = path, .origin = origin_of(fs, path), .converting = converting, .msg = msg};
     if (in.origin == ORIGIN_KRAFT)
         return 0;
     int rc = 0;
@@ -343,6 +376,16 @@ int log_foreign_check(struct vfs *fs, const char *path, struct errmsg *msg)
     if (rc == 0)
         rc = fs->ops->list(fs, path, check_partition_cb, &in);
     return rc == ERR_UNSUPPORTED ? rc : 0;
+}
+
+int log_foreign_check(struct vfs *fs, const char *path, struct errmsg *msg)
+{
+    return check_directory(fs, path, false, msg);
+}
+
+int log_foreign_check_versions(struct vfs *fs, const char *path, struct errmsg *msg)
+{
+    return check_directory(fs, path, true, msg);
 }
 
 // ---- tiered partitions
@@ -357,33 +400,92 @@ bool log_foreign_is_held(const struct log_dir *d, const char *name)
 }
 
 // Kafka trims the leader epochs to the log start, and only a tiered log starts before its first segment.
-static int hold_if_tiered(struct log_dir *d, const char *name)
+// `start` is the partition's checkpointed log start, or -1.
+static int is_tiered(struct vfs *fs, const char *log_dir, const char *name, log_offset start, bool *tiered)
 {
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES], *text = NULL;
     size_t len = 0;
-    if (log_foreign_is_held(d, name) || !layout_join(dir, d->path, name) ||
-        !layout_join(path, dir, EPOCH_CACHE_NAME))
+    *tiered = false;
+    if (!layout_join(dir, log_dir, name) || !layout_join(path, dir, EPOCH_CACHE_NAME))
         return 0;
-    struct inspection in = {.fs = d->fs, .dir = dir, .origin = ORIGIN_UNCLEAR};
+    struct inspection in = {.fs = fs, .dir = dir, .origin = ORIGIN_UNCLEAR, .converting = true};
     int rc = list_segments(&in);
     log_offset first = in.count > 0 ? in.bases[0] : 0;
     mem_free(in.bases);
-    const struct log_dir_saved *saved = hmap_get(&d->saved, slice_str(name));
-    if (rc == 0 && first > 0 && (!saved || saved->start < first))
-        rc = small_file_read(d->fs, path, &text, &len, NULL);
+    if (rc == 0 && first > 0 && start < first)
+        rc = small_file_read(fs, path, &text, &len, NULL);
     struct epoch_cache epochs;
     epoch_cache_init(&epochs);
-    if (rc == 0 && text && epoch_cache_parse(&epochs, slice_of(text, len), NULL) == 0 && epochs.count > 0 &&
-        epochs.list[0].start < first) {
+    *tiered = rc == 0 && text && epoch_cache_parse(&epochs, slice_of(text, len), NULL) == 0 &&
+              epochs.count > 0 && epochs.list[0].start < first;
+    epoch_cache_fini(&epochs);
+    mem_free(text);
+    return rc == ERR_NOTFOUND ? 0 : rc;
+}
+
+struct tiered_listing {
+    struct vfs *fs;
+    const char *path;
+    struct hmap starts; // of struct log_dir_saved
+    void (*each)(void *data, const char *name);
+    void *data;
+};
+
+static int note_start_cb(void *data, const struct checkpoint_entry *e)
+{
+    char name[LOG_DIR_NAME_BYTES];
+    int n = snprintf(name, sizeof name, SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
+    if (n > 0 && n < (int)sizeof name)
+        log_dir__obtain(data, name, e->topic.len, e->partition)->start = e->offset;
+    return 0;
+}
+
+static int list_tiered_cb(void *data, const char *name, bool is_dir)
+{
+    const struct tiered_listing *l = data;
+    const struct log_dir_saved *saved = hmap_get(&l->starts, slice_str(name));
+    bool tiered = false;
+    int rc = is_replica(name, is_dir, false)
+                 ? is_tiered(l->fs, l->path, name, saved ? saved->start : -1, &tiered)
+                 : 0;
+    if (tiered)
+        l->each(l->data, name);
+    return rc;
+}
+
+int log_foreign_list_tiered(struct vfs *fs, const char *path, void (*each)(void *data, const char *name),
+                            void *data)
+{
+    if (origin_of(fs, path) == ORIGIN_KRAFT)
+        return 0;
+    struct tiered_listing l = {.fs = fs, .path = path, .each = each, .data = data};
+    hmap_init(&l.starts, HMAP_SLICE);
+    size_t len;
+    char *text = read_file(fs, path, CHECKPOINT_LOG_START, &len);
+    if (text)
+        (void)checkpoint_parse(slice_of(text, len), note_start_cb, &l.starts, NULL);
+    mem_free(text);
+    int rc = fs->ops->list(fs, path, list_tiered_cb, &l);
+    log_dir__map_clear(&l.starts);
+    hmap_fini(&l.starts);
+    return rc;
+}
+
+static int hold_if_tiered(struct log_dir *d, const char *name)
+{
+    const struct log_dir_saved *saved = hmap_get(&d->saved, slice_str(name));
+    bool tiered = false;
+    int rc = log_foreign_is_held(d, name)
+                 ? 0
+                 : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
+    if (tiered) {
         struct log_dir_saved *held = log_dir__obtain(&d->held, name, (size_t)(strrchr(name, '-') - name),
                                                      (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));
         held->recovery = saved && saved->recovery > 0 ? saved->recovery : 0;
         held->watermark = saved && saved->watermark > 0 ? saved->watermark : 0;
         held->start = saved ? saved->start : -1;
     }
-    epoch_cache_fini(&epochs);
-    mem_free(text);
-    return rc == ERR_NOTFOUND ? 0 : rc;
+    return rc;
 }
 
 static int hold_cb(void *data, const char *name, bool is_dir)

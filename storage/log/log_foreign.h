@@ -16,6 +16,11 @@
 // Reads only. ERR_UNSUPPORTED, with a message from foreign_error. Files that are missing, damaged or
 // unreadable pass: log_dir_open and recovery deal with them. Slow.
 int log_foreign_check(struct vfs *fs, const char *path, struct errmsg *msg);
+// The same, but passes what `kraft-format adopt` converts (log_convert.h).
+int log_foreign_check_versions(struct vfs *fs, const char *path, struct errmsg *msg);
+// Reads only. Calls `each` for the partitions that a start with `tiering` would hold.
+int log_foreign_list_tiered(struct vfs *fs, const char *path, void (*each)(void *data, const char *name),
+                            void *data);
 // Whether Kafka has run with tiered storage and this as its first log directory.
 bool log_foreign_had_tiering(struct vfs *fs, const char *path);
 // Whether the directory holds this partition ("TOPIC-N"). Any thread.

@@ -180,6 +180,7 @@ void plog__walk_init(struct segment_walk *w, const struct partition_log *log, un
                                .epoch = -1,
                                .epoch_behind = -1,
                                .history_below = plog_recovery_point(log),
+                               .has_gaps = l->gap_limit >= 0,
                                .dense =
                                    !plog__gap_is_valid(log, s->base, s->base + 1, false) && l->gap_limit < 0};
     batch_scan_init(&w->scan, file, 0, s->size, NULL, BATCH_SCAN_LONG_BYTES);

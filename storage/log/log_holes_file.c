@@ -67,7 +67,7 @@ static bool walk_segment(struct partition_log *log, struct segment *s, struct se
             segment_walk_accept(w, b);
             continue;
         }
-        if (segment_walk_old_message(w))
+        if (segment_walk_old_message(w) || segment_walk_wide_batch(w))
             continue;
         struct batch_hole hole = segment_walk_skip(w);
         bool is_gap = rc == ERR_NOTFOUND && !tail_is_suspect && hole.to > hole.from &&

@@ -79,6 +79,17 @@ static leader_epoch first_epoch(const struct recovery *r, unsigned i)
     return epoch;
 }
 
+// An offset that the segment which ends at `end` (-1: the last) may have reached. Any, if Apache Kafka wrote
+// last: it takes a base offset as it finds it.
+static log_offset vouched_offset(const struct recovery *r, log_offset end)
+{
+    if (end >= 0 || r->log->dir->used_by_others)
+        return end >= 0 ? end : INT64_MAX;
+    struct log_dir_saved saved;
+    log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
+    return saved.watermark > r->durable ? saved.watermark : r->durable;
+}
+
 // Reads up to the end of the segment, or to the first bad batch that is_damage does not explain.
 static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, struct errmsg *msg)
 {
@@ -90,11 +101,13 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
     w.end = end <= r->durable ? end : -1;
     w.history = s->holes_count ? &r->log->loaded->epochs : NULL;
     w.history_below = r->durable;
+    w.vouched = vouched_offset(r, end);
     w.next = r->next;
     w.epoch = r->epoch;
     w.sparse = r->sparse;
     w.epoch_behind = first_epoch(r, i + 1);
     segment_index_make(s);
+    enum foreign_kind foreign = FOREIGN_OLD_MESSAGES;
     int rc = 0;
     while (rc == 0) {
         const uint8_t *b;
@@ -108,6 +121,9 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
             note_batch(r, s, w.scan.pos, b, len);
             segment_walk_accept(&w, b);
         } else if (segment_walk_old_message(&w)) {
+            rc = ERR_UNSUPPORTED;
+        } else if (segment_walk_wide_batch(&w)) {
+            foreign = FOREIGN_WIDE_SEGMENT;
             rc = ERR_UNSUPPORTED;
         } else if (rc == ERR_NOTFOUND || rc == ERR_AGAIN || rc == ERR_CORRUPT) {
             struct batch_hole hole = segment_walk_skip(&w);
@@ -130,7 +146,7 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
     if (rc == ERR_NOTFOUND || r->bad)
         return 0;
     if (rc == ERR_UNSUPPORTED)
-        return foreign_error(msg, FOREIGN_OLD_MESSAGES, r->at.dir);
+        return foreign_error(msg, foreign, r->at.dir);
     return err_set(msg, rc, "cannot read %s/%020lld.log: %s", r->at.dir, (long long)s->base, err_text(rc));
 }
 

@@ -6,6 +6,8 @@ storage_sources += files(
   'log_check.c',
   'log_checksums.c',
   'log_config.c',
+  'log_convert.c',
+  'log_convert_survey.c',
   'log_dir.c',
   'log_dir_checkpoint.c',
   'log_dir_list.c',

@@ -152,6 +152,47 @@ bool segment_walk_old_message(struct segment_walk *w)
     return true;
 }
 
+// Whether one flipped bit can have raised a base offset out of its segment.
+static bool may_be_raised(const struct segment_walk *w, log_offset base)
+{
+    for (int bit = 31; w->has_gaps && bit < 63; bit++) {
+        log_offset original = base ^ ((log_offset)1 << bit);
+        if (original >= w->next && original - w->base <= INT32_MAX)
+            return true;
+    }
+    return is_flip(base, w->next);
+}
+
+// No checksum covers the base offset of `header`, so what follows the batch has to agree with it.
+static bool is_offset_credible(const struct segment_walk *w, const uint8_t *header)
+{
+    log_offset base = batch_base_offset(header);
+    if (base < w->next || base >= (w->end < 0 ? INT64_MAX : w->end) - batch_last_offset_delta(header))
+        return false;
+    uint8_t following[BATCH_HEADER_BYTES];
+    uint64_t end = w->scan.pos + batch_size(header);
+    if (end + sizeof following <= w->scan.end && read_exactly(&w->scan, following, sizeof following, end) &&
+        is_header(following))
+        return batch_base_offset(following) >= batch_next_offset(header);
+    return w->end >= 0 || batch_next_offset(header) <= w->vouched || !may_be_raised(w, base);
+}
+
+bool segment_walk_wide_batch(struct segment_walk *w)
+{
+    const uint8_t *b;
+    size_t size;
+    uint32_t crc;
+    if (batch_scan_header(&w->scan, &b, &size) != 0 ||
+        (w->scan.pos <= INT32_MAX &&
+         batch_base_offset(b) - w->base <= INT32_MAX - batch_last_offset_delta(b)))
+        return false;
+    if (!is_offset_credible(w, b) || !stream_crc(&w->scan, w->scan.pos, w->scan.pos + size, &crc) ||
+        crc != batch_crc(b))
+        return false;
+    segment_walk_accept(w, b);
+    return true;
+}
+
 // Whether good batches resume at `pos`. If so, the walk is there and *offset is where they begin.
 static bool resumes_at(struct segment_walk *w, uint64_t pos, log_offset *offset)
 {

@@ -22,6 +22,8 @@ struct segment_walk {
     // epoch for its offset: the log was truncated there since. NULL: not checked.
     const struct epoch_cache *history;
     log_offset history_below;
+    log_offset vouched;    // the log is known to have reached this offset; 0 if nothing is known
+    bool has_gaps;         // Kraft has written or compacted batches with offset gaps into the log
     bool dense;            // the log is not known to be compacted
     bool sparse;           // out: offsets are missing among the good batches
     uint64_t doubtful_end; // the batch at this position may be the bad one instead; 0 none
@@ -37,6 +39,9 @@ int segment_walk_batch(struct segment_walk *w, const uint8_t **batch, size_t *si
 void segment_walk_accept(struct segment_walk *w, const uint8_t *batch);
 // For a batch that is not good: if it is an intact v0 or v1 message, which is not damage, moves past it.
 bool segment_walk_old_message(struct segment_walk *w);
+// The same for an intact batch whose offset or position an index cannot hold, as Apache Kafka once wrote
+// them.
+bool segment_walk_wide_batch(struct segment_walk *w);
 // Moves from a bad batch to the next good one and describes what lies between. If there is none, the hole
 // reaches to the end of the segment and its `to` is `w->end`. Unreadable parts of the file count as bad.
 struct batch_hole segment_walk_skip(struct segment_walk *w);

@@ -45,7 +45,9 @@ static void damage_and_other_versions_are_refused(void **state)
     // One wrong bit in the key: the directory must not be taken for one that has no id yet, and get another.
     assert_int_equal(parse("version=1\ncluster.id=x\nnode.id=1\ndirectosy.id=AAAAAAAAAAAAAAAAAAABAA\n", &m),
                      ERR_CORRUPT);
-    assert_int_equal(parse("version=0\ncluster.id=x\nbroker.id=1\n", &m), ERR_UNSUPPORTED);
+    assert_int_equal(parse("version=0\ncluster.id=x\nnode.id=1\n", &m), ERR_CORRUPT);
+    assert_int_equal(parse("version=0\ncluster.id=x\nbroker.id=7\n", &m), 0);
+    assert_true(m.version_0 && m.id == 7);
     assert_int_equal(parse("version=2\n", &m), ERR_UNSUPPORTED);
 }
 

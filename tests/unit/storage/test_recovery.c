@@ -659,6 +659,53 @@ static void a_check_does_not_take_an_old_message_for_damage(void **state)
     store_fini(&s);
 }
 
+// Raises the base offsets of the last `count` batches. Returns the result of a recovery.
+static int recover_widened(int count, log_offset by, const char *watermarks, uint64_t *lost_bytes)
+{
+    struct store s;
+    killed(&s, 1 << 20);
+    store_drop_dir(&s);
+    uint64_t size = size_of(&s, SEGMENT0 ".log");
+    for (int i = 40 - count; i < 40; i++) {
+        uint8_t base[8];
+        bytes_store_be64(base, (uint64_t)(2 * (log_offset)i + by));
+        write_at(&s, SEGMENT0 ".log", (uint64_t)i * (size / 40), base, sizeof base);
+    }
+    if (watermarks)
+        write_at(&s, "/data/replication-offset-checkpoint", 0, watermarks, strlen(watermarks));
+    store_open_dir(&s);
+    struct plog_recovery rec;
+    struct partition_log *log;
+    struct errmsg why;
+    int rc = store_try_reopen(&s, "t", false, &rec, &log, &why);
+    if (rc == 0)
+        plog_drop(log);
+    else
+        assert_non_null(strstr(why.text, "2^31"));
+    *lost_bytes = size - size_of(&s, SEGMENT0 ".log");
+    store_fini(&s);
+    return rc;
+}
+
+static void recovery_does_not_cut_a_wide_segment(void **state)
+{
+    const log_offset bit = (log_offset)1 << 31;
+    const struct {
+        int count;
+        log_offset by;
+        const char *watermarks;
+    } wide[] = {{2, bit, NULL}, {1, bit + 5, NULL}, {1, bit, "0\n1\nt 0 2\n"}};
+    uint64_t lost;
+    for (size_t i = 0; i < sizeof wide / sizeof *wide; i++) {
+        assert_int_equal(recover_widened(wide[i].count, wide[i].by, wide[i].watermarks, &lost),
+                         ERR_UNSUPPORTED);
+        assert_int_equal(lost, 0);
+    }
+    // One flipped bit in a log that Kraft wrote last is damage.
+    assert_int_equal(recover_widened(1, bit, NULL, &lost), 0);
+    assert_true(lost > 0);
+}
+
 static void recovery_only_reads_an_intact_log(void **state)
 {
     struct store s;
@@ -707,6 +754,7 @@ int main(void)
         cmocka_unit_test(a_removed_segment_does_not_return_behind_new_records),
         cmocka_unit_test(what_only_the_page_cache_holds_after_a_failed_sync_is_not_built_on),
         cmocka_unit_test(recovery_does_not_cut_at_an_old_message),
+        cmocka_unit_test(recovery_does_not_cut_a_wide_segment),
         cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),
         cmocka_unit_test(a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted),

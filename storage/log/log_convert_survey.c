@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds the segments of a log that must be converted.
+#include <stdlib.h>
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "core/record/legacy_message.h"
+#include "storage/format/batch_scan.h"
+#include "storage/layout.h"
+#include "storage/log/log_convert.h"
+
+#define MESSAGE_GROWTH_BYTES 56 // a batch header and a record's lengths, less the fields of a v0 message
+#define PROGRESS_STEP_BYTES (4U << 20)
+
+struct listing {
+    log_offset *bases; // of the segments
+    unsigned count, cap;
+    bool unfinished; // there are .cleaned or .swap files
+};
+
+// What one segment holds.
+struct contents {
+    uint64_t size;         // bytes
+    uint64_t old_messages; // with a good checksum
+    uint64_t compressed;   // bytes of those that are compressed
+    log_offset last;       // highest offset so far
+    bool wide;             // an index cannot hold it
+    bool damaged;          // some bytes are no batch or message, or are out of order
+};
+
+static int list_cb(void *data, const char *name, bool is_dir)
+{
+    struct listing *l = data;
+    struct layout_name file = layout_parse(name);
+    if (is_dir || file.kind == LAYOUT_OTHER)
+        return 0;
+    l->unfinished |= file.state == LAYOUT_CLEANED || file.state == LAYOUT_SWAP;
+    if (file.kind != LAYOUT_LOG || file.state != LAYOUT_PLAIN)
+        return 0;
+    if (l->count == l->cap) {
+        l->cap = l->cap ? 2 * l->cap : 16;
+        l->bases = mem_realloc(l->bases, l->cap * sizeof *l->bases);
+    }
+    l->bases[l->count++] = file.offset;
+    return 0;
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    log_offset x = *(const log_offset *)a, y = *(const log_offset *)b;
+    return (x > y) - (x < y);
+}
+
+uint64_t log_convert_size(struct vfs *fs, const char *dir)
+{
+    struct listing l = {0};
+    uint64_t bytes = 0;
+    (void)fs->ops->list(fs, dir, list_cb, &l);
+    for (unsigned i = 0; i < l.count; i++) {
+        char path[LAYOUT_PATH_BYTES];
+        struct vfs_stat st;
+        if (layout_path(path, dir, l.bases[i], LAYOUT_LOG, LAYOUT_PLAIN) && fs->ops->stat(fs, path, &st) == 0)
+            bytes += st.size;
+    }
+    mem_free(l.bases);
+    return bytes;
+}
+
+// An offset that a later one contradicts was raised by damage, and does not make the segment wide.
+static void note_offsets(struct contents *c, const struct convert_segment *s, log_offset first, int32_t delta)
+{
+    bool fits = first >= s->base && first < s->end - delta;
+    c->damaged |= !fits || first <= c->last;
+    if (fits)
+        c->last = first + delta;
+}
+
+static int read_entry(struct batch_scan *scan, const struct convert_segment *s, struct contents *c,
+                      leader_epoch *epoch)
+{
+    const uint8_t *b;
+    size_t size;
+    int rc = batch_scan_header(scan, &b, &size);
+    if (rc == 0) {
+        note_offsets(c, s, batch_base_offset(b), batch_last_offset_delta(b));
+        *epoch = batch_leader_epoch(b);
+    } else if ((rc == ERR_CORRUPT || rc == ERR_AGAIN) && (rc = batch_scan_legacy(scan, &b, &size)) == 0) {
+        bool valid = legacy_message_is_valid(b, size);
+        c->damaged |= !valid;
+        c->old_messages += valid;
+        c->compressed += b[LEGACY_HEAD_BYTES] & BATCH_CODEC_MASK ? size : 0;
+        if (valid)
+            note_offsets(c, s, batch_base_offset(b), 0);
+    }
+    if (rc)
+        return rc;
+    c->wide = scan->pos > INT32_MAX || c->last - s->base > INT32_MAX;
+    batch_scan_skip(scan, size);
+    return 0;
+}
+
+static void report(const struct convert_options *o, uint64_t *reported, uint64_t pos)
+{
+    if (o->progress)
+        o->progress(o->data, pos - *reported);
+    *reported = pos;
+}
+
+// *epoch ends as that of the last batch.
+static int read_segment(const struct convert_options *o, const char *path, const struct convert_segment *s,
+                        struct contents *c, leader_epoch *epoch)
+{
+    struct vfs_file *file;
+    int rc = o->fs->ops->open(o->fs, path, VFS_READ, &file, NULL);
+    if (rc)
+        return rc == ERR_NOTFOUND ? 0 : rc;
+    rc = o->fs->ops->size(file, &c->size);
+    struct batch_scan scan;
+    batch_scan_init(&scan, file, 0, c->size, NULL, BATCH_SCAN_LONG_BYTES);
+    uint64_t reported = 0;
+    while (rc == 0) {
+        rc = read_entry(&scan, s, c, epoch);
+        if (scan.pos - reported >= PROGRESS_STEP_BYTES)
+            report(o, &reported, scan.pos);
+    }
+    report(o, &reported, c->size);
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    c->damaged |= rc == ERR_CORRUPT || rc == ERR_AGAIN;
+    return rc == ERR_NOTFOUND || rc == ERR_CORRUPT || rc == ERR_AGAIN ? 0 : rc;
+}
+
+static void add_segment(struct convert_survey *out, const struct convert_segment *s, const struct contents *c)
+{
+    // Compression at the default level may do worse than the producer did.
+    uint64_t growth = c->old_messages * MESSAGE_GROWTH_BYTES + c->compressed / 8;
+    out->segments = mem_realloc(out->segments, (out->count + 1) * sizeof *out->segments);
+    out->segments[out->count++] = *s;
+    out->wide += c->wide;
+    out->old_messages += c->old_messages;
+    out->bytes += c->size;
+    out->growth += growth;
+    if (c->size + growth > out->largest)
+        out->largest = c->size + growth;
+}
+
+int log_convert_survey(const struct convert_options *o, const char *dir, struct convert_survey *out,
+                       struct errmsg *msg)
+{
+    *out = (struct convert_survey){.damaged = -1};
+    struct listing l = {0};
+    int rc = o->fs->ops->list(o->fs, dir, list_cb, &l);
+    if (rc)
+        (void)err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
+    if (l.count > 0)
+        qsort(l.bases, l.count, sizeof *l.bases, compare_offsets);
+    out->unfinished = l.unfinished;
+    leader_epoch epoch = -1;
+    for (unsigned i = 0; rc == 0 && i < l.count; i++) {
+        bool last = i + 1 == l.count;
+        struct convert_segment s = {l.bases[i], last ? INT64_MAX : l.bases[i + 1], epoch, i == 0};
+        struct contents c = {.last = s.base - 1};
+        char path[LAYOUT_PATH_BYTES];
+        rc = layout_path(path, dir, s.base, LAYOUT_LOG, LAYOUT_PLAIN) ? read_segment(o, path, &s, &c, &epoch)
+                                                                      : ERR_TOO_LARGE;
+        if (rc)
+            (void)err_set(msg, rc, "cannot read %s/%020lld.log: %s", dir, (long long)s.base, err_text(rc));
+        else if (c.old_messages > 0 || c.wide)
+            add_segment(out, &s, &c);
+        else if (c.damaged && !last)
+            out->damaged = s.base;
+    }
+    mem_free(l.bases);
+    if (rc)
+        log_convert_survey_fini(out);
+    return rc;
+}
+
+void log_convert_survey_fini(struct convert_survey *s)
+{
+    mem_free(s->segments);
+    *s = (struct convert_survey){.damaged = -1};
+}
