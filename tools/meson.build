@@ -32,6 +32,13 @@ latency_lib = static_library('latency', files('kraft-admin/bench/hist.c', 'kraft
   implicit_include_directories: false)
 latency_dep = declare_dependency(link_with: latency_lib, include_directories: root_inc)
 
+# What `kraft-admin migrate check` and `kraft-format adopt` share.
+migration_lib = static_library('migration', files('migration/config_review.c', 'migration/findings.c'),
+  include_directories: root_inc,
+  implicit_include_directories: false,
+  dependencies: [security_dep, config_dep, base_dep])
+migration_dep = declare_dependency(link_with: migration_lib, dependencies: [security_dep, config_dep, base_dep])
+
 kraft_admin = executable('kraft-admin',
   files(
     'kraft-admin/acls.c',
@@ -71,6 +78,9 @@ kraft_admin = executable('kraft-admin',
     'kraft-admin/log_dirs_drain.c',
     'kraft-admin/log_dirs_retry.c',
     'kraft-admin/main.c',
+    'kraft-admin/migrate.c',
+    'kraft-admin/migrate_steps.c',
+    'kraft-admin/migrate_survey.c',
     'kraft-admin/moves.c',
     'kraft-admin/moves_plan.c',
     'kraft-admin/moves_progress.c',
@@ -107,7 +117,7 @@ kraft_admin = executable('kraft-admin',
   ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, latency_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep],
+  dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep],
   install: true)
 
 kraft_server = executable('kraft-server',
@@ -118,10 +128,11 @@ kraft_server = executable('kraft-server',
   install: true)
 
 kraft_format = executable('kraft-format',
-  files('kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/records.c', 'kraft-format/run.c'),
+  files('kraft-format/adopt.c', 'kraft-format/adopt_directories.c',
+        'kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/records.c', 'kraft-format/run.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
+  dependencies: [cli_dep, migration_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
   install: true)
 
 config_manual = executable('config-manual', files('generate/config_manual.c'),

@@ -98,13 +98,21 @@ int sasl_config_lacks(const struct sasl_config *c, const char *what, const char 
                    c->listener ? "KafkaServer" : "KafkaClient");
 }
 
+bool sasl_lacks_class(const char *key, const char *name)
+{
+    struct slice rest = slice_str(name);
+    for (size_t i = 0; i < sizeof plugins / sizeof *plugins; i++)
+        if (strcmp(plugins[i].key, key) == 0)
+            return !scan_prefix(&rest, PACKAGE) ||
+                   !config_list_has(slice_str(plugins[i].built_in), strrchr(name, '.') + 1);
+    return false;
+}
+
 static int refuse_plugins(const struct sasl_config *c, struct errmsg *msg)
 {
     for (size_t i = 0; i < sizeof plugins / sizeof *plugins; i++) {
         const char *name = sasl_config_text(c, plugins[i].key);
-        struct slice rest = slice_str(name);
-        if (name && !(scan_prefix(&rest, PACKAGE) &&
-                      config_list_has(slice_str(plugins[i].built_in), strrchr(name, '.') + 1)))
+        if (name && sasl_lacks_class(plugins[i].key, name))
             return err_set(
                 msg, ERR_INVALID,
                 "%s is %s, but Kraft cannot load Java classes: remove the key to use the built-in %s",

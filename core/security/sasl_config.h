@@ -24,6 +24,8 @@ static inline bool sasl_is_scram(enum sasl_mechanism mechanism)
     return mechanism == SASL_SCRAM_SHA_256 || mechanism == SASL_SCRAM_SHA_512;
 }
 bool sasl_is_required(int security_protocol); // enum security_protocol
+// Whether `key` takes a SASL plug-in, and `name` is not one of the classes whose behavior is built in.
+bool sasl_lacks_class(const char *key, const char *name);
 
 // The caller sets the first four fields, and sasl_config_select the others.
 struct sasl_config {

@@ -11,6 +11,8 @@ struct format_command {
     int (*run)(struct args *args); // returns an enum format_exit
 };
 
+extern const struct format_command adopt_command;
+
 // Reads --config, which is required, and --override into `o`. Returns FORMAT_OK, or FORMAT_USAGE after
 // printing the error.
 int format_config_options(const struct args *args, struct format_options *o);

@@ -108,6 +108,7 @@ static const struct format_command random_uuid = {
 static const struct format_command *const commands[] = {
     &format,
     &info,
+    &adopt_command,
     &random_uuid,
 };
 #define COMMANDS_COUNT (sizeof commands / sizeof commands[0])
