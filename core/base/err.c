@@ -32,7 +32,9 @@ void err_prefix(struct errmsg *msg, const char *fmt, ...)
     va_end(args);
     size_t at = n < 0 ? 0 : (size_t)n;
     if (at < sizeof msg->text - 1)
-        (void)snprintf(msg->text + at, sizeof msg->text - at, "%s%s", old[0] ? ": " : "", old);
+        if (snprintf(msg->text + at, sizeof msg->text - at, "%s%s", old[0] ? ": " : "", old) < 0) {
+            msg->text[at] = 0;
+        }
 }
 
 const char *err_text(int code)

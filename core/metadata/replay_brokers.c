@@ -31,7 +31,7 @@ static int find_broker(const struct image *img, broker_id id, broker_epoch epoch
 int replay__unregister_broker(struct image *img, const struct kp_unregister_broker_record *r,
                               struct errmsg *msg)
 {
-    const struct image_broker *b;
+    const struct image_broker *b = NULL;
     int err = find_broker(img, r->broker_id, r->broker_epoch, &b, msg);
     if (err)
         return err;
@@ -42,7 +42,7 @@ int replay__unregister_broker(struct image *img, const struct kp_unregister_brok
 
 int replay__fence_broker(struct image *img, broker_id id, broker_epoch epoch, bool fenced, struct errmsg *msg)
 {
-    const struct image_broker *b;
+    const struct image_broker *b = NULL;
     int err = find_broker(img, id, epoch, &b, msg);
     if (err)
         return err;
@@ -54,7 +54,7 @@ int replay__fence_broker(struct image *img, broker_id id, broker_epoch epoch, bo
 int replay__change_broker(struct image *img, const struct kp_broker_registration_change_record *r,
                           struct errmsg *msg)
 {
-    const struct image_broker *b;
+    const struct image_broker *b = NULL;
     int err = find_broker(img, r->broker_id, r->broker_epoch, &b, msg);
     if (err)
         return err;

@@ -180,7 +180,7 @@ int builder_finish(struct builder *b, struct slice *out, struct errmsg *msg)
 
 struct chunk *builder_finish_chunk(struct builder *b, size_t *size)
 {
-    struct slice batch;
+    struct slice batch = SLICE_NULL;
     if (builder_finish(b, &batch, NULL)) {
         return NULL;
     }

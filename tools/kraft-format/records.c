@@ -188,8 +188,8 @@ static int split_feature(const char *text, struct slice *name, int16_t *level, s
 // The level given with --feature; -1 if there is none.
 static int wanted_level(const struct format_options *o, const char *feature)
 {
-    struct slice name;
-    int16_t level;
+    struct slice name = SLICE_NULL;
+    int16_t level = 0;
     for (unsigned i = 0; i < o->features_count; i++) {
         if (split_feature(o->features[i], &name, &level, NULL) == 0 && slice_equal_str(name, feature)) {
             return level;
@@ -223,8 +223,8 @@ static int pick_metadata_version(const struct format_options *o, int16_t *out, s
         }
     }
     for (unsigned i = 0; i < o->features_count; i++) {
-        struct slice name;
-        int16_t level;
+        struct slice name = SLICE_NULL;
+        int16_t level = 0;
         int rc = split_feature(o->features[i], &name, &level, msg);
         if (rc) {
             return rc;
@@ -269,8 +269,8 @@ int format_initial_records(const struct format_options *o, struct arena *arena, 
     }
     add_level(out, arena, SLICE_LIT("metadata.version"), metadata_version);
     for (unsigned i = 0; i < o->features_count; i++) {
-        struct slice name;
-        int16_t level;
+        struct slice name = SLICE_NULL;
+        int16_t level = 0;
         (void)split_feature(o->features[i], &name, &level, NULL);
         if (slice_equal_str(name, "metadata.version") || slice_equal_str(name, "kraft.version") ||
             level == 0) {
