@@ -10,14 +10,14 @@ deploy/setup.sh package
 stamp=$(git log -1 --format=%ct 2>/dev/null || date +%s)
 # shellcheck disable=SC1091
 . /etc/os-release
-version=$(sed -n "s/^  version: '\(.*\)',\$/\1/p" meson.build)+$(date -u -d "@$stamp" +%Y%m%d.%H%M%S)~deb$VERSION_ID
+version=$(sed -n "s/^  version: '\(.*\)',\$/\1/p" meson.build)+$(date -u -d "@$stamp" +%Y%m%d.%H%M%S)~${ID%ian}${VERSION_ID:-}
 
 rm -rf build-deb/source build-deb/kraft*
 mkdir -p build-deb/source
 cp -r deploy/debian build-deb/source/
 cd build-deb/source
 cat >debian/changelog <<END
-kraft-server ($version) $VERSION_CODENAME; urgency=medium
+kraft-server ($version) ${VERSION_CODENAME:-unstable}; urgency=medium
 
   * Built from source. See docs/upgrading.md before upgrading a cluster.
 

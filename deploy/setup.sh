@@ -1,79 +1,131 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Installs what Kraft needs on Debian 12 or 13: `setup.sh build` to build and run it, `setup.sh test` for the tests as well,
-# and `setup.sh extended` for the optional client tests too. `setup.sh package` is for building the Debian package.
-# Safe to run again: what is there already is left alone. Needs root, or sudo.
+# Installs what Kraft needs: `setup.sh build` to build and run it, `setup.sh test` for the tests as well, and `setup.sh extended`
+# for the optional tests too. `setup.sh package` is for the Debian package, and `setup.sh arm64` for tests/arm64.sh.
+#
+# It works wherever apt offers the versions in packages.txt, and then needs root or sudo. On other systems it installs nothing
+# and lists what a build lacks. Safe to run again: what is there already is left alone.
 set -eu
 
 say() { printf '%s\n' "setup: $*"; }
 die() { printf '%s\n' "setup: $*" >&2; exit 1; }
 
-[ $# -eq 1 ] || die "usage: setup.sh build|package|test|extended"
-case $1 in build | package | test | extended) ;; *) die "usage: setup.sh build|package|test|extended" ;; esac
+case $#:${1:-} in 1:build | 1:package | 1:test | 1:extended | 1:arm64) ;; *) die "usage: setup.sh build|package|test|extended|arm64" ;; esac
+table=$(sed '/^#/d' "$(dirname "$0")/packages.txt")
 
-[ -r /etc/os-release ] || die "this script knows Debian 12 and 13; elsewhere install the packages that docs/contributing.md lists"
-# shellcheck disable=SC1091
-. /etc/os-release
-suite=${VERSION_CODENAME:-unknown}
-case $suite in
-bookworm | trixie) ;;
-*) die "this script knows Debian 12 (bookworm) and 13 (trixie), this is '$suite'; install the packages that docs/contributing.md lists" ;;
+have() { command -v "$1" >/dev/null 2>&1; }
+column() { printf '%s\n' "$table" | awk -v name="$1" -v n="$2" '$1 == name && $n != "-" { print $n }'; } # column PACKAGE N
+oldest() { column "$1" 2; }
+
+is_new_enough() { # is_new_enough PACKAGE VERSION
+    set -- "$(oldest "$1")" "${2#*:}"
+    [ -n "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | head -1)" = "$1" ]
+}
+
+found_version() { # of the command or library that a package stands for; empty without it
+    probe=$(column "$1" 3)
+    case $probe in
+    library:*) pkg-config --modversion "${probe#*:}" 2>/dev/null || true ;;
+    command:*) ! have "${probe#*:}" || { "${probe#*:}" --version 2>&1 | grep -oE '[0-9]+(\.[0-9]+)+' || echo 0; } | head -1 ;;
+    esac
+}
+
+list_what_is_missing() {
+    lacking=
+    for package in $(printf '%s\n' "$table" | awk '$3 != "-" { print $1 }'); do
+        version=$(found_version "$package") needed=$(oldest "$package")
+        is_new_enough "$package" "$version" || lacking="$lacking
+  $(column "$package" 3 | tr : ' ')${needed:+ $needed or later}${version:+, but this system has $version} (Debian's $package)"
+    done
+    have pkg-config || lacking="$lacking
+Without pkg-config, no library can be found."
+    [ -z "$lacking" ] || die "this system has no apt, so nothing was installed. Install these, the libraries with their headers:$lacking"
+    [ "$1" = build ] || say "this system has no apt. The build has what it needs; install the other tools that this script names yourself."
+}
+
+if ! have apt-get || ! have dpkg-query; then
+    list_what_is_missing "$1"
+    exit 0
+fi
+
+is_installed() {
+    version=$(dpkg-query -W -f '${Status} ${Version}\n' "$1" 2>/dev/null | sed -n 's/^.* ok installed //p' | head -1)
+    is_new_enough "$1" "$version" && return
+    # A library or meson may come from another package, or from source.
+    case $(column "$1" 3) in library:* | command:meson) is_new_enough "$1" "$(found_version "$1")" ;; *) false ;; esac
+}
+
+as_root() { if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi; }
+
+apt() {
+    output=$(as_root env DEBIAN_FRONTEND=noninteractive apt-get "$@" 2>&1) && return
+    printf '%s\n' "$output" | tail -15 >&2
+    return 1
+}
+
+offered() { apt-cache madison "$1" | awk '$NF == "Packages" { print $3 }'; } # newest first
+candidate() { LC_ALL=C apt-cache policy "$1" | awk '$1 == "Candidate:" && $2 != "(none)" { print $2 }'; }
+
+request() { # the argument that makes apt install a good version of this package; empty if there is none
+    if is_new_enough "$1" "$(candidate "$1")"; then
+        echo "$1"
+    elif version=$(offered "$1" | head -1) && is_new_enough "$1" "$version"; then
+        echo "$1=$version"
+    fi
+}
+
+# Debian 12 has a safe libraft only in its backports. The mirror is the one that apt uses already, and apt takes nothing
+# from backports unless it is asked to.
+try_backports() { # try_backports PACKAGE
+    # shellcheck disable=SC2016,SC2046
+    set -- "$1" $(apt-get indextargets --format '$(REPO_URI) $(CODENAME)' 'Identifier: Packages' 'Origin: Debian' | awk '$2 !~ /-/ { print; exit }')
+    [ $# -eq 3 ] || return 0
+    eval "$(apt-config shell lists Dir::Etc::sourceparts/d)"
+    list=${lists:?}$3-backports.list
+    [ ! -e "$list" ] || return 0
+    printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s %s-backports main\n' "$2" "$3" | as_root tee "$list" >/dev/null
+    if apt update -qq && [ -n "$(request "$1")" ]; then say "added $list for $1"; else as_root rm "$list"; fi
+}
+
+install_packages() {
+    missing='' requests='' lacking=''
+    for package; do is_installed "$package" || missing="$missing $package"; done
+    [ -n "$missing" ] || return 0
+    [ "$(id -u)" -eq 0 ] || have sudo || die "these packages are missing:$missing. Run this script as root, or install sudo"
+    say "installing:$missing"
+    [ -n "${updated:-}" ] || apt update -qq || die "apt-get update failed (see above); is the mirror reachable?"
+    updated=yes
+    for package in $missing; do
+        [ -n "$(request "$package")" ] || try_backports "$package"
+        wanted=$(request "$package")
+        requests="$requests $wanted"
+        [ -z "$wanted" ] || continue
+        needed=$(oldest "$package") version=$(offered "$package" | head -1)
+        lacking="$lacking
+  $package${needed:+ $needed or later}: apt offers ${version:-none}"
+    done
+    [ -z "$lacking" ] || die "nothing was installed, because this system's packages lack:$lacking"
+    # Java's packages fail on images without manual pages, for want of this folder.
+    case $requests in *jdk*) as_root mkdir -p /usr/share/man/man1 ;; esac
+    # shellcheck disable=SC2086
+    apt install -y --no-install-recommends $requests || die "apt-get install failed (see above)"
+    say "done"
+}
+
+packages=$(printf '%s\n' "$table" | awk '{ print $1 }')
+case $1 in
+package) packages="$packages debhelper" ;;
+arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static kcat zstd" ;;
+test | extended)
+    packages="$packages clang clang-tidy kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
+      nftables openssl util-linux faketime jq busybox"
+    have go || packages="$packages golang-go"
+    ;;
 esac
-
-packages="build-essential meson ninja-build pkg-config python3 ca-certificates procps libmicrohttpd-dev libcjose-dev libcurl4-openssl-dev
-  libuv1-dev liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev libisal-dev libssl-dev libxxhash-dev libjansson-dev libpcre2-dev libcmocka-dev libraft-dev"
-if [ "$1" = package ]; then
-    packages="$packages debhelper"
-elif [ "$1" != build ]; then
-    packages="$packages clang clang-tidy libclang-rt-dev kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
-      nftables openssl util-linux faketime"
-    command -v go >/dev/null 2>&1 || packages="$packages golang-go"
-    [ "$suite" = bookworm ] && packages=$(printf '%s' "$packages" | sed 's/libclang-rt-dev/libclang-rt-14-dev/')
+if [ "$1" = extended ]; then
+    packages="$packages prometheus chromium-driver"
+    have npm || packages="$packages nodejs npm"
 fi
-if [ "$1" = extended ] && ! command -v npm >/dev/null 2>&1; then
-    packages="$packages nodejs npm"
-fi
-[ "$1" != extended ] || packages="$packages prometheus chromium-driver"
-
-missing=
-for p in $packages; do
-    dpkg-query -W -f '${Status}' "$p" 2>/dev/null | grep -q '^install ok installed$' || missing="$missing $p"
-done
-raft=$(dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null || true)
-if [ -n "$raft" ] && dpkg --compare-versions "$raft" lt 0.22.1~; then
-    missing="$missing libraft-dev"
-fi
-[ -n "$missing" ] || exit 0
-
-if [ "$(id -u)" -eq 0 ]; then
-    as_root() { "$@"; }
-elif command -v sudo >/dev/null 2>&1; then
-    as_root() { sudo "$@"; }
-else
-    die "these packages are missing:$missing. Run this script as root, or install sudo"
-fi
-apt() { as_root env DEBIAN_FRONTEND=noninteractive apt-get "$@"; }
-
-say "installing:$missing"
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
-apt update -qq >"$log" 2>&1 || { tail -5 "$log" >&2; die "apt-get update failed (see above); is the Debian mirror reachable?"; }
-
-# Debian 12 keeps libraft 0.22.1 in bookworm-backports only; main has 0.15, which can lose committed entries. The
-# mirror is the one that apt uses already, and the pin takes nothing but libraft from there.
-if [ "$suite" = bookworm ] && ! apt-cache policy libraft-dev | grep -q '0\.2[2-9]'; then
-    mirror=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Identifier: Packages' | awk '$2 == "bookworm" { print $1; exit }')
-    [ -n "$mirror" ] || die "apt has no bookworm mirror; add one to /etc/apt/sources.list"
-    printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s bookworm-backports main\n' "$mirror" |
-        as_root tee /etc/apt/sources.list.d/bookworm-backports.list >/dev/null
-    apt update -qq >"$log" 2>&1 || { tail -5 "$log" >&2; die "apt-get update failed with bookworm-backports added (see above)"; }
-fi
-if [ "$suite" = bookworm ]; then
-    printf 'Package: src:raft\nPin: release n=bookworm-backports\nPin-Priority: 500\n' |
-        as_root tee /etc/apt/preferences.d/libraft >/dev/null
-fi
-# Java's packages fail on images without manual pages, for want of this folder.
-[ -d /usr/share/man/man1 ] || as_root mkdir -p /usr/share/man/man1
 # shellcheck disable=SC2086
-apt install -y --no-install-recommends $missing >"$log" 2>&1 || { tail -15 "$log" >&2; die "apt-get install failed (see above)"; }
-say "done"
+install_packages $packages
+case $1 in test | extended) install_packages "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev" ;; esac

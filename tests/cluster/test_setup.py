@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""deploy/setup.sh and the quickstart on other systems, whose package tools are played by small scripts."""
+import os
+import shutil
+import subprocess
+
+import pytest
+
+import kraft
+
+BASICS = 'awk bash cat cut dirname env grep head mkdir realpath rm sed sh sort tail tee tr'
+# Everything is installed but libraft. $SYSTEM/main and $SYSTEM/backports hold the versions on offer.
+APT = {
+    'id': 'echo 0',
+    'dpkg-query': '[ "$4" = libraft-dev ] || echo "install ok installed 1:99.0"',
+    'apt-config': 'echo "lists=$SYSTEM/"',
+    'apt-cache': '''if [ $1 = policy ]; then echo "  Candidate: $(cat $SYSTEM/main)"; exit; fi
+                    [ ! -e $SYSTEM/base-backports.list ] || echo "$2 | $(cat $SYSTEM/backports) | mirror Packages"
+                    echo "$2 | $(cat $SYSTEM/main) | mirror Packages"''',
+    'apt-get': 'case $1 in indextargets) printf "mirror base-updates\\nmirror base\\n" ;; install) echo "$@" >$SYSTEM/installed ;; esac',
+}
+NO_APT = {
+    'cc': 'echo "cc (GCC) 15.1.1"', 'meson': 'echo 1.8.0', 'ninja': 'echo 1.12.1', 'python3': 'echo Python 3.13.1',
+    'pkg-config': 'case $2 in raft) echo 0.18.1 ;; libisal) exit 1 ;; *) echo 99.0 ;; esac',
+}
+
+
+def run_on(system, commands, script, *args):
+    (system / 'bin').mkdir()
+    for name in BASICS.split():
+        (system / 'bin' / name).symlink_to(shutil.which(name))
+    for name, body in commands.items():
+        (system / 'bin' / name).write_text(f'#!/bin/sh\n{body}\n')
+        (system / 'bin' / name).chmod(0o755)
+    return subprocess.run([os.path.join(kraft.TOP, 'deploy', script), *args], env={'PATH': system / 'bin', 'SYSTEM': system},
+                          capture_output=True, text=True, timeout=60)
+
+
+@pytest.mark.parametrize('main,backports,wanted', [
+    ('0.22.1-1ubuntu2', '', 'libraft-dev'),
+    ('1:0.100.0-1', '', 'libraft-dev'),
+    ('0.15.0-1', '0.22.1-1~bpo12+1', 'libraft-dev=0.22.1-1~bpo12+1'),
+    ('0.9.0-1', '0.18.0-1~bpo', None),
+])
+def test_versions_decide_what_apt_installs(tmp_path, main, backports, wanted):
+    (tmp_path / 'main').write_text(main)
+    (tmp_path / 'backports').write_text(backports)
+    done = run_on(tmp_path, APT, 'setup.sh', 'build')
+    assert (tmp_path / 'base-backports.list').exists() == ('=' in (wanted or ''))
+    if wanted:
+        assert done.returncode == 0 and (tmp_path / 'installed').read_text().split()[3:] == [wanted], done.stderr
+    else:
+        assert done.returncode == 1 and 'libraft-dev 0.22.1 or later: apt offers 0.9.0-1' in done.stderr
+        assert not (tmp_path / 'installed').exists()
+
+
+def test_without_apt_or_docker_the_quickstart_lists_exactly_what_is_missing(tmp_path):
+    done = run_on(tmp_path, NO_APT, 'quickstart.sh', '--data', tmp_path / 'data')
+    assert done.returncode == 1 and 'start Docker' in done.stderr
+    assert [line for line in done.stderr.splitlines() if line.startswith('  ')] == [
+        "  library raft 0.22.1 or later, but this system has 0.18.1 (Debian's libraft-dev)", "  library libisal (Debian's libisal-dev)"]
+
+
+def test_without_apt_a_system_that_has_everything_is_accepted(tmp_path):
+    assert run_on(tmp_path, NO_APT | {'pkg-config': 'echo 99.0'}, 'setup.sh', 'build').returncode == 0
