@@ -17,6 +17,8 @@ add_project_arguments(cc.get_supported_arguments([
 add_project_arguments('-DKRAFT_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 if host_machine.cpu_family() == 'x86_64'
   add_project_arguments('-msse4.2', language: 'c')
+elif host_machine.cpu_family() == 'aarch64' and cc.get_define('__ARM_FEATURE_CRC32') == ''
+  add_project_arguments('-march=armv8-a+crc', language: 'c') # optional in ARMv8.0, but servers and Raspberry Pis have it
 endif
 
 if get_option('fuzzing') # every room tells the fuzzer where it has been

@@ -8,6 +8,8 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__ARM_FEATURE_CRC32)
+#include <arm_acle.h>
 #endif
 
 #define ISAL_BYTES_MIN 256 // below this the call and its set-up cost more than they save
@@ -45,6 +47,20 @@ __attribute__((target("sse4.2"))) static uint32_t extend_sse42(uint32_t crc, con
     }
     return ~c32;
 }
+#elif defined(__ARM_FEATURE_CRC32)
+static uint32_t extend_armv8(uint32_t crc, const uint8_t *p, size_t len)
+{
+    crc = ~crc;
+    for (; len >= 8; p += 8, len -= 8) {
+        uint64_t v;
+        memcpy(&v, p, sizeof v);
+        crc = __crc32cd(crc, v);
+    }
+    for (; len > 0; p++, len--) {
+        crc = __crc32cb(crc, *p);
+    }
+    return ~crc;
+}
 #endif
 
 uint32_t crc32c_extend(uint32_t crc, const void *data, size_t len)
@@ -64,6 +80,8 @@ uint32_t crc32c_extend(uint32_t crc, const void *data, size_t len)
     if (__builtin_cpu_supports("sse4.2")) {
         return extend_sse42(crc, data, len);
     }
+#elif defined(__ARM_FEATURE_CRC32)
+    return extend_armv8(crc, data, len);
 #endif
     return crc32c_extend_portable(crc, data, len);
 }
