@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# From a fresh Debian 12 or 13 to a running Kraft with lines going through it.
+# From a fresh Linux to a running Kraft with lines going through it. Where packages are lacking, it builds in Docker.
 #
 #   deploy/quickstart.sh                install, build, format, start one node, send a text through it, leave it running
 #   deploy/quickstart.sh --cluster      the same with three nodes and three replicas of each partition
@@ -116,6 +116,35 @@ wait_ready() { # wait_ready ID
     say "   node $1 is ready on port $(client_port "$1") (pid $pid)"
 }
 
+compile() { ninja -C build tools/kraft-{server,format,admin,dump} >build/ninja.log 2>&1; }
+
+build_here() {
+    say "2. Build (a minute or two the first time)"
+    mkdir -p build
+    if [ ! -f build/build.ninja ]; then
+        meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
+    fi
+    bin=$top/build/tools
+    compile && return
+    if grep -q -- -Werror= build/ninja.log; then
+        say "   this compiler warns where Debian's does not; building with -Dwerror=false"
+        meson configure build -Dwerror=false >>build/setup.log && compile && return
+    fi
+    grep -E 'error|FAILED' -A4 build/ninja.log | head -40 >&2
+    die "the build failed (see above; all of it is in build/ninja.log)"
+}
+
+build_in_docker() {
+    local tarball
+    say "2. Build in Docker instead (a few minutes the first time)"
+    mkdir -p build-tarball
+    tarball=$(deploy/tarball.sh --docker 2>build-tarball/docker.log) ||
+        { tail -20 build-tarball/docker.log >&2; die "the build failed (see above; all of it is in build-tarball/docker.log)"; }
+    rm -rf "${tarball%.tar.gz}" # running nodes keep their files
+    tar -xzf "$tarball" -C "${tarball%/*}"
+    bin=${tarball%.tar.gz}/bin
+}
+
 if [ -n "$stop" ]; then
     pids=()
     for dir in "$data" "$data"/node-{1,2,3}; do
@@ -136,14 +165,13 @@ fi
 
 cd "$top" # only now: paths on the command line are relative to the caller's directory
 say "1. Packages"
-deploy/setup.sh build
-say "2. Build (a minute or two the first time)"
-mkdir -p build
-if [ ! -f build/build.ninja ]; then
-    meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
+if deploy/setup.sh build; then
+    build_here
+elif docker info >/dev/null 2>&1; then
+    build_in_docker
+else
+    die "install what is listed above, or start Docker and run this again to build there"
 fi
-ninja -C build tools/kraft-{server,format,admin,dump} >build/ninja.log 2>&1 || { grep -E 'error|FAILED' -A4 build/ninja.log | head -40 >&2; die "the build failed (see above; all of it is in build/ninja.log)"; }
-bin=$top/build/tools
 
 say "3. Nodes"
 cluster_id=$("$bin/kraft-format" random-uuid) stopped=()
