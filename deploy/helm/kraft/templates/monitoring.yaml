@@ -1,0 +1,40 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{/* Scraping, alert rules and the dashboard of deploy/monitoring. */}}
+{{- $app := include "kraft.name" . }}
+{{- $labels := merge (dict) .Values.monitoring.labels (include "kraft.labels" . | fromYaml) }}
+{{- if .Values.monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $app }}
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels: {app: {{ $app }}}
+  podMetricsEndpoints:
+    - port: http
+      relabelings: # the alerts and the dashboard select by these
+        - {action: replace, targetLabel: job, replacement: kraft}
+        - {action: replace, targetLabel: kafka_cluster, replacement: "{{ .Release.Namespace }}/{{ $app }}"}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if .Values.monitoring.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $app }}
+  labels: {{ toJson $labels }}
+spec: {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}
+{{- if .Values.monitoring.dashboard }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $app }}-dashboard
+  labels: {{ merge (dict "grafana_dashboard" "1") $labels | toJson }}
+data:
+  kraft.json: {{ .Files.Get "files/dashboard.json" | toJson }}
+{{- end }}

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+# With these defaults, a release named kraft equals deploy/kubernetes. See docs/kubernetes.md.
+image:
+  repository: kraft # the image in your registry
+  tag: latest
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+clusterId: kraft-on-kubernetes # cannot change after the first start
+fsGroup: 1000 # null on OpenShift, which assigns one
+
+controllers:
+  replicas: 3 # cannot change after the first start
+  storage: {size: 2Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 2Gi}
+  onePerHost: false # true requires what is otherwise only preferred
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+  podAnnotations: {}
+  env: []
+
+brokers:
+  replicas: 3 # drain a broker before you lower it
+  storage: {size: 50Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 2Gi} # the memory budget is sized from this; it also bounds the page cache
+  onePerHost: false
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+  podAnnotations: {}
+  env: []
+
+# Keys of server.properties, for all nodes. They override the chart's own.
+config: {}
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients and between nodes.
+  secretName: ""
+  # A key of that Secret with both the private key and the certificates, such as cert-manager's tls-combined.pem.
+  # Nodes load a renewed one by themselves. Without it they need a restart.
+  combinedPem: ""
+  clientAuth: none # or requested, required
+
+sasl:
+  # A Secret with the key node-password turns on logins. Nodes log in as kraft-node; clients use SCRAM.
+  secretName: ""
+  acls: true # users can do nothing until an ACL allows it
+
+external:
+  type: "" # NodePort or LoadBalancer: a Service for each broker
+  # What clients connect to; {ordinal} is the pod's number. For NodePort, the default is the address of the pod's host.
+  host: ""
+  port: 9094 # of each LoadBalancer
+  firstNodePort: 31090
+  annotations: {} # of each Service; {ordinal} works here too
+  sourceRanges: []
+  allowAnonymous: false # needed to open a cluster that has neither logins nor client certificates
+
+monitoring:
+  consoleSecretName: "" # a Secret with the key token unlocks the console
+  podMonitor: false # these two need the Prometheus operator
+  alerts: false
+  dashboard: false # a ConfigMap for Grafana's sidecar
+  labels: {} # for these three, such as the ones your Prometheus selects by

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart, rendered. helm and the Kubernetes programs come from PATH, or else from conda-forge if micromamba is there."""
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+
+import kraft
+
+CHART = os.path.join(kraft.TOP, 'deploy/helm/kraft')
+PACKAGES = {'helm': 'kubernetes-helm', 'kubectl': 'kubernetes-client', 'kube-apiserver': 'kubernetes-server', 'etcd': 'etcd'}
+SECURED = {'tls': {'secretName': 'tls'}, 'sasl': {'secretName': 'logins'}, 'external': {'type': 'NodePort'},
+           'monitoring': {'consoleSecretName': 'console', 'podMonitor': True, 'alerts': True, 'dashboard': True, 'labels': {'release': 'prometheus'}}}
+
+
+def program(name):
+    prefix = os.path.join(kraft.BUILD, 'conda', name)
+    path = shutil.which(name) or os.path.join(prefix, 'bin', name)
+    if not os.path.exists(path) and shutil.which('micromamba'):
+        subprocess.run(['timeout', '100', 'micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', PACKAGES[name]], capture_output=True)
+    if not os.path.exists(path):
+        pytest.skip(f'needs {name}')
+    return path
+
+
+def run(name, *args, check=True, **options):
+    done = subprocess.run([program(name), *map(str, args)], capture_output=True, text=True, **options)
+    assert (done.returncode == 0) == check, done.stdout + done.stderr
+    return done.stdout if check else done.stderr
+
+
+def objects(manifests):
+    """By kind and name. kubectl converts the YAML, without asking any server."""
+    text = run('kubectl', 'patch', '--local', '--kubeconfig', os.devnull, '--type=merge', '-p', '{}', '-o', 'json', '-f', '-', input=manifests)
+    found = json.loads('[' + text.replace('\n}\n{', '\n},{') + ']')
+    return {(one['kind'], one['metadata']['name']): one for one in found}
+
+
+def template(values, **options):
+    return run('helm', 'template', 'kraft', CHART, '--namespace', 'shop', '--values', '-', input=json.dumps(values), **options)
