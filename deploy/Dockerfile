@@ -4,7 +4,7 @@ ARG SUITE=trixie
 
 FROM debian:${SUITE}-slim AS build
 WORKDIR /src
-COPY deploy/setup.sh deploy/
+COPY deploy/setup.sh deploy/packages.txt deploy/
 RUN deploy/setup.sh build && apt-get install -y --no-install-recommends busybox
 COPY meson.build meson_options.txt LICENSE ./
 COPY core core
@@ -16,19 +16,23 @@ COPY deploy/meson.build deploy/
 COPY deploy/config deploy/config
 COPY deploy/systemd deploy/systemd
 RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --tags runtime --destdir /image
-# Many health checks use `nc -z`, which Debian's BusyBox lacks.
-RUN apt-get install -y --no-install-recommends netcat-openbsd
+# Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
+RUN apt-get install -y --no-install-recommends netcat-openbsd jq
+COPY deploy/libraries.sh deploy/
 COPY deploy/image deploy/image
-RUN deploy/image/assemble.sh /image
+RUN install -s build/tools/kraft-peers /image/usr/bin/ && deploy/image/assemble.sh /image
 
 FROM scratch
 COPY --from=build /image /
 ENV PATH=/usr/bin:/opt/kafka/bin \
     DEFAULT_HTTP_LISTENER=0.0.0.0:9404 \
     KRAFT_HEALTH_PROPERTIES=/dev/shm/kraft-server.properties \
+    KAFKA_HOME=/opt/kafka \
     KRAFT_BOOTSTRAP_SERVER=localhost:9092
 USER 1000
 VOLUME /var/lib/kafka/data
 EXPOSE 9092 9404
-HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s CMD ["kraft-server", "--health"]
+# A container that runs only tools has no node to ask.
+HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s \
+    CMD if [ -e "$KRAFT_HEALTH_PROPERTIES" ]; then exec kraft-server --health; else ! grep -q docker/run /proc/1/cmdline; fi
 CMD ["/etc/kafka/docker/run"]

@@ -34,6 +34,7 @@ x-controller: &controller
   <<: *cluster
   KAFKA_PROCESS_ROLES: controller
   KAFKA_LISTENERS: CONTROLLER://:19093
+  KRAFT_DISK_REPLACED: ${KRAFT_DISK_REPLACED:-} # see docs/docker.md
   KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 10 # after `down` and `up`, the broker that stopped last leads everything
 
 x-broker: &broker

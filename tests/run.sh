@@ -67,7 +67,7 @@ finish() {
 configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
 configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1; }
 
-build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump} tests/bench/lock_counter.so; }
+build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
 build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan; }
 build_fuzzers() { CC=clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers "$sim"; }
 

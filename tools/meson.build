@@ -135,5 +135,8 @@ kraft_format = executable('kraft-format',
   dependencies: [cli_dep, migration_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
   install: true)
 
+# Only the image installs it.
+executable('kraft-peers', files('kraft-peers/main.c'))
+
 config_manual = executable('config-manual', files('generate/config_manual.c'),
   include_directories: root_inc, dependencies: [config_dep, base_dep])

@@ -7,8 +7,7 @@ root=$1 here=$(dirname "$0")
 mkdir -p "$root"/{usr/lib,usr/lib64,etc/kafka/secrets,mnt/shared/config,opt/kafka/bin,opt/bitnami,var/lib/dpkg/status.d}
 for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 
-# The programs name the libraries that they load with dlopen as strings, like those that they link.
-mapfile -t libraries < <(strings "$root"/usr/bin/kraft-* | grep -xE 'lib[a-z0-9-]+\.so\.[0-9]+' | sort -u | sed "s|^|/lib/$(gcc -print-multiarch)/|")
+. "$here/../libraries.sh"
 
 # Each file comes with its package's licence and version, which vulnerability scanners read.
 describe() {
@@ -16,13 +15,12 @@ describe() {
     install -D -m 644 "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
 }
 describe libsnappy-dev # linked statically
-shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent)
-for file in "${shell[@]}" "${libraries[@]}" $(ldd "${shell[@]}" "${libraries[@]}" "$root"/usr/bin/kraft-* | grep -o '/[^ ]*\.so[^ :]*' | sort -u); do
-    install -D "$file" "$root$file"
-    real=$(realpath "$file")
-    package=$({ dpkg -S "$real" 2>/dev/null || dpkg -S "${real#/usr}"; } | tail -1 | cut -d: -f1)
-    describe "$package"
-done
+shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent /usr/bin/jq)
+libraries=$(needed_libraries "${shell[@]}" "$root"/usr/bin/kraft-*)
+# shellcheck disable=SC2086
+packages=$(packages_of "${shell[@]}" $libraries)
+for file in "${shell[@]}" $libraries; do install -D "$file" "$root$file"; done
+for package in $packages; do describe "$package"; done
 for applet in $(busybox --list); do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
 cp -r /usr/share/common-licenses "$root/usr/share/"
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
@@ -31,12 +29,28 @@ cp -r --parents /usr/lib/*/ossl-modules "$root" # the ciphers of older PKCS12 fi
 cp -L /etc/os-release "$root/etc/"
 install -D -m 644 LICENSE "$root/usr/share/doc/kraft/copyright"
 
-install -D "$here/run.sh" "$root/etc/kafka/docker/run"
-install "$here/kafka-tool.sh" "$root/opt/kafka/bin/"
-for tool in topics broker-api-versions cluster metadata-quorum console-producer console-consumer; do
-    ln -s kafka-tool.sh "$root/opt/kafka/bin/kafka-$tool.sh"
-    ln -s kafka-tool.sh "$root/opt/kafka/bin/kafka-$tool"
+scripts=/usr/lib/kraft
+mkdir -p "$root$scripts"
+cp -r "$here"/{run,kafka-tool,settings,bitnami,create-topics,zookeeper}.sh "$here/scripts" "$root$scripts/"
+link() { mkdir -p "$root${2%/*}" && ln -s "$1" "$root$2"; } # link TARGET PATH
+
+# The start scripts of Apache's, Confluent's, Bitnami's and wurstmeister's images.
+for path in /etc/kafka/docker/run /etc/confluent/docker/{run,launch} /opt/bitnami/scripts/kafka/run.sh /run.sh /usr/bin/start-kafka.sh; do
+    link $scripts/run.sh "$path"
 done
+for path in /opt/bitnami/scripts/kafka/entrypoint.sh /entrypoint.sh /__cacert_entrypoint.sh; do link /usr/lib/kraft/entrypoint.sh "$path"; done
+printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin "$root$scripts/entrypoint.sh"
+# Many files edit or call these steps before the start. The run script does their work.
+for path in /etc/confluent/docker/{configure,ensure} /opt/bitnami/scripts/kafka/setup.sh; do
+    printf '#!/bin/sh\nexit 0\n' | install -D -m 777 /dev/stdin "$root$path"
+done
+chmod 777 "$root/etc/confluent/docker"
+
+for tool in $(cd "$here/scripts" && basename -s .sh kafka-*.sh zookeeper-*.sh && sed '/^#/d; s/ .*//' others.txt); do
+    for path in {/usr/bin,/opt/kafka/bin}/"$tool"{,.sh}; do link $scripts/kafka-tool.sh "$path"; done
+done
+link $scripts/kafka-tool.sh /usr/bin/cub
+link $scripts/kafka-tool.sh /usr/bin/ub
 ln -s ../kafka "$root/opt/bitnami/kafka"
 
 # uid 1000 is the user of Apache's image; group 0 owns the volumes of Bitnami's.
@@ -46,4 +60,4 @@ echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 
 # A new named volume takes the mode of the directory it is mounted on, so these work for any uid.
 install -d -m 1777 "$root/tmp"
-install -d -m 777 "$root"/{var/lib/kafka{,/data},bitnami{,/kafka{,/data}},tmp/kafka-logs,tmp/kraft-{combined,broker,controller}-logs}
+install -d -m 777 "$root"/{kafka,opt/kafka/config,var/lib/kafka{,/data},bitnami{,/kafka{,/data}},tmp/kafka-logs,tmp/kraft-{combined,broker,controller}-logs}

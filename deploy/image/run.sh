@@ -2,61 +2,43 @@
 # SPDX-License-Identifier: Apache-2.0
 # Starts a node in a container: completes the configuration, formats new directories and executes kraft-server.
 #
-# It takes the variables and mounts of Apache's, Confluent's and Bitnami's images; docs/docker.md lists them.
-# The server reads KAFKA_* and KRAFT_* variables itself. Everything else goes into one properties file, which
-# `kraft-server --health` reads too.
+# It takes the variables and mounts of other Kafka images; docs/docker.md lists them. The server reads KAFKA_* and KRAFT_*
+# variables itself. Everything else goes into one properties file. `kraft-server --health` reads that file and the
+# environment saved beside it.
+#
+# Arguments are NAME=VALUE, and from Kafka's scripts --config=FILE, --override=KEY=VALUE, --sample and --format-only.
 set -eu
-config=${KRAFT_HEALTH_PROPERTIES:-/dev/shm/kraft-server.properties}
-
-warn() { printf 'kraft: %s\n' "$*" >&2; }
-die() { warn "$*"; exit 1; }
-
-property() { # property FILE KEY
-    tr -d '\r' <"$1" | sed -n "1s/^"$'\xef\xbb\xbf'"//; s/[[:space:]]*\$//; s/^[[:space:]]*${2//./\\.}[[:space:]]*[=: ][[:space:]]*//p" | tail -1
-}
-
-get() { # get KEY: its value, with the server's order of precedence
-    local name=${1//./_}
-    printenv_first "KRAFT_${name^^}" "KAFKA_${name^^}" || property "$config" "$1"
-}
-
-printenv_first() { # the value of the first of these variables that is set and not empty
-    local name
-    for name; do [ -z "${!name:-}" ] || { printf '%s\n' "${!name}"; return; }; done
-    return 1
-}
-
-has() { [ -n "$(get "$1")" ]; }
-default() { has "$1" || put "$1" "$2"; }
-is_controller() { [[ $(get process.roles) == *controller* ]]; }
-is_broker() { [[ $(get process.roles) == *broker* ]]; }
-is_mounted() { grep -q "^[^ ]* $1 " /proc/mounts; }
-
-put() { # put KEY VALUE
-    local value=${2//\\/\\\\}
-    printf '%s=%s\n' "$1" "${value//$'\n'/\\n}" >>"$config"
-}
-
-put_variable() { # put_variable NAME-WITHOUT-PREFIX VALUE
-    local key=${1,,}
-    key=${key//_/.} key=${key//.../-} key=${key//../_}
-    put "$key" "$2"
-}
+shopt -s extglob
+here=$(dirname "$(realpath "$0")")
+# shellcheck source=deploy/image/settings.sh
+. "$here/settings.sh"
+. "$here/bitnami.sh"
+. "$here/create-topics.sh"
+. "$here/zookeeper.sh"
+sample='' format_only=''
 
 collect_settings() {
-    local file name argument
-    (umask 077 && : >"$config")
-    for file in /mnt/shared/config/server.properties /bitnami/kafka/config/server.properties /opt/kafka/config/server.properties; do
-        [ ! -e "$file" ] || { cat "$file" >"$config"; printf '\n\n' >>"$config"; break; }
-    done
-    for name in "${!KAFKA_CFG_@}"; do
-        [ -z "${!name}" ] || put_variable "${name#KAFKA_CFG_}" "${!name}"
-        unset "$name"
+    local file='' argument
+    for argument in /opt/kafka/config/server.properties /bitnami/kafka/config/server.properties /mnt/shared/config/server.properties; do
+        [ ! -e "$argument" ] || file=$argument
     done
     for argument; do
-        [[ $argument =~ ^([A-Z][A-Z0-9_]*)=(.*)$ ]] || die "'$argument' is not of the form NAME=VALUE, such as KAFKA_NODE_ID=1"
-        export "${argument?}"
-        [[ $argument != KAFKA_* ]] || put_variable "${BASH_REMATCH[1]#KAFKA_}" "${BASH_REMATCH[2]}"
+        case $argument in
+        --config=*) file=${argument#*=} ;;
+        --sample) sample=yes ;;
+        --format-only) format_only=yes ;;
+        --override=?*=*) ;;
+        *)
+            [[ $argument =~ ^[A-Z][A-Z0-9_]*= ]] || die "'$argument' is not of the form NAME=VALUE, such as KAFKA_NODE_ID=1"
+            export "${argument?}"
+            ;;
+        esac
+    done
+    load "$file"
+    collect_bitnami_variables
+    run_value_commands
+    for argument; do
+        [[ ! $argument =~ ^--override=([^=]+)=(.*)$ ]] || force "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
     done
 }
 
@@ -67,9 +49,12 @@ apply_pod_ordinal() {
     ordinal=${ordinal##*-} advertised=$(get advertised.listeners)
     [[ $NODE_ID_OFFSET-$ordinal =~ ^[0-9]+-[0-9]+$ ]] || die "NODE_ID_OFFSET must be a number, and the host name ($HOSTNAME) must end in -NUMBER"
     default node.id $((10#$NODE_ID_OFFSET + 10#$ordinal))
-    [[ $advertised == *"{ordinal}"* ]] || return 0
-    [ -z "${KAFKA_ADVERTISED_LISTENERS:-}${KRAFT_ADVERTISED_LISTENERS:-}" ] || die "{ordinal} works only in server.properties and KAFKA_CFG_* variables"
     sed -i "s/{ordinal}/$ordinal/g" "$config"
+    # {ordinal+30000} makes a port of its own for each pod.
+    while [[ $advertised =~ \{ordinal(\+([0-9]+))?\} ]]; do
+        advertised=${advertised//"${BASH_REMATCH[0]}"/$((10#$ordinal + 10#${BASH_REMATCH[2]:-0}))}
+    done
+    [ -z "$advertised" ] || force advertised.listeners "$advertised"
 }
 
 # Apache's and Confluent's images name stores, and files that hold their passwords, under /etc/kafka/secrets.
@@ -79,9 +64,9 @@ collect_secrets() {
         [ -n "${!name:-}" ] || continue
         file=/etc/kafka/secrets/${!name} key=${name#KAFKA_}
         if [[ $name == *_FILENAME ]]; then
-            put_variable "${key%_*}_LOCATION" "$file"
+            put "$(key_of "${key%_*}_LOCATION")" "$file"
         elif [ -r "$file" ]; then
-            put_variable "${key%_*}_PASSWORD" "$(tr -d '\r' <"$file" | sed "1s/^"$'\xef\xbb\xbf'"//")"
+            put "$(key_of "${key%_*}_PASSWORD")" "$(tr -d '\r' <"$file" | sed "1s/^"$'\xef\xbb\xbf'"//")"
         else
             warn "ignoring $name: it must name a readable file in /etc/kafka/secrets"
         fi
@@ -89,18 +74,22 @@ collect_secrets() {
     done
 }
 
+# Kafka's sample files describe such a node too, and scripts that name one often override its listeners.
 default_to_single_node() {
-    ! has process.roles && ! has node.id && ! has broker.id && ! has listeners || return 0
+    ! has process.roles || return 0
+    [ -n "$sample" ] || { ! has node.id && ! has broker.id && ! has listeners; } || return 0
+    local controller
+    controller=$(listener_address CONTROLLER) controller=${controller:-:9093}
     put process.roles broker,controller
-    put node.id 1
-    default advertised.listeners PLAINTEXT://localhost:9092
-    default controller.quorum.voters 1@localhost:9093
+    default node.id 1
+    has listeners || default advertised.listeners PLAINTEXT://localhost:9092
+    default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
 }
 
 default_listeners() {
     local listeners controller
     default controller.listener.names CONTROLLER
-    controller=$(get controller.listener.names | cut -d, -f1)
+    controller=$(controller_listener)
     listeners=$(get advertised.listeners | sed -E 's#://[^,]*:([0-9]+)#://:\1#g')
     if is_broker; then listeners=${listeners:-PLAINTEXT://:9092}; fi
     if is_controller && [[ $listeners != *"$controller://"* ]]; then listeners+=${listeners:+,}$controller://:9093; fi
@@ -116,21 +105,25 @@ drop_broker_address_of_controller() {
     fi
 }
 
-mounted_data_directory() {
+mounted_data_directories() { # where other images keep their data, if there is a volume
     local dir
-    for dir in /bitnami /bitnami/kafka /bitnami/kafka/data; do
-        if is_mounted "$dir"; then echo /bitnami/kafka/data && return; fi
-    done
+    if is_mounted /bitnami || is_mounted /bitnami/kafka || is_mounted /bitnami/kafka/data; then echo /bitnami/kafka/data; fi
     for dir in /tmp/kraft-{combined,broker,controller}-logs /tmp/kafka-logs; do
-        if is_mounted "$dir"; then echo "$dir" && return; fi
+        if is_mounted "$dir"; then echo "$dir"; fi
     done
+    if is_mounted /kafka; then echo /kafka/kafka-logs; fi
     # The image's own anonymous volume hides "data" inside a volume mounted one level higher.
-    if is_mounted /var/lib/kafka && [ ! -e /var/lib/kafka/data/meta.properties ]; then echo /var/lib/kafka/logs && return; fi
-    echo /var/lib/kafka/data
+    if is_mounted /var/lib/kafka; then echo /var/lib/kafka/logs; fi
+    if [ -n "$sample" ]; then echo /tmp/kraft-combined-logs; else echo /var/lib/kafka/data; fi
 }
 
-data_directories() { # one per line
-    { if has log.dirs; then get log.dirs; else get log.dir; fi; get metadata.log.dir; } | tr , '\n' | sed 's/^ *//; s/ *$//; /^$/d'
+mounted_data_directory() { # the first that has data, or else the first
+    local dirs dir
+    mapfile -t dirs < <(mounted_data_directories)
+    for dir in "${dirs[@]}"; do
+        if [ -e "$dir/meta.properties" ]; then echo "$dir" && return; fi
+    done
+    echo "${dirs[0]}"
 }
 
 check_directory() {
@@ -175,18 +168,42 @@ quorum_option() {
     fi
 }
 
+adopt_kafka_data() {
+    local dir
+    [ "${KRAFT_ADOPT:-}" = true ] || return 0
+    while read -r dir; do
+        if [ -e "$dir/meta.properties" ]; then kraft-format adopt --config "$config" </dev/null; return; fi
+    done < <(data_directories)
+}
+
+save_for_tools() (
+    umask 077
+    for name in $(compgen -e); do printf '%s=%s\0' "$name" "${!name}"; done >"$config.environment"
+    node_client_properties "$(inter_broker_listener)" >"$config.client"
+)
+
 collect_settings "$@"
+read_topics
 apply_pod_ordinal
 collect_secrets
+has log.dir || default log.dirs "$(mounted_data_directory)"
+replace_zookeeper
 default_to_single_node
 drop_broker_address_of_controller
 default_listeners
+collect_bitnami_certificates
+collect_bitnami_logins
+write_bitnami_client_properties
 [ -z "${DEFAULT_HTTP_LISTENER:-}" ] || default http.listener "$DEFAULT_HTTP_LISTENER"
-has log.dir || default log.dirs "$(mounted_data_directory)"
 data_directories | while read -r dir; do check_directory "$dir"; done
+save_for_tools
 
+adopt_kafka_data
 quorum=$(quorum_option)
-kraft-format format --ignore-formatted --config "$config" --cluster-id="$(cluster_id)" ${quorum:+"$quorum"}
+kraft-format format --ignore-formatted --config "$config" --cluster-id="$(cluster_id)" ${quorum:+"$quorum"} "${scram_options[@]}"
+[ -z "$format_only" ] || exit 0
+run_init_scripts
+create_topics_when_ready
 
 options=()
 [[ ${KAFKA_LOG4J_ROOT_LOGLEVEL:-} != @(DEBUG|TRACE) ]] || options+=(--debug)

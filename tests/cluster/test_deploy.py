@@ -5,28 +5,7 @@ import subprocess
 
 import kraft
 import quorum
-
-IMAGE = os.path.join(kraft.TOP, 'deploy', 'image')
-PATH = os.path.join(kraft.BUILD, 'tools') + ':/usr/bin:/bin'
-
-
-def health(*args, **env):
-    return subprocess.run([kraft.tool('kraft-server'), '--health', *args], env=env, capture_output=True, text=True, timeout=30)
-
-
-def start_like_a_container(node, *args, **env):
-    env.update(PATH=PATH, KRAFT_HEALTH_PROPERTIES=node.config)
-    with open(node.log_path, 'ab') as log:
-        node.process = subprocess.Popen([os.path.join(IMAGE, 'run.sh'), *args], env=env, stdout=log, stderr=log)
-    node.wait_answer()
-    assert health(**env).returncode == 0
-
-
-def variables(node, prefix):
-    return {prefix + name: value for name, value in {
-        'NODE_ID': str(node.id), 'PROCESS_ROLES': 'controller,broker', 'LOG_DIRS': node.data,
-        'LISTENERS': f'PLAINTEXT://{node.address},CONTROLLER://{node.host}:{node.controller_port}',
-        'CONTROLLER_QUORUM_BOOTSTRAP_SERVERS': node.bootstrap}.items()}
+from image import IMAGE, health, start_like_a_container, variables
 
 
 def test_health_follows_the_quorum_and_the_broker(cluster):
@@ -73,25 +52,6 @@ def test_a_second_controller_joins_instead_of_starting_its_own_cluster(cluster):
     start_like_a_container(first, KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE='true', **variables(first, 'KAFKA_'))
     start_like_a_container(second, KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE='true', **variables(second, 'KAFKA_'))
     assert sorted(kraft.live_brokers(second.port)) == [1, 2]
-
-
-def test_the_names_of_kafkas_scripts_work(cluster, tmp_path):
-    node = cluster.single()
-
-    def script(name, *args, **options):
-        path = tmp_path / f'kafka-{name}.sh'
-        if not path.exists():
-            path.symlink_to(os.path.join(IMAGE, 'kafka-tool.sh'))
-        return subprocess.check_output([path, '--bootstrap-server', node.address, *args], env={'PATH': PATH}, text=True, **options)
-
-    for topic in ('describe', 'orders'):
-        script('topics', '--create', '--if-not-exists', '--topic', topic, '--partitions', '1', '--replication-factor', '1')
-    script('console-producer', '--topic', 'orders', input='hello\n')
-    assert script('topics', '--list') == 'describe\norders\n'
-    assert script('console-consumer', '--topic', 'orders', '--from-beginning', '--max-messages', '1') == 'hello\n'
-    assert script('cluster', 'cluster-id') == f'Cluster ID: {cluster.cluster_id}\n'
-    assert 'Produce' in script('broker-api-versions')
-    assert 'leader' in script('metadata-quorum', 'describe', '--status').lower()
 
 
 def test_quickstart_resolves_paths_from_the_callers_directory(tmp_path):

@@ -2,7 +2,10 @@
 // The command line of kraft-server: parsing, help, version.
 #include "tools/kraft-server/options.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct args_option options[] = {
     {"override", "KEY=VALUE", "override a key of the file; repeatable"},
@@ -35,6 +38,28 @@ static const struct args_program program = {
     .footer = "Exit status: 0 clean shutdown, 1 fatal error, 2 bad command line or configuration.",
 };
 
+// The image saves the node's environment beside its file, because a health check starts with the container's
+// own variables, some of which the start script has replaced.
+static void restore_environment(const char *properties)
+{
+    char path[PATH_MAX], *variable = NULL;
+    size_t room = 0;
+    (void)snprintf(path, sizeof path, "%s.environment", properties);
+    FILE *saved = fopen(path, "re");
+    if (!saved)
+        return;
+    (void)clearenv();
+    while (getdelim(&variable, &room, 0, saved) > 0) {
+        char *equals = strchr(variable, '=');
+        if (!equals)
+            continue;
+        *equals = 0;
+        (void)setenv(variable, equals + 1, 1);
+    }
+    free(variable);
+    (void)fclose(saved);
+}
+
 enum options_verdict options_parse(int argc, char **argv, struct options *out)
 {
     struct args args;
@@ -57,5 +82,7 @@ enum options_verdict options_parse(int argc, char **argv, struct options *out)
     };
     for (const char *value; (value = args_each(&args, "override", &next));)
         out->overrides[out->overrides_count++] = value;
+    if (args.words_count == 0)
+        restore_environment(implied);
     return OPTIONS_RUN;
 }

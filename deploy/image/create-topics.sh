@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# KAFKA_CREATE_TOPICS of wurstmeister's image: NAME:PARTITIONS:REPLICAS[:CLEANUP-POLICY], separated by commas.
+topics=() most_replicas=0
+
+read_topics() {
+    local entries topic
+    IFS=${KAFKA_CREATE_TOPICS_SEPARATOR:-,} read -rd '' -a entries <<<"${KAFKA_CREATE_TOPICS:-}" || true
+    for topic in "${entries[@]}"; do
+        read -rd '' topic <<<"${topic//\"/}" || true # trims it
+        [ -n "$topic" ] || continue
+        [[ $topic =~ ^[A-Za-z0-9._-]+(:[0-9]{1,9}(:([0-9]{1,4})(:.*)?)?)?$ ]] ||
+            die "KAFKA_CREATE_TOPICS: '$topic' is not of the form NAME:PARTITIONS:REPLICAS, such as orders:3:1 or prices:1:1:compact"
+        ((10#${BASH_REMATCH[3]:-0} <= most_replicas)) || most_replicas=$((10#${BASH_REMATCH[3]}))
+        topics+=("$topic")
+    done
+    unset KAFKA_CREATE_TOPICS KAFKA_CREATE_TOPICS_SEPARATOR
+}
+
+create_topic() { # create_topic ENTRY
+    local name partitions replicas rest more output status
+    IFS=: read -r name partitions replicas rest <<<"$1"
+    read -ra more <<<"${rest:+--config=cleanup.policy=$rest}" # further options may follow the policy
+    while kill -0 $$ 2>/dev/null; do
+        status=0
+        output=$(kraft-admin topics create --bootstrap-server "$(own_address)" --command-config "$config.client" --if-not-exists --topic="$name" \
+            ${partitions:+--partitions="$partitions"} ${replicas:+--replication-factor="$replicas"} "${more[@]}" 2>&1) || status=$?
+        [[ $status == 3 || $output == *INVALID_REPLICATION_FACTOR* ]] && ((SECONDS < ${START_TIMEOUT:-600})) || break
+        sleep 0.5 # the other brokers are still starting
+    done
+    [ -z "${output:-}" ] || warn "KAFKA_CREATE_TOPICS: $output"
+}
+
+create_topics_when_ready() {
+    local topic
+    [ ${#topics[@]} -gt 0 ] && is_broker || return 0
+    (
+        until kraft-server --health "$config" 2>/dev/null; do kill -0 $$ 2>/dev/null && sleep 0.1 || exit 0; done
+        for topic in "${topics[@]}"; do create_topic "$topic"; done
+    ) &
+}

@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The image's stand-ins for Kafka's scripts, as health checks and init containers call them."""
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+import image
+import kraft
+import quorum
+import sasl
+
+
+@pytest.fixture(scope='module')
+def node():
+    with kraft.Cluster() as cluster:
+        yield cluster.single(extra={'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS',
+                                    'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1})
+
+
+@pytest.fixture
+def kafka(node):
+    return lambda line, *args, **options: image.script(node.root, f'kafka-{line.split()[0]}.sh', *line.split()[1:], *args,
+                                                       '--bootstrap-server', node.address, **options)
+
+
+def test_topics(kafka):
+    assert kafka('topics --create --topic t.a --partitions=2 -replication-factor 1 --config retention.ms=5000') == 'Created topic t.a.\n'
+    assert kafka('topics --create --if-not-exists --topic t.a') == ''
+    assert 'TOPIC_ALREADY_EXISTS' in kafka('topics --create --topic t.a', status=1)
+    kafka('topics --create --topic t-b')
+    kafka('topics --alter --topic t.a --partitions 3')
+    assert kafka('topics --list --exclude-internal --topic t.[ab]') == 't-b\nt.a\n'
+    header, *rows = kafka('topics --describe --topic t.a').splitlines()
+    assert re.fullmatch(r'Topic: t\.a\tTopicId: \S+\tPartitionCount: 3\tReplicationFactor: 1\tConfigs: .*retention.ms=5000.*', header)
+    assert rows == [f'\tTopic: t.a\tPartition: {n}\tLeader: 1\tReplicas: 1\tIsr: 1' for n in range(3)]
+    assert kafka('topics --describe --under-replicated-partitions') == ''
+    assert kafka('topics --describe --topic t.a --at-min-isr-partitions').splitlines() == rows
+    kafka('topics --delete --topic t.a')
+    assert 'does not exist' in kafka('topics --describe --topic t.a', status=1)
+    assert kafka('topics --delete --if-exists --topic t.a') == ''
+    assert '--no-such' in kafka('topics --create --topic x --no-such', status=2)
+
+
+def test_console_clients_groups_and_offsets(kafka):
+    kafka('console-producer --topic new --property parse.key=true --property key.separator=: --producer-property acks=all', input='k:v\nl:w\n')
+    assert kafka('console-consumer --topic new --from-beginning --max-messages 1 --consumer-property group.id=g') == 'v\n'
+    assert kafka('console-consumer --topic new --partition 0 --offset 1 --max-messages 1 --property print.key=true --property print.offset=true',
+                 '--property', 'key.separator=%k') == 'Offset:1%kl%kw\n'
+    assert kafka('get-offsets --topic new') == 'new:0:2\n'
+    assert kafka('consumer-groups --list') == 'g\n'
+    assert kafka('consumer-groups --describe --all-groups').splitlines()[2].split() == ['g', 'new', '0', '1', '2', '1', '-', '-', '-']
+    kafka('consumer-groups --reset-offsets --group g --topic new --to-latest')
+    assert kafka('consumer-groups --reset-offsets --group g --topic new --shift-by -1 --execute').split()[-1] == '0'
+    assert 'Empty' in kafka('consumer-groups --describe --group g --state')
+    assert 'successful' in kafka('consumer-groups --delete --group g')
+    assert '__consumer_offsets' in kafka('topics --list') and '__consumer_offsets' not in kafka('topics --list --exclude-internal')
+
+
+def test_configs_users_and_quotas(kafka):
+    kafka('topics --create --topic c')
+    assert kafka('configs --alter --entity-type topics --entity-name c --add-config cleanup.policy=[compact,delete],retention.ms=7000'
+                 ) == 'Completed updating config for topic c.\n'
+    kafka('configs --alter --topic c --delete-config retention.ms')
+    assert kafka('configs --describe --topic c') == 'Dynamic configs for topic c are:\n  cleanup.policy=compact,delete sensitive=false\n'
+    kafka('configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=9000000')
+    assert 'log.retention.ms=9000000' in kafka('configs --describe --broker-defaults')
+    kafka('configs --alter --entity-type users --entity-name u --add-config SCRAM-SHA-256=[iterations=8192,password=p],producer_byte_rate=100')
+    assert kafka('configs --describe --entity-type users').splitlines() == [
+        "Quota configs for user-principal 'u' are producer_byte_rate=100", "SCRAM credential configs for user-principal 'u' are SCRAM-SHA-256=iterations=8192"]
+    kafka('configs --alter --user u --delete-config SCRAM-SHA-256,producer_byte_rate')
+    assert kafka('configs --describe --user u') == ''
+
+
+def test_acls(kafka):
+    def operations(*resource):
+        return sorted(re.findall(r'operation=(\w+)', kafka('acls --list', *resource)))
+
+    kafka('acls --add --allow-principal User:a --producer --consumer --topic s --group g')
+    kafka('acls --add --deny-principal User:b --operation DescribeConfigs --topic s --resource-pattern-type prefixed --cluster')
+    assert operations('--topic', 's') == ['CREATE', 'DESCRIBE', 'READ', 'WRITE'] and operations('--cluster') == ['DESCRIBE_CONFIGS']
+    assert 'nothing was removed' in kafka('acls --remove --topic s', status=1)
+    kafka('acls --remove --force --allow-principal User:a --operation Write --topic s')
+    assert operations('--topic', 's') == ['CREATE', 'DESCRIBE', 'READ']
+    kafka('acls --remove --topic s', input='y\n')
+    assert operations() == ['DESCRIBE_CONFIGS', 'DESCRIBE_CONFIGS', 'READ']
+
+
+def test_health_checks(kafka, node):
+    assert re.fullmatch(r'Cluster ID: \S{22}\n', kafka('cluster cluster-id'))
+    assert kafka('broker-api-versions').startswith(f'{node.address} (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): ')
+    assert re.search(r'^LeaderId: +1$', kafka('metadata-quorum describe --status'), re.M)
+    assert 'Leader' in image.script(node.root, 'kafka-metadata-quorum', '--bootstrap-controller', node.bootstrap, 'describe', '--replication')
+    image.script(node.root, 'cub', 'kafka-ready', '-b', node.address, '1', '30')
+    assert 'expected 2 brokers' in image.script(node.root, 'cub', 'kafka-ready', '2', '0', '-b', node.address, status=1)
+
+
+def test_an_init_container_that_starts_first_waits_for_all_brokers(cluster, background):
+    (controller,), brokers = quorum.build(cluster, 1, 2)
+    topics = image.script_path(cluster.root, 'kafka-topics.sh')
+    init = background('env', f'PATH={image.PATH}', 'sh', '-ec', f'{topics} --bootstrap-server {brokers[0].address} --list; echo listed; '
+                      f'{topics} --bootstrap-server {brokers[0].address} --create --if-not-exists --topic early --replication-factor 2')
+    controller.start()
+    brokers[0].start()
+    kraft.wait_for('the list', lambda: 'listed' in init.lines())
+    brokers[1].start()
+    assert init.wait() == 0 and 'early' in quorum.topics(brokers[0])
+
+
+def test_the_wait_ends_and_a_wrong_login_does_not_wait(cluster, tmp_path):
+    node = sasl.single(cluster, sasl.listener_settings('CLIENT', ['PLAIN']), CLIENT='SASL_PLAINTEXT')
+    call = ('kafka-topics', '--list', '--bootstrap-server', f'{node.host}:{node.ports["CLIENT"]}', '--command-config')
+    image.script(tmp_path, *call, sasl.client_file(tmp_path / 'short', 'PLAIN', extra={'default.api.timeout.ms': 500}), status=3)
+    node.start()
+    wrong = sasl.client_file(tmp_path / 'wrong', 'PLAIN', password='wrong', extra={'default.api.timeout.ms': 3600000})
+    assert 'authentication' in image.script(tmp_path, *call, wrong, status=1).lower()
+
+
+def test_other_scripts_name_commands_that_exist(tmp_path):
+    assert 'kraft-admin topics elect' in image.script(tmp_path, 'kafka-leader-election.sh', '--help', status=2)
+    advice = pathlib.Path(image.IMAGE, 'scripts/others.txt').read_text()
+    for program, command in set(re.findall(r'(kraft-\w+) (\w[\w-]*(?: (?!or\b|to\b)\w[\w-]*)?)', advice)):
+        assert subprocess.check_output([kraft.tool(program), *command.split(), '--help'], text=True).startswith(f'{program} {command}:')

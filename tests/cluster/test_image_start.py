@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The image's start script on the settings of other images: ZooKeeper, KAFKA_CREATE_TOPICS, Bitnami's logins and Kafka's own commands."""
+import json
+import pathlib
+import shutil
+
+import pytest
+
+import certificates
+import hosts
+import image
+import kraft
+import quorum
+import sasl
+
+AUTHORIZER = {'KAFKA_AUTHORIZER_CLASS_NAME': 'kafka.security.authorizer.AclAuthorizer'}
+
+
+def with_zookeeper(node, zookeeper=None, **more):
+    return {'KAFKA_ZOOKEEPER_CONNECT': zookeeper or f'{kraft.HOST}:{kraft.free_ports(1)[0]}', 'KAFKA_BROKER_ID': str(node.id),
+            'KAFKA_LISTENERS': f'PLAINTEXT://{node.address}', 'KAFKA_LOG_DIRS': node.data, **more}
+
+
+def described(address, *options):
+    return {topic['topic']: topic for topic in json.loads(kraft.admin(address, 'topics', 'describe', '--output', 'json', *options).stdout)}
+
+
+def test_a_lone_zookeeper_broker_runs_as_a_combined_node_and_keeps_its_data(cluster):
+    node = cluster.add(7)
+    env = with_zookeeper(node, KAFKA_LISTENER_SECURITY_PROTOCOL_MAP='INSIDE:PLAINTEXT', KAFKA_INTER_BROKER_LISTENER_NAME='INSIDE',
+                         KAFKA_LISTENERS=f'INSIDE://{node.address}', KAFKA_ZOOKEEPER_CONNECTION_TIMEOUT_MS='6000')
+    image.start_like_a_container(node, **env)
+    assert kraft.live_brokers(node.port) == [7]
+    assert 'runs as a single combined node' in node.log_tail(100) and 'was removed in Kafka' not in node.log_tail(100)
+    image.script(cluster.root, 'kafka-topics', '--zookeeper', env['KAFKA_ZOOKEEPER_CONNECT'], '--create', '--topic', 'kept')
+    node.stop()
+    image.start_like_a_container(node, **env)
+    assert 'kept' in quorum.topics(node)
+
+
+def test_wurstmeisters_variables_set_the_address_and_create_topics(cluster):
+    node = cluster.add(1)
+    image.start_like_a_container(node, KAFKA_ZOOKEEPER_CONNECT=f'localhost:{kraft.free_ports(1)[0]}', KAFKA_LOG_DIRS=node.data, KAFKA_HOST_NAME=node.host,
+                                 KAFKA_PORT=str(node.port), HOSTNAME_COMMAND='echo localhost', KAFKA_CREATE_TOPICS='a:3:1, b:1:1:compact,\nlast')
+    kraft.wait_for('topics', lambda: 'last' in quorum.topics(node))
+    topics = described(node.address)
+    assert topics['a']['partition_count'] == 3 and topics['b']['configs']['cleanup.policy'] == 'compact'
+    assert b'localhost' in kraft.call(node.port, 3, 1, bytes(4))
+
+
+@pytest.mark.parametrize('settings,message', [
+    ({'KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR': '3'}, 'offsets.topic.replication.factor is 3'),
+    ({'KAFKA_CREATE_TOPICS': 'a:1:2'}, 'asks for 2 replicas'),
+    ({'KAFKA_CREATE_TOPICS': 'a:one:1'}, 'NAME:PARTITIONS:REPLICAS'),
+    ({'KUBERNETES_SERVICE_HOST': 'set', 'HOSTNAME': 'kafka-2'}, 'not the first pod'),
+    ({'KAFKA_CLIENT_USERS': 'alice,bob', 'KAFKA_CLIENT_PASSWORDS': 'one'}, 'has 2 names'),
+    ({**AUTHORIZER, 'KAFKA_CONTROLLER_QUORUM_VOTERS': '1@localhost:1'}, 'the same KAFKA_CONTROLLER_PASSWORD'),
+])
+def test_settings_that_cannot_work_stop_the_start(cluster, settings, message):
+    node = cluster.add(1)
+    assert message in image.refusal(node, **with_zookeeper(node, **settings))
+    assert not pathlib.Path(node.data).exists()
+
+
+def test_zookeeper_era_data_is_left_alone(cluster):
+    node = cluster.add(1)
+    pathlib.Path(node.data).mkdir()
+    pathlib.Path(node.data, 'meta.properties').write_text('version=0\nbroker.id=1\ncluster.id=abc\n')
+    assert 'a broker that used ZooKeeper' in image.refusal(node, **with_zookeeper(node, KRAFT_SINGLE_NODE='true'))
+    assert [path.name for path in pathlib.Path(node.data).iterdir()] == ['meta.properties']
+
+
+def test_a_second_broker_of_the_same_zookeeper_refuses_to_found_a_cluster(cluster):
+    first, second, zookeeper = cluster.add(0), cluster.add(1), f'{kraft.HOST}:{kraft.free_ports(1)[0]}'
+    image.start_like_a_container(first, **with_zookeeper(first, zookeeper))
+    assert f'the broker at {first.address} also names' in image.refusal(second, **with_zookeeper(second, zookeeper))
+    kraft.wait_for('a warning of the first', lambda: f'the broker at {second.address} also names' in first.log_tail(100))
+    image.start_like_a_container(second, **with_zookeeper(second, zookeeper + '/another-cluster'))
+
+
+def test_brokers_that_start_together_on_a_network_found_at_most_one_cluster(cluster):
+    network = hosts.Hosts(['a', 'b', 'c'])
+    try:
+        if not network.namespaces:
+            pytest.skip(network.how)
+        nodes = {name: cluster.add(number) for number, name in enumerate('abc')}
+        for name, node in nodes.items():
+            image.launch(node, prefix=network.command(name), **with_zookeeper(node, 'zookeeper:2181', KAFKA_BROKER_ID=''))
+        kraft.wait_for('two refusals', lambda: sum(not node.running() and 'is not alone' in node.log_tail() for node in nodes.values()) >= 2, 60)
+    finally:
+        network.close()
+
+
+@pytest.mark.parametrize('acls', [{}, {**AUTHORIZER, 'KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND': 'true', 'KAFKA_CONTROLLER_PASSWORD': 'secret'}])
+def test_voters_make_zookeeper_brokers_one_cluster(cluster, acls):
+    nodes = [cluster.add(1), cluster.add(2)]
+    more = {'KAFKA_CONTROLLER_QUORUM_VOTERS': f'1@{nodes[0].bootstrap}', 'KAFKA_CREATE_TOPICS': 'both:1:2', **acls}
+    for node in nodes:
+        image.start_like_a_container(node, **with_zookeeper(node, **more))
+    kraft.wait_for('the topic', lambda: 'both' in quorum.topics(nodes[1]))
+    assert sorted(described(nodes[1].address)['both']['partitions'][0]['replicas']) == [1, 2]
+
+
+def test_a_lone_broker_with_acls_gives_anonymous_clients_no_rights(cluster, tmp_path):
+    node, (port,) = cluster.add(1), kraft.free_ports(1)
+    image.start_like_a_container(node, **with_zookeeper(
+        node, KAFKA_LISTENERS=f'SASL_PLAINTEXT://{node.host}:{port},PLAINTEXT://{node.address}', KAFKA_SECURITY_INTER_BROKER_PROTOCOL='SASL_PLAINTEXT',
+        **AUTHORIZER, KAFKA_SUPER_USERS='User:alice',
+        KAFKA_CLIENT_USERS='alice', KAFKA_CLIENT_PASSWORDS='alice-secret', KAFKA_CREATE_TOPICS='made:1:1'))
+    alice = sasl.client_file(tmp_path / 'alice', 'SCRAM-SHA-256')
+    kraft.wait_for('the topic', lambda: 'made' in described(f'{node.host}:{port}', '--command-config', alice), step=0.1)
+    assert 'AUTHORIZATION_FAILED' in kraft.admin(node.address, 'topics', 'create', '--topic', 'other', check=False).stderr
+
+
+def test_users_for_zookeeper_can_be_given_before_the_start(cluster, tmp_path):
+    node = cluster.add(1)
+    env = with_zookeeper(node, KAFKA_LISTENERS=f'SASL_PLAINTEXT://{node.address}', KAFKA_SECURITY_INTER_BROKER_PROTOCOL='SASL_PLAINTEXT',
+                         KAFKA_CLIENT_USERS='node', KAFKA_CLIENT_PASSWORDS='node-secret', KRAFT_HEALTH_PROPERTIES=node.config)
+    image.script(tmp_path, 'kafka-configs', '--zookeeper', 'unused', '--alter', '--user', 'alice', '--add-config', 'SCRAM-SHA-512=[password=alice-secret]', env=env)
+    image.start_like_a_container(node, **env)
+    kraft.admin(node.address, 'cluster', '--command-config', sasl.client_file(tmp_path / 'alice', 'SCRAM-SHA-512'))
+
+
+@pytest.mark.parametrize('between_nodes', ['PLAIN', 'SCRAM-SHA-512'])
+def test_bitnamis_logins_and_certificates(cluster, tmp_path, between_nodes):
+    node, authority = cluster.add(0), certificates.Authority(tmp_path)
+    identity, certs = authority.issue('node'), pathlib.Path(cluster.root, 'certs')
+    certs.mkdir()
+    for source, name in (identity.cert, 'keystore.pem'), (identity.key, 'keystore.key'), (authority.cert, 'truststore.pem'):
+        shutil.copy(source, certs / f'kafka.{name}')
+    (tmp_path / 'passwords').write_text('alice-secret,b$\\o]b=\r\n')
+    image.start_like_a_container(node, **image.variables(node, 'KAFKA_CFG_') | {
+        'KAFKA_CFG_LISTENERS': f'SASL_SSL://{node.address},CONTROLLER://{node.bootstrap}', 'KAFKA_CFG_INTER_BROKER_LISTENER_NAME': 'SASL_SSL',
+        'KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP': 'SASL_SSL:SASL_SSL,CONTROLLER:SASL_PLAINTEXT', 'KAFKA_TLS_TYPE': 'PEM',
+        'KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL': between_nodes, 'KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL': between_nodes,
+        'KAFKA_CLIENT_USERS': 'alice,bob', 'KAFKA_CLIENT_PASSWORDS_FILE': str(tmp_path / 'passwords'),
+        'KAFKA_INTER_BROKER_USER': 'node', 'KAFKA_INTER_BROKER_PASSWORD': 'node-secret', 'KAFKA_CONTROLLER_PASSWORD': 'quorum-secret'})
+
+    def logs_in(mechanism, user, password):
+        file = sasl.client_file(tmp_path / 'client', mechanism, user, password.replace('\\', '\\' * 4), {'security.protocol': 'SASL_SSL', **authority.properties()})
+        return kraft.admin(node.address, 'cluster', '--command-config', file, check=False).returncode == 0
+
+    for mechanism in sasl.MECHANISMS[:3]:
+        assert logs_in(mechanism, 'bob', 'b$\\o]b=') and not logs_in(mechanism, 'user', 'bitnami')
+    image.script(cluster.root, 'kafka-topics.sh', '--bootstrap-server', node.address, '--list', '--command-config', f'{cluster.root}/producer.properties')
+    assert 'secret' not in node.log_tail(1000)
+
+
+def test_kafkas_own_commands_format_and_start_a_node(cluster):
+    node = cluster.add(1)
+    env = {'KRAFT_HEALTH_PROPERTIES': node.config, 'KAFKA_LOG_DIRS': node.data}
+    cluster_id = image.script(cluster.root, 'kafka-storage.sh', 'random-uuid').strip()
+    image.script(cluster.root, 'kafka-storage.sh', 'format', '-t', cluster_id, '-c', 'config/kraft/server.properties', env=env)
+    image.start_like_a_container(node, 'config/kraft/server.properties', '--override', f'listeners=PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}',
+                                 program=image.script_path(cluster.root, 'kafka-server-start.sh'), KAFKA_LISTENERS='ignored', **env)
+    assert cluster_id in kraft.admin(node.address, 'cluster').stdout
+
+
+def test_a_mounted_file_may_name_zookeeper_and_continue_its_lines(cluster, tmp_path):
+    node = cluster.add(3)
+    (tmp_path / 'old.properties').write_text(f'\ufeffbroker.id = 3\r\n# listeners=\\\r\nzookeeper.connect=localhost:{kraft.free_ports(1)[0]},\\\r\n  localhost:1\r\n'
+                                             f'listeners : PLAINTEXT\\://\\\r\n    {node.address}\r\nlog.dirs={node.data}\r\n')
+    image.start_like_a_container(node, tmp_path / 'old.properties', program=image.script_path(cluster.root, 'kafka-server-start'))
+    assert kraft.live_brokers(node.port) == [3] and 'unknown key' not in node.log_tail(100)
+
+
+def test_a_pod_advertises_a_port_of_its_own(cluster):
+    node = cluster.add(2)
+    image.start_like_a_container(node, HOSTNAME='kraft-2', NODE_ID_OFFSET='0', **image.variables(node, 'KAFKA_'),
+                                 KAFKA_ADVERTISED_LISTENERS=f'PLAINTEXT://{node.host}:{{ordinal+{node.port - 2}}}')
+    assert json.loads(kraft.admin(node.address, 'cluster', '--output', 'json').stdout)['nodes'][0]['port'] == node.port
