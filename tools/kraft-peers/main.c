@@ -36,12 +36,12 @@
 enum { EXIT_ALONE, EXIT_PEER, EXIT_ERROR };
 
 struct peers {
-    int fd;                  // bound to `port`, which other processes share
-    uint16_t port;           // ZooKeeper's
-    bool loopback;           // ZooKeeper is on this host's loopback
-    char key[KEY_BYTES];     // zookeeper.connect
-    unsigned long sender;    // tells our own broadcasts from others
-    unsigned long own_port;  // where this broker serves; 0 for `find`
+    int fd;                 // bound to `port`, which other processes share
+    uint16_t port;          // ZooKeeper's
+    bool loopback;          // ZooKeeper is on this host's loopback
+    char key[KEY_BYTES];    // zookeeper.connect
+    unsigned long sender;   // tells our own broadcasts from others
+    unsigned long own_port; // where this broker serves; 0 for `find`
 };
 
 struct message {
@@ -58,7 +58,8 @@ static int64_t now_ms(void)
 
 static struct sockaddr_in address_of(uint32_t host, uint16_t port)
 {
-    return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(host)};
+    return (struct sockaddr_in){
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(host)};
 }
 
 static uint32_t host_of(const struct sockaddr *address)
