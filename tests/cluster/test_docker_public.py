@@ -164,4 +164,5 @@ def test_the_pods_of_the_secured_chart_form_a_cluster(compose, tmp_path):  # noq
     assert compose('exec', '-T', 'kraft-broker-1', 'kafka-topics', '--list', *alice) == ''
     compose.admin('kraft-broker-0', 'acls', 'add', '--principal', 'User:alice', '--operation', 'all', '--topic', 'orders')
     round_trip(compose, 'kraft-broker-2', 'kraft-broker-0.kraft-broker.shop.svc:9092', *alice, topic='orders')
-    compose('exec', '-T', 'kraft-broker-0', *objects['StatefulSet', 'kraft-broker']['spec']['template']['spec']['containers'][0]['lifecycle']['preStop']['exec']['command'])
+    (container,) = objects['StatefulSet', 'kraft-broker']['spec']['template']['spec']['containers']
+    compose('exec', '-T', 'kraft-broker-0', *container['lifecycle']['preStop']['exec']['command'])

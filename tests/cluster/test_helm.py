@@ -87,8 +87,8 @@ def api_server(background, tmp_path):
         'clusters': [{'name': 't', 'cluster': {'server': f'https://{kraft.HOST}:{port}', 'certificate-authority': authority.cert}}],
         'users': [{'name': 't', 'user': {'client-certificate': admin.cert, 'client-key': admin.key}}]}))
     options = ['--kubeconfig', tmp_path / 'config']
-    kraft.wait_for('the API server', lambda: subprocess.run([chart.program('kubectl'), *options, 'get', '--raw', '/readyz'], capture_output=True).returncode == 0,
-                   200, 1)
+    ready = [chart.program('kubectl'), *options, 'get', '--raw', '/readyz']
+    kraft.wait_for('the API server', lambda: subprocess.run(ready, capture_output=True).returncode == 0, 200, 1)
     return options
 
 
@@ -104,7 +104,8 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
         kubectl('create', '-f', '-', input=json.dumps({
             'apiVersion': 'apiextensions.k8s.io/v1', 'kind': 'CustomResourceDefinition', 'metadata': {'name': f'{kind.lower()}s.monitoring.coreos.com'},
             'spec': {'group': 'monitoring.coreos.com', 'scope': 'Namespaced', 'names': {'kind': kind, 'plural': f'{kind.lower()}s'}, 'versions': [
-                {'name': 'v1', 'served': True, 'storage': True, 'schema': {'openAPIV3Schema': {'type': 'object', 'x-kubernetes-preserve-unknown-fields': True}}}]}}))
+                {'name': 'v1', 'served': True, 'storage': True,
+                 'schema': {'openAPIV3Schema': {'type': 'object', 'x-kubernetes-preserve-unknown-fields': True}}}]}}))
     for name in 'plain', *VARIANTS:
         if name != 'default':
             kubectl('create', 'namespace', name)

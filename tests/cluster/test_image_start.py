@@ -116,7 +116,8 @@ def test_users_for_zookeeper_can_be_given_before_the_start(cluster, tmp_path):
     node = cluster.add(1)
     env = with_zookeeper(node, KAFKA_LISTENERS=f'SASL_PLAINTEXT://{node.address}', KAFKA_SECURITY_INTER_BROKER_PROTOCOL='SASL_PLAINTEXT',
                          KAFKA_CLIENT_USERS='node', KAFKA_CLIENT_PASSWORDS='node-secret', KRAFT_HEALTH_PROPERTIES=node.config)
-    image.script(tmp_path, 'kafka-configs', '--zookeeper', 'unused', '--alter', '--user', 'alice', '--add-config', 'SCRAM-SHA-512=[password=alice-secret]', env=env)
+    image.script(tmp_path, 'kafka-configs', '--zookeeper', 'unused', '--alter', '--user', 'alice',
+                 '--add-config', 'SCRAM-SHA-512=[password=alice-secret]', env=env)
     image.start_like_a_container(node, **env)
     kraft.admin(node.address, 'cluster', '--command-config', sasl.client_file(tmp_path / 'alice', 'SCRAM-SHA-512'))
 
@@ -137,7 +138,8 @@ def test_bitnamis_logins_and_certificates(cluster, tmp_path, between_nodes):
         'KAFKA_INTER_BROKER_USER': 'node', 'KAFKA_INTER_BROKER_PASSWORD': 'node-secret', 'KAFKA_CONTROLLER_PASSWORD': 'quorum-secret'})
 
     def logs_in(mechanism, user, password):
-        file = sasl.client_file(tmp_path / 'client', mechanism, user, password.replace('\\', '\\' * 4), {'security.protocol': 'SASL_SSL', **authority.properties()})
+        file = sasl.client_file(tmp_path / 'client', mechanism, user, password.replace('\\', '\\' * 4),
+                                {'security.protocol': 'SASL_SSL', **authority.properties()})
         return kraft.admin(node.address, 'cluster', '--command-config', file, check=False).returncode == 0
 
     for mechanism in sasl.MECHANISMS[:3]:
@@ -158,8 +160,8 @@ def test_kafkas_own_commands_format_and_start_a_node(cluster):
 
 def test_a_mounted_file_may_name_zookeeper_and_continue_its_lines(cluster, tmp_path):
     node = cluster.add(3)
-    (tmp_path / 'old.properties').write_text(f'\ufeffbroker.id = 3\r\n# listeners=\\\r\nzookeeper.connect=localhost:{kraft.free_ports(1)[0]},\\\r\n  localhost:1\r\n'
-                                             f'listeners : PLAINTEXT\\://\\\r\n    {node.address}\r\nlog.dirs={node.data}\r\n')
+    (tmp_path / 'old.properties').write_text(f'\ufeffbroker.id = 3\r\n# listeners=\\\r\nzookeeper.connect=localhost:{kraft.free_ports(1)[0]},\\\r\n'
+                                             f'  localhost:1\r\nlisteners : PLAINTEXT\\://\\\r\n    {node.address}\r\nlog.dirs={node.data}\r\n')
     image.start_like_a_container(node, tmp_path / 'old.properties', program=image.script_path(cluster.root, 'kafka-server-start'))
     assert kraft.live_brokers(node.port) == [3] and 'unknown key' not in node.log_tail(100)
 
