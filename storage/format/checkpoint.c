@@ -83,8 +83,9 @@ void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out)
 {
     strbuf_init(out);
     strbuf_printf(out, "0\n%u\n", w->count ? w->count + 1 : 0);
+    uint32_t crc = crc32c(w->lines.data, w->lines.len);
     if (w->count)
-        strbuf_printf(out, CHECKSUM_TOPIC " 0 %u\n", crc32c(w->lines.data, w->lines.len));
+        strbuf_printf(out, CHECKSUM_TOPIC " %u %u\n", crc / 2, crc);
     strbuf_add_slice(out, strbuf_slice(&w->lines));
     strbuf_fini(&w->lines);
 }

@@ -5,8 +5,9 @@
 // recovery-point-offset-checkpoint, replication-offset-checkpoint (high watermarks),
 // log-start-offset-checkpoint and cleaner-offset-checkpoint of a log directory. Pure.
 //
-// Kraft's first entry is "#crc32c 0 CRC", the checksum of the lines behind it. Kafka and older releases take
-// it for a partition that they do not have, and leave it out when they write the file.
+// Kraft's first entry is "#crc32c N CRC", the checksum of the lines behind it. Kafka and older releases take
+// it for a partition that they do not have, and leave it out when they write the file. N is half of CRC, and
+// is not checked: Kafka's cleaner merges the files of all directories, and dies if two name one partition.
 #ifndef KRAFT_STORAGE_CHECKPOINT_H
 #define KRAFT_STORAGE_CHECKPOINT_H
 

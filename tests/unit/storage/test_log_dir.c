@@ -35,7 +35,8 @@ static void expect_text(struct store *s, const char *path, const char *want)
 static void expect_entry(struct store *s, const char *path, const char *line)
 {
     char want[100];
-    (void)snprintf(want, sizeof want, "0\n2\n#crc32c 0 %u\n%s", crc32c(line, strlen(line)), line);
+    uint32_t crc = crc32c(line, strlen(line));
+    (void)snprintf(want, sizeof want, "0\n2\n#crc32c %u %u\n%s", crc / 2, crc, line);
     expect_text(s, path, want);
 }
 
