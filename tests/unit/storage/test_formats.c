@@ -90,8 +90,9 @@ static void an_offset_checkpoint_is_kafkas_text(void **state)
     checkpoint_add(&w, "t", 0, 5);
     checkpoint_add(&w, "idle.with_odd-chars", 7, INT64_MAX);
     checkpoint_end(&w, &text);
-    assert_string_equal(strbuf_text(&text),
-                        "0\n3\n#crc32c 1734276338 3468552676\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
+    assert_string_equal(
+        strbuf_text(&text),
+        "0\n3\n#crc32c 1734276338 3468552676\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
     int n = 0;
     assert_int_equal(checkpoint_parse(strbuf_slice(&text), count_entry, &n, NULL), 0);
     assert_int_equal(n, 2);
@@ -102,7 +103,8 @@ static void an_offset_checkpoint_is_kafkas_text(void **state)
     assert_int_equal(n, 0);
 }
 
-// Kafka's cleaner merges the files of all directories and stops for good at a partition that two of them name.
+// Kafka's cleaner merges the files of all directories and stops for good at a partition that two of them
+// name.
 static void the_checkpoints_of_two_directories_share_no_partition(void **state)
 {
     char keys[2][32] = {""};
@@ -356,7 +358,7 @@ int main(void)
         cmocka_unit_test(partition_directories_are_told_by_their_last_dash),
         cmocka_unit_test(an_offset_checkpoint_is_kafkas_text),
         cmocka_unit_test(the_checkpoints_of_two_directories_share_no_partition),
-cmocka_unit_test(a_damaged_checkpoint_is_noticed),
+        cmocka_unit_test(a_damaged_checkpoint_is_noticed),
         cmocka_unit_test(partition_metadata_is_two_lines),
         cmocka_unit_test(the_clean_mark_carries_the_broker_epoch),
         cmocka_unit_test(an_index_entry_stands_at_each_interval_and_points_to_a_batch_start),
