@@ -67,6 +67,7 @@ class Roll:
 # ---- health
 
 
+@pytest.mark.slow
 def test_health_names_what_is_wrong(cluster):
     brokers = start_combined(cluster)
     brokers.create_topic('spread', [[1, 2, 3]])
@@ -228,6 +229,7 @@ def test_a_replica_changes_its_disk_and_a_disk_is_emptied(cluster):
     assert dirs() == [(6, 'online'), (0, 'online'), (0, 'cordoned')]
 
 
+@pytest.mark.slow
 def test_undrain_ends_the_moves_and_a_waiting_drain_says_so(cluster, background):
     a, b = (os.path.join(cluster.root, name) for name in 'ab')
     node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{a},{b}'})

@@ -204,6 +204,8 @@ def test_several_topics_are_all_handled_or_refused(topic):
     assert [row['topic'] for row in json.loads(made.stdout)] == names and made.stderr.count('TOPIC_ALREADY_EXISTS') == 1
     assert [row['topic'] for row in json.loads(topic.admin('topics', 'describe', *names, '-o', 'json').stdout)] == names
     topic.admin('topics', 'alter', '--topic', 'first', '--topic', 'second', '-p', '2', status=2)
+    for line in 'configs alter --broker 1 --broker 2 --set a=b', 'configs describe -g a -g b', 'quotas remove -u a -u b':
+        topic.admin(*line.split(), status=2)
     assert topic.admin('topics', 'delete', *names).stdout.count('deleted') == 2
 
 

@@ -41,7 +41,7 @@ struct args_program {
     const char *footer;                         // ends every help page
     const char *const
         *letters;              // "topic,t": -t in every command that has --topic; ends with NULL; may be NULL
-    const char *const *single; // options that no command takes with two values; ends with NULL; may be NULL
+    const char *const *single; // take one value unless `positional` has dots; ends with NULL; may be NULL
 };
 
 struct args_given {

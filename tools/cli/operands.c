@@ -51,6 +51,7 @@ static bool take_word(struct args *a, const struct args_option *o)
 
 bool operands_assign(struct args *a)
 {
+    const struct args_option *repeating = NULL;
     for (const char *at = a->command->positional; at && *(at += strspn(at, "[]. "));) {
         size_t len = strcspn(at, "[]. ");
         const struct args_option *o = find_option(a->command, at, len);
@@ -60,11 +61,15 @@ bool operands_assign(struct args *a)
         while (a->words_count > 0 && (repeats || !first_value(a, o)))
             if (!take_word(a, o))
                 return false;
-        if (!repeats && !has_one_value(a, o))
+        if (repeats)
+            repeating = o;
+        else if (!has_one_value(a, o))
             return false;
     }
-    for (const char *const *name = a->program->single; name && *name; name++)
-        if (!has_one_value(a, find_option(a->command, *name, strlen(*name))))
+    for (const char *const *name = a->program->single; name && *name; name++) {
+        const struct args_option *o = find_option(a->command, *name, strlen(*name));
+        if (o != repeating && !has_one_value(a, o))
             return false;
+    }
     return true;
 }

@@ -51,7 +51,7 @@ static const char *const letters[] = {
     "compression,z", "config,c",       "exit-eof,e",  "format,f",     "group,g", "header,H",
     "key,k",         "max-messages,n", "partition,p", "partitions,p", "quiet,q", "replication-factor,r",
     "topic,t",       "user,u",         "wait,w",      "yes,y",        NULL};
-static const char *const single[] = {"partition", NULL};
+static const char *const single[] = {"broker", "client", "ip", "partition", "user", NULL};
 
 int main(int argc, char **argv)
 {

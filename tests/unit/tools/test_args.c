@@ -26,7 +26,7 @@ static const struct args_program program = {
     .commands = (const struct args_command *const[]){&delete, &explain, NULL},
     .options = (const struct args_option[]){{"output,o", "table|json", ""}, {0}},
     .letters = (const char *const[]){"topic,t", "partition,p", "wait,w", "yes,y", NULL},
-    .single = (const char *const[]){"partition", NULL},
+    .single = (const char *const[]){"partition", "topic", NULL},
 };
 
 static struct args args;
