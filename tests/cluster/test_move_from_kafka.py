@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import re
 import threading
 import time
 
@@ -122,6 +123,7 @@ def there_and_back(nodes, protocol='classic', client=None, swap=None, check=lamb
         clients.catch_up()
         paused.commit(offsets=[TopicPartition('events', 0, 1)], asynchronous=False)
         nodes.wait_pruned()
+        nodes.check_before_moving()
         check()
         for kind, sequence in (KRAFT, order), (KAFKA, order[::-1]):
             clients.write_in_transaction()
@@ -138,11 +140,13 @@ def there_and_back(nodes, protocol='classic', client=None, swap=None, check=lamb
             clients.wait_ledger()
             assert paused.committed([TopicPartition('events', 0)], PATIENCE)[0].offset == 1
             check()
+        time.sleep(2 * moving.SETTINGS['log.cleaner.backoff.ms'] / 1000)  # Kafka's cleaner reads Kraft's checkpoints
         clients.assert_nothing_lost_or_repeated()
         print(f'{clients.sent} records')
     for node in nodes.nodes:
         log = node.log_tail(100_000)
         assert 'Z ERROR ' not in log and 'kraft-format recover' not in log  # only Kraft's times end in Z
+        assert not re.search(r'ERROR .*(LogCleaner|log-cleaner)', log)
         assert 'Directory assignment is not supported' not in log  # Kafka's error below metadata.version 3.7
 
 
@@ -190,6 +194,8 @@ def test_three_combined_nodes_of_kafka_4_4_with_tls_logins_and_acls(cluster):
                        **authority.issue(f'node-{node.id}').properties()}
     admin, alice = ({'sasl.username': user, 'sasl.password': sasl.PASSWORDS[user]} for user in ('node', 'alice'))
     nodes.client |= {'security.protocol': 'SASL_SSL', 'ssl.ca.location': authority.cert, 'sasl.mechanism': 'SCRAM-SHA-512', **admin}
+    nodes.tool_options = ['--command-config', sasl.client_file(f'{cluster.root}/admin.properties', 'SCRAM-SHA-512', 'node',
+                                                               extra={'security.protocol': 'SASL_SSL', **authority.properties()})]
     nodes.start(*sasl.ADD_SCRAM)
     resources = [*itertools.product([ResourceType.TOPIC], ['events', 'ledger']), (ResourceType.GROUP, '*'), (ResourceType.TRANSACTIONAL_ID, 'ledger')]
     client = AdminClient(nodes.settings())

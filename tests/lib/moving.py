@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters that Apache Kafka formats, and whose nodes run Kafka or Kraft on the same files."""
+import json
 import signal
 import socket
 import subprocess
@@ -18,7 +19,7 @@ MIXED_SECONDS = 10  # a quorum stays mixed for longer than its timeouts and the 
 KAFKA_3 = Path(kraft.TOP, 'tests', 'cluster', 'kafka-3')
 SETTINGS = {'metadata.log.max.record.bytes.between.snapshots': 2000, 'metadata.log.segment.ms': 2000, 'metadata.max.retention.bytes': 1,
             'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0,
-            'log.cleaner.dedupe.buffer.size': 4 << 20, 'auto.create.topics.enable': 'false'}
+            'log.cleaner.dedupe.buffer.size': 4 << 20, 'log.cleaner.backoff.ms': 1000, 'auto.create.topics.enable': 'false'}
 
 
 class Release:
@@ -88,7 +89,8 @@ class Cluster:
     """Controllers have the ids from 1 on; `brokers` is the number of separate ones, or 0 for combined nodes."""
 
     def __init__(self, cluster, version, controllers, brokers, dynamic):
-        self.id, self.client, self.changes = cluster.cluster_id, {'log_level': 0}, 0
+        self.id, self.changes = cluster.cluster_id, 0
+        self.client, self.tool_options = {'log_level': 0}, []  # for librdkafka and for kraft-admin
         roles = ['controller' if brokers else 'broker,controller'] * controllers + ['broker'] * brokers
         self.nodes = [Node(cluster.root, i, role) for i, role in enumerate(roles, 1)]
         cluster.nodes += self.nodes
@@ -100,7 +102,8 @@ class Cluster:
         self.first_voters = ','.join(f'{voter}:{kraft.random_uuid()}' for voter in voters) if dynamic else None
         for node in self.nodes:
             node.release = Release(version)
-            node.extra = {**SETTINGS, 'controller.quorum.bootstrap.servers': ','.join(places) if dynamic else None,
+            node.extra = {**SETTINGS, 'log.dirs': f'{node.data},{node.data}-2' if node in self.brokers else node.data,
+                          'controller.quorum.bootstrap.servers': ','.join(places) if dynamic else None,
                           'controller.quorum.voters': None if dynamic else ','.join(voters),
                           'offsets.topic.replication.factor': self.replicas, 'transaction.state.log.replication.factor': self.replicas,
                           'transaction.state.log.min.isr': self.min_isr}
@@ -155,9 +158,27 @@ class Cluster:
         self.create_topics(f'change-{self.changes}')
         self.wait_in_sync(f'change-{self.changes}')
 
+    def check_before_moving(self):
+        kraft.admin(self.brokers[0].address, 'migrate', 'check', *self.tool_options)
+        for node in self.nodes:
+            subprocess.run([kraft.tool('kraft-format'), 'adopt', '--config', node.config, '--dry-run'], check=True, capture_output=True)
+
+    def wait_as_documented(self, node):
+        def is_healthy():
+            node.assert_running()
+            return subprocess.run([kraft.tool('kraft-server'), '--health', node.config], capture_output=True, check=False).returncode == 0
+
+        def lists_nothing():
+            return not json.loads(kraft.admin(node.address, 'topics', 'describe', '--unhealthy', '--output', 'json', *self.tool_options).stdout)
+
+        kraft.wait_for(f'health of node {node.id}', is_healthy, PATIENCE, 0.3)
+        kraft.wait_for('empty list of unhealthy partitions', lists_nothing, PATIENCE, 0.3)
+
     def swap(self, node, kind, kill=False):
         (node.kill if kill else node.stop)()
         node.run(kind)
+        if kind == KRAFT and node in self.brokers:
+            self.wait_as_documented(node)
         self.settle()
         if node in self.controllers and len({n.kind for n in self.controllers}) > 1:
             time.sleep(MIXED_SECONDS)
