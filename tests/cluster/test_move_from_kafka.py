@@ -151,7 +151,7 @@ def there_and_back(nodes, protocol='classic', client=None, swap=None, check=lamb
 
 
 def test_one_node_of_kafka_4_4(cluster):
-    nodes = moving.Cluster(cluster, '4.4.0', controllers=1, brokers=0, dynamic=True)
+    nodes = moving.Cluster(cluster, '4.4.0', controllers=1, brokers=0, dynamic=True, disks=2)
     nodes.start()
     there_and_back(nodes, protocol='consumer')
 
@@ -163,7 +163,7 @@ def test_a_controller_and_a_broker_of_kafka_3_7(cluster):
 
 
 def test_three_controllers_and_three_brokers_of_kafka_3_9(cluster):
-    nodes = moving.Cluster(cluster, '3.9.1', controllers=3, brokers=3, dynamic=True)
+    nodes = moving.Cluster(cluster, '3.9.1', controllers=3, brokers=3, dynamic=True, disks=2)
     nodes.start()
     there_and_back(nodes)
 
@@ -183,7 +183,7 @@ def test_three_combined_nodes_of_kafka_3_9_with_crashes(cluster):
 
 
 def test_three_combined_nodes_of_kafka_4_4_with_tls_logins_and_acls(cluster):
-    nodes = moving.Cluster(cluster, '4.4.0', controllers=3, brokers=0, dynamic=True)
+    nodes = moving.Cluster(cluster, '4.4.0', controllers=3, brokers=0, dynamic=True, disks=2)
     authority = certificates.Authority(cluster.root)
     for node in nodes.nodes:
         node.extra |= {'listeners': f'CLIENT://{node.address},CONTROLLER://{node.host}:{node.controller_port}',

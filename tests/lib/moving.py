@@ -88,7 +88,7 @@ class Node(kraft.Node):
 class Cluster:
     """Controllers have the ids from 1 on; `brokers` is the number of separate ones, or 0 for combined nodes."""
 
-    def __init__(self, cluster, version, controllers, brokers, dynamic):
+    def __init__(self, cluster, version, controllers, brokers, dynamic, disks=1):
         self.id, self.changes = cluster.cluster_id, 0
         self.client, self.tool_options = {'log_level': 0}, []  # for librdkafka and for kraft-admin
         roles = ['controller' if brokers else 'broker,controller'] * controllers + ['broker'] * brokers
@@ -102,7 +102,8 @@ class Cluster:
         self.first_voters = ','.join(f'{voter}:{kraft.random_uuid()}' for voter in voters) if dynamic else None
         for node in self.nodes:
             node.release = Release(version)
-            node.extra = {**SETTINGS, 'log.dirs': f'{node.data},{node.data}-2' if node in self.brokers else node.data,
+            more = [f'{node.data}-{i}' for i in range(1, disks) if node in self.brokers]
+            node.extra = {**SETTINGS, 'log.dirs': ','.join([node.data, *more]),
                           'controller.quorum.bootstrap.servers': ','.join(places) if dynamic else None,
                           'controller.quorum.voters': None if dynamic else ','.join(voters),
                           'offsets.topic.replication.factor': self.replicas, 'transaction.state.log.replication.factor': self.replicas,
