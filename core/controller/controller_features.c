@@ -113,18 +113,14 @@ static struct refusal check_dependencies(struct controller *c, const struct kp_u
     return NO_REFUSAL;
 }
 
-// `kafka-features.sh upgrade --release-version` ends here: it always asks for kraft.version 1.
-static struct refusal refuse_dynamic_quorum(struct controller *c, const struct kp_update_features_request *in)
+// `kafka-features.sh upgrade --release-version` always asks for kraft.version 1. The gate knows controllers by
+// their registrations, so the cluster must have those.
+static struct refusal check_dynamic_quorum(struct controller *c, const struct kp_update_features_request *in)
 {
-    int16_t level = current_level(c, SLICE_LIT(FEATURE_METADATA_VERSION));
-    for (int32_t i = 0; i < in->feature_updates_count; i++)
-        if (slice_equal_str(in->feature_updates[i].feature, FEATURE_METADATA_VERSION))
-            level = in->feature_updates[i].max_version_level;
-    return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
-                              "kraft.version cannot be raised on a static quorum, so nothing was changed. "
-                              "Name the other features instead of a release, as in: kafka-features.sh "
-                              "upgrade --feature metadata.version=%d",
-                              level);
+    if (level_after(c, in, SLICE_LIT(FEATURE_METADATA_VERSION)) < METADATA_VERSION_CONTROLLERS)
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version 1 needs metadata.version %d (%s) or later.",
+                                  METADATA_VERSION_CONTROLLERS, metadata_version_of(METADATA_VERSION_CONTROLLERS)->name);
+    return controller__require(c, CAPABILITY_DYNAMIC_QUORUM, KE_INVALID_UPDATE_VERSION);
 }
 
 static struct refusal check_update(struct controller *c, const struct kp_update_features_request *in,
@@ -147,8 +143,8 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
         return no;
     if (slice_equal_str(u->feature, FEATURE_KRAFT_VERSION))
         return level < now
-                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version cannot be downgraded.")
-                   : refuse_dynamic_quorum(c, in);
+                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version can never go down.")
+                   : check_dynamic_quorum(c, in);
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);
     enum capability needed;
@@ -168,13 +164,13 @@ static void write_level(struct record_list *records, struct slice name, int16_t 
 static void write_levels(struct controller *c, const struct kp_update_features_request *in,
                          struct record_list *records)
 {
-    // metadata.version first: what follows may need it.
+    // metadata.version first: what follows may need it. kraft.version is left to the quorum.
     for (int pass = 0; pass < 2; pass++)
         for (int32_t i = 0; i < in->feature_updates_count; i++) {
             struct slice name = in->feature_updates[i].feature;
             int16_t level = in->feature_updates[i].max_version_level;
             if (slice_equal_str(name, FEATURE_METADATA_VERSION) != (pass == 0) ||
-                level == current_level(c, name))
+                level == current_level(c, name) || slice_equal_str(name, FEATURE_KRAFT_VERSION))
                 continue;
             write_level(records, name, level);
             if (slice_equal_str(name, FEATURE_ELR) && level > 0)

@@ -39,6 +39,7 @@ enum capability {
     CAPABILITY_ELR,          // eligible.leader.replicas.version
     CAPABILITY_OWN_RECORDS,  // metadata records that only Kraft can replay; stock nodes lack it too
     CAPABILITY_REPAIR,       // requests about a log's end, damage and checksums; stock nodes lack it too
+    CAPABILITY_DYNAMIC_QUORUM, // a static quorum becomes dynamic: kraft.version
     CAPABILITY_COUNT
 };
 

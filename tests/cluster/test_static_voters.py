@@ -7,7 +7,6 @@ import pathlib
 import pytest
 
 import kraft
-import messages
 import quorum
 
 VOTERS = "controller.quorum.voters"
@@ -53,14 +52,3 @@ def test_any_text_is_a_cluster_id(cluster, text):
     node.start().stop()
     assert json.loads(kraft.admin(node.start().address, "cluster", "--output", "json").stdout)["cluster_id"] == text
     assert json.loads(pathlib.Path(node.data, "__cluster_metadata-0", "quorum-state").read_bytes())["clusterId"] == text
-
-
-def test_the_refusal_of_a_dynamic_quorum_names_an_upgrade_that_works(cluster):
-    (node,), _ = quorum.build(cluster, 1, combined=True, static=True, options=[['--release-version', '3.8']])
-    node.start()
-    updates = [{'feature': name, 'maxVersionLevel': level, 'upgradeType': 1} for name, level in (('kraft.version', 1), ('metadata.version', 21))]
-    connection = messages.Connection(node.port)
-    refusal = connection.call('UpdateFeatures', 2, {'timeoutMs': 10000, 'featureUpdates': updates, 'validateOnly': False})
-    connection.close()
-    assert refusal['errorCode'] != 0 and refusal['errorMessage'].endswith('kafka-features.sh upgrade --feature metadata.version=21')
-    kraft.admin(node.address, 'features', 'set', *refusal['errorMessage'].split()[-2:])
