@@ -143,7 +143,7 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
         return no;
     if (slice_equal_str(u->feature, FEATURE_KRAFT_VERSION))
         return level < now
-                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version can never go down.")
+                   ? controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version cannot be downgraded.")
                    : check_dynamic_quorum(c, in);
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);

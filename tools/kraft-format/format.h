@@ -18,6 +18,8 @@ enum format_exit {
 
 #define FORMAT_LIST_MAX 64 // --add-scram, --feature and --override, of each
 
+struct meta_dirs;
+
 struct format_options {
     const char *config_path;                // --config
     const char *cluster_id;                 // --cluster-id
@@ -30,6 +32,10 @@ struct format_options {
     const char *scram[FORMAT_LIST_MAX];     // --add-scram
     const char *features[FORMAT_LIST_MAX];  // --feature
     const char *overrides[FORMAT_LIST_MAX]; // --override
+    // Asked before a new metadata log with initial voters is written; `alone`: this node is the only one. An
+    // error refuses the format. NULL with --force.
+    int (*check_new_quorum)(const struct format_options *o, const struct server_config *c,
+                            const struct meta_dirs *dirs, bool alone, struct errmsg *msg);
     unsigned scram_count, features_count, overrides_count;
 };
 
@@ -48,6 +54,10 @@ int format_initial_records(const struct format_options *o, struct arena *arena, 
 int format_add_scram(const char *text, struct arena *arena, struct record_list *out, struct errmsg *msg);
 // kraft.version that --feature asks for; -1 none.
 int format_wanted_kraft_version(const struct format_options *o);
+
+// new_quorum.c: ERR_EXISTS if the node's partitions, or another controller, show that the cluster exists.
+int format_check_new_quorum(const struct format_options *o, const struct server_config *c,
+                            const struct meta_dirs *dirs, bool alone, struct errmsg *msg);
 
 enum format_exit format_run(const struct format_options *o); // the verb format
 // The same with this configuration on this disk: checks, writes, and tells what was done. What it says is

@@ -10,7 +10,7 @@ static const struct args_option format_options[] = {
     {"config,c", "FILE", "the node's server.properties (required)"},
     {"override", "KEY=VALUE", "override a key of that file; repeatable"},
     {"cluster-id,t", "ID", "the cluster id, the same on every node (required)"},
-    {"standalone,s", NULL, "make this controller the only initial voter"},
+    {"standalone,s", NULL, "start a new cluster with this controller as its only voter"},
     {"initial-controllers,I", "LIST",
      "the initial voters as ID@HOST:PORT:DIRECTORY-ID, separated by commas; use the same list on each"},
     {"no-initial-controllers,N", NULL, "join an existing quorum"},
@@ -20,6 +20,7 @@ static const struct args_option format_options[] = {
     {"ignore-formatted,g", NULL, "skip directories that are already formatted"},
     {"release-version,r", "VERSION", "use the feature levels of a Kafka release, such as 4.3"},
     {"feature,f", "NAME=LEVEL", "set one feature level; repeatable"},
+    {"force", NULL, "start a new, empty cluster although one with this id seems to exist"},
     {"dry-run", NULL, "check everything without writing"},
     {0},
 };
@@ -59,6 +60,7 @@ static int read_options(const struct args *args, struct format_options *o)
         .no_initial_controllers = args_flag(args, "no-initial-controllers"),
         .ignore_formatted = args_flag(args, "ignore-formatted"),
         .dry_run = args_flag(args, "dry-run"),
+        .check_new_quorum = args_flag(args, "force") ? NULL : format_check_new_quorum,
     };
     int status = collect(args, "add-scram", o->scram, &o->scram_count);
     status = status ? status : collect(args, "feature", o->features, &o->features_count);

@@ -64,7 +64,9 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
     if (c->voters_count > 0 && given > 0) {
         return err_set(msg, ERR_INVALID,
                        "%s starts a quorum whose voters change at run time, but controller.quorum.voters "
-                       "names fixed ones: the node would end up in two quorums. Remove one of them",
+                       "names fixed ones: the node "
+                       "would end up in two quorums. For a static quorum leave the option out. For a dynamic one, "
+ "also one that was upgraded, set controller.quorum.bootstrap.servers instead of that key",
                        option);
     }
     if (c->voters_count > 0 && wanted > 0) {
@@ -84,10 +86,10 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
                        option);
     }
     if (c->is_controller && c->voters_count == 0 && given == 0) {
-        return err_set(
-            msg, ERR_INVALID,
-            "choose how this controller gets its quorum: --standalone (a first node), --initial-controllers "
-            "LIST (several at once), or --no-initial-controllers (it joins an existing cluster)");
+        return err_set(msg, ERR_INVALID,
+                       "choose how this controller gets its quorum. To join a cluster or replace a disk: "
+                       "--no-initial-controllers. Only for a new cluster: --standalone (one first node) or "
+                       "--initial-controllers LIST (several at once)");
     }
     if (!c->is_controller && o->scram_count > 0) {
         fputs("kraft-format: warning: --add-scram has no effect on a node that is only a broker; use it on "
@@ -232,14 +234,23 @@ static int look(struct work *w, struct errmsg *msg)
     if (w->metadata->state == META_DIR_EMPTY && w->fs->ops->list(w->fs, log, has_log, NULL) == ERR_EXISTS) {
         rc = err_set(msg, ERR_EXISTS,
                      "%s holds a metadata log, but %s has no meta.properties: formatting would lose it. "
-                     "Restore meta.properties, or "
-                     "empty the directory if its data is no longer wanted",
+                     "Restore meta.properties. Empty the directory only if the other voters are a majority, or "
+ "if the whole cluster is no longer wanted",
                      log, c->metadata_log_dir);
     }
     mem_free(log);
     return rc || !c->is_controller
                ? rc
                : raft_format_check_place(w->fs, c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);
+}
+
+// A static voter among others is checked by them when it starts.
+static int check_new_quorum(struct work *w, struct errmsg *msg)
+{
+    bool alone = w->voters_count == 1 || (w->c->is_controller && w->c->voters_count == 1);
+    if (!w->o->check_new_quorum || w->metadata->state == META_DIR_FORMATTED || (!alone && w->voters_count == 0))
+        return 0;
+    return w->o->check_new_quorum(w->o, w->c, w->dirs, alone, msg);
 }
 
 // ---- writing
@@ -332,6 +343,7 @@ static int run(struct work *w, struct errmsg *msg)
     rc = rc ? rc : make_voters(w, msg);
     rc = rc ? rc : format_initial_records(w->o, &w->arena, &w->records, msg);
     rc = rc ? rc : look(w, msg);
+    rc = rc ? rc : check_new_quorum(w, msg);
     if (rc) {
         return rc;
     }

@@ -34,6 +34,7 @@
 #include "tools/kraft-server/options.h"
 #include "tools/kraft-server/permissions.h"
 #include "tools/kraft-server/systemd.h"
+#include "tools/kraft-server/unformatted.h"
 
 #define FLUSH_MS 1000       // what is queued for clients gets this long at the end
 #define OPEN_FILES_MAX 8192 // descriptors of partitions kept open without being in use
@@ -129,6 +130,8 @@ static int check_dirs(struct program *p, struct errmsg *msg)
         return join_cluster(c, p->dirs, msg);
     if (err == 0)
         err = meta_dirs_check(p->dirs, c->metadata_log_dir, c->id, NULL, msg);
+    if (err == ERR_NOTFOUND)
+        return unformatted_explain(c, p->dirs, msg);
     if (err == 0 && c->is_controller)
         err = raft_format_check_place(vfs_posix(), c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);
     return err;
