@@ -113,13 +113,14 @@ static struct refusal check_dependencies(struct controller *c, const struct kp_u
     return NO_REFUSAL;
 }
 
-// `kafka-features.sh upgrade --release-version` always asks for kraft.version 1. The gate knows controllers by
-// their registrations, so the cluster must have those.
+// `kafka-features.sh upgrade --release-version` always asks for kraft.version 1. The gate knows controllers
+// by their registrations, so the cluster must have those.
 static struct refusal check_dynamic_quorum(struct controller *c, const struct kp_update_features_request *in)
 {
     if (level_after(c, in, SLICE_LIT(FEATURE_METADATA_VERSION)) < METADATA_VERSION_CONTROLLERS)
-        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "kraft.version 1 needs metadata.version %d (%s) or later.",
-                                  METADATA_VERSION_CONTROLLERS, metadata_version_of(METADATA_VERSION_CONTROLLERS)->name);
+        return controller__refuse(
+            c, KE_INVALID_UPDATE_VERSION, "kraft.version 1 needs metadata.version %d (%s) or later.",
+            METADATA_VERSION_CONTROLLERS, metadata_version_of(METADATA_VERSION_CONTROLLERS)->name);
     return controller__require(c, CAPABILITY_DYNAMIC_QUORUM, KE_INVALID_UPDATE_VERSION);
 }
 

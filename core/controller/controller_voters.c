@@ -15,9 +15,9 @@ static struct refusal check(struct controller *c, struct slice cluster_id, node_
                                   ".",
                                   SLICE_ARG(cluster_id), SLICE_ARG(c->opts->cluster_id));
     if (c->kraft_version < 1)
-        return controller__refuse(
-            c, KE_UNSUPPORTED_VERSION,
-            "The voters of a static quorum cannot be changed. First make it dynamic: kraft-admin features set kraft.version=1");
+        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                                  "The voters of a static quorum cannot be changed. First make it dynamic: "
+                                  "kraft-admin features set kraft.version=1");
     if (voter < 0)
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a node id.", voter);
     if (uuid_is_zero(directory))

@@ -22,7 +22,8 @@ static const struct {
     [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
                                 NULL},
     [CAPABILITY_REPAIR] = {RELEASE_REPAIR, false, "verify or repair logs", NULL, NULL},
-    [CAPABILITY_DYNAMIC_QUORUM] = {RELEASE_REPAIR, true, "follow a static quorum that becomes dynamic", FEATURE_KRAFT_VERSION, NULL},
+    [CAPABILITY_DYNAMIC_QUORUM] = {RELEASE_REPAIR, true, "follow a static quorum that becomes dynamic",
+                                   FEATURE_KRAFT_VERSION, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -31,14 +31,14 @@ enum release_level {
 };
 
 enum capability {
-    CAPABILITY_REPLICATION,  // partitions with more than one replica
-    CAPABILITY_REASSIGNMENT, // moving replicas, and the metadata of move plans
-    CAPABILITY_SECURITY,     // new ACLs, SCRAM credentials and quotas, which the first release would ignore
-    CAPABILITY_GROUPS,       // __consumer_offsets, group.version
-    CAPABILITY_TRANSACTIONS, // __transaction_state, transaction.version
-    CAPABILITY_ELR,          // eligible.leader.replicas.version
-    CAPABILITY_OWN_RECORDS,  // metadata records that only Kraft can replay; stock nodes lack it too
-    CAPABILITY_REPAIR,       // requests about a log's end, damage and checksums; stock nodes lack it too
+    CAPABILITY_REPLICATION,    // partitions with more than one replica
+    CAPABILITY_REASSIGNMENT,   // moving replicas, and the metadata of move plans
+    CAPABILITY_SECURITY,       // new ACLs, SCRAM credentials and quotas, which the first release would ignore
+    CAPABILITY_GROUPS,         // __consumer_offsets, group.version
+    CAPABILITY_TRANSACTIONS,   // __transaction_state, transaction.version
+    CAPABILITY_ELR,            // eligible.leader.replicas.version
+    CAPABILITY_OWN_RECORDS,    // metadata records that only Kraft can replay; stock nodes lack it too
+    CAPABILITY_REPAIR,         // requests about a log's end, damage and checksums; stock nodes lack it too
     CAPABILITY_DYNAMIC_QUORUM, // a static quorum becomes dynamic: kraft.version
     CAPABILITY_COUNT
 };

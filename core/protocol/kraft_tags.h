@@ -33,6 +33,10 @@
 // Fetch response to a follower, per partition with records: struct log_purge as int64 and uint32.
 #define KP_TAG_PURGED 10000
 #define KP_TAG_PURGED_BYTES 12
+// DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
+#define KP_TAG_CONTROLLER_LISTENER 10000
+// DescribeCluster response of a controller that follows the quorum without being a voter. Empty.
+#define KP_TAG_OBSERVER 10010
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

@@ -8,8 +8,10 @@ server_sources = files(
   'server_failover.c',
   'server_isolation.c',
   'server_metadata.c',
+  'server_observer.c',
   'server_quotas.c',
   'server_sasl.c',
+  'server_voters.c',
   'stall_rules.c',
   'watchdog.c',
 )

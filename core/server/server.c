@@ -97,7 +97,9 @@ static const struct image *controller_image(const struct request *rq)
 static node_id active_controller(const struct request *rq)
 {
     const struct server *s = ((const struct server_listener *)rq->listener)->server;
-    node_id leader = quorum_leader(controller_node_quorum(rq->listener->controller_node));
+    node_id leader = controller_node_followed_leader(rq->listener->controller_node);
+    if (leader < 0)
+        leader = quorum_leader(controller_node_quorum(rq->listener->controller_node));
     return leader < 0 && atomic_load(&s->under_kafka) ? atomic_load(&s->active_controller) : leader;
 }
 
@@ -447,6 +449,7 @@ int server_start(struct server *s, struct errmsg *msg)
     }
     note_ports(s);
     gather_places(s);
+    server_voters_init(s);
     server_sasl_start(s);
     server_metadata_init(s);
     s->start_broker.run = start_broker_task;
@@ -499,6 +502,8 @@ void server_free(struct server *s)
     log_reports_free(s->log_reports);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
+    server_observer_free(s);
+    voter_directory_free(s->voters);
     if (s->producer_ids)
         producer_ids_free(s->producer_ids);
     if (s->dirs)

@@ -260,7 +260,9 @@ void server_broker_image(struct server *s, struct image *newest)
 
 static void follower_image(void *data, struct image *image, log_offset offset)
 {
-    server_broker_image(data, image);
+    struct server *s = data;
+    server_voters_from_follower(s, s->follower, image);
+    server_broker_image(s, image);
 }
 
 static void follower_clock(void *data, time_ms wall)

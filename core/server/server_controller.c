@@ -38,6 +38,7 @@ static void mail_image(struct server *s, struct image *image)
 static void on_image(void *data, struct image *image)
 {
     struct server *s = data;
+    server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
     server_recheck_peers(s, image);
     if (s->broker_loop)
         mail_image(s, image);
@@ -77,6 +78,7 @@ void server_controller_stop(struct server *s)
 {
     atomic_store(&s->controller_accepts, false);
     roll_call_client_stop(s->roll_call);
+    server_observer_stop(s);
     if (s->membership)
         controller_membership_free(s->membership);
     s->membership = NULL;
@@ -117,6 +119,16 @@ static struct quorum_voter *static_voters(struct server *s)
     return v;
 }
 
+static struct quorum_endpoint *configured_addresses(const struct server *s)
+{
+    struct quorum_endpoint *addresses = mem_calloc(s->places_count + 1, sizeof *addresses);
+    for (unsigned i = 0; i < s->places_count; i++) {
+        copy_text(addresses[i].host, sizeof addresses[i].host, slice_str(s->places[i].host));
+        addresses[i].port = s->places[i].port;
+    }
+    return addresses;
+}
+
 static void register_controller(struct server *s)
 {
     s->registrations = server_open_channel(s, s->controller_loop, "registration", ANSWER_MS, NULL);
@@ -147,6 +159,7 @@ void server_controller_start(struct server *s)
     struct errmsg msg = {.text = ""};
     char *dir = path_join(c->metadata_log_dir, "__cluster_metadata-0");
     struct quorum_voter *voters = c->voters_count > 0 ? static_voters(s) : NULL;
+    struct quorum_endpoint *addresses = configured_addresses(s);
     struct quorum_opts q = {.node = s->node,
                             .loop = s->controller_loop,
                             .raft_log = s->pool_raft,
@@ -159,6 +172,8 @@ void server_controller_start(struct server *s)
                             .directory_id = s->opts.metadata_dir_id,
                             .static_voters = voters,
                             .static_voters_count = c->voters_count,
+                            .addresses = addresses,
+                            .addresses_count = s->places_count,
                             .disk_replaced = s->opts.disk_replaced,
                             .peers_are_authorized = c->authorizer,
                             .election_timeout_ms = c->election_timeout_ms,
@@ -187,12 +202,14 @@ void server_controller_start(struct server *s)
                                      .on_image = on_image,
                                      .quick_fencing_ms = c->quick_fencing_ms,
                                      .on_leader = on_leader,
-                                     .on_cut_off = c->is_broker && !voters ? server_note_cut_off : NULL,
+                                     .on_cut_off = server_note_cut_off,
+                                     .on_voters = server_voters_from_quorum,
                                      .stopped = on_stopped,
                                      .data = s};
     int err = controller_node_create(&o, &s->controller, &msg);
     mem_free(dir);
     mem_free(voters);
+    mem_free(addresses);
     if (err != 0)
         node_stop(s->node, "the controller cannot start: %s", msg.text[0] ? msg.text : err_text(err));
     request_loop_init(&s->controller_requests, s->controller_loop, NULL, s->log);
@@ -201,6 +218,8 @@ void server_controller_start(struct server *s)
         if (s->listeners[i].request.controller)
             s->listeners[i].request.controller_node = s->controller;
     server_sasl_load_credentials(s);
+    server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
     register_controller(s);
+    server_observer_start(s);
     atomic_store(&s->controller_accepts, true);
 }

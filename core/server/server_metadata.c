@@ -49,8 +49,10 @@ static void take_image(struct server *s, struct image *image)
 static void fetched_cb(void *data, struct image *image, log_offset offset)
 {
     struct server *s = data;
-    if (!s->newest || offset > image_offset(s->newest))
-        take_image(s, image);
+    if (s->newest && offset <= image_offset(s->newest))
+        return;
+    server_voters_from_follower(s, s->follower, image);
+    take_image(s, image);
 }
 
 void server_take_quorum_image(struct server *s, struct image *image)
@@ -98,8 +100,9 @@ void server_note_kafka(struct server *s, bool leads)
 void server_note_cut_off(void *server, bool cut_off)
 {
     struct server *s = server;
+    cut_off = cut_off && server_kraft_version(s) > 0; // a static voter is never removed
     atomic_store(&s->cut_off, cut_off);
-    if (cut_off && !atomic_exchange(&s->cut_off_posted, true))
+    if (cut_off && s->broker_loop && !atomic_exchange(&s->cut_off_posted, true))
         node_loop_post(s->broker_loop, &s->cut_off_task);
 }
 

@@ -30,6 +30,7 @@
 #include "core/server/controller_client/metadata_follower.h"
 #include "core/server/controller_client/producer_ids.h"
 #include "core/server/controller_client/roll_call_client.h"
+#include "core/server/controller_client/voter_directory.h"
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/link/suspects.h"
 #include "core/server/server.h"
@@ -76,6 +77,7 @@ struct server {
     struct controller_endpoint places[SERVER_ENDPOINTS_MAX]; // where controllers may be
     unsigned places_count;                                   // of them
     struct dial_security to_brokers, to_controllers;         // of outgoing connections
+    struct voter_directory *voters;                          // as this node last knew them
     struct server_sasl *sasl;                                // logins in both directions
 
     // broker half
@@ -136,6 +138,7 @@ struct server {
     struct controller_channel *registrations;         // on the controller loop
     struct controller_registration *registration;     // this controller's
     struct controller_membership *membership;         // its place in a dynamic quorum
+    struct server_observer *observer;                 // follows the quorum while this controller is no voter
     struct config_endpoint controller_endpoint;       // as others reach it, with the port that was got
 
     // access control
@@ -171,6 +174,20 @@ void server_note_cut_off(void *server, bool cut_off);                      // an
 void server_note_kafka(struct server *s, bool leads);                      // on the broker loop
 leader_epoch server_known_epoch(void *server); // any thread; of the newest leader that Kraft has named
 void server_take_quorum_image(struct server *s, struct image *image); // on the broker loop
+
+// server_voters.c
+void server_voters_init(struct server *s);    // once the listeners are open, before either half starts
+void server_voters_from_quorum(void *server); // on the controller loop
+// On the follower's loop; `follower` may be NULL while it starts.
+void server_voters_from_follower(struct server *s, const struct metadata_follower *follower,
+                                 const struct image *image);
+void server_set_kraft_version(struct server *s, int16_t level); // any thread
+int16_t server_kraft_version(const struct server *s);           // any thread
+
+// server_observer.c; on the controller loop, except for the last one
+void server_observer_start(struct server *s);
+void server_observer_stop(struct server *s); // before the channel `registrations` is closed
+void server_observer_free(struct server *s); // after the loops have ended
 
 // server_sasl.c
 int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks

@@ -10,6 +10,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/no_quorum.h"
 
 #define RETRY_PAUSE_MS 100
 
@@ -99,6 +100,8 @@ int admin_call(struct admin *a, int api_key, const void *request, void *response
 {
     struct kclient_conn *conn;
     int rc = kclient_any(a->client, &conn, &a->err);
+    if (rc == 0 && no_quorum_applies(conn, api_key))
+        return no_quorum_call(a, conn, api_key, request, response);
     return rc ? rc : kclient_call(conn, api_key, -1, request, response, &a->arena, &a->err);
 }
 

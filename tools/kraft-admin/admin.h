@@ -29,6 +29,9 @@ struct admin {
     int timeout_ms;         // --timeout; admin_connect gives it to the client
     bool muted;             // messages are not printed; for commands that poll, and for optional requests
     struct errmsg said;     // the last message, printed or not
+    bool impatient; // a request for the active controller fails as soon as no majority of voters answers
+    const struct kp_describe_voters_response
+        *no_quorum;                // the voters, if the last such request failed for that
     struct admin_session *session; // private to session.c
 };
 

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/moves.h"
 
@@ -28,13 +30,22 @@ static const char *hint_for(struct admin *a, const struct inventory_broker *b, b
     return NULL;
 }
 
-static json_t *broker_json(struct admin *a, const struct inventory *inv, const struct inventory_broker *b)
+// Metadata leaves fenced brokers out. The list is empty if the server does not answer.
+static struct kp_describe_cluster_response read_addresses(struct admin *a)
+{
+    const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
+    struct kp_describe_cluster_response r;
+    return admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r) == 0 ? r : (struct kp_describe_cluster_response){0};
+}
+
+static json_t *broker_json(struct admin *a, const struct inventory *inv, const struct inventory_broker *b,
+                           const struct kp_describe_cluster_response *addresses)
 {
     const char *address = NULL;
-    for (size_t i = 0; i < a->client->brokers_count; i++)
-        if (a->client->brokers[i].id == b->info.broker_id)
-            address =
-                arena_printf(&a->arena, "%s:%u", a->client->brokers[i].host, a->client->brokers[i].port);
+    for (int32_t i = 0; i < addresses->brokers_count; i++)
+        if (addresses->brokers[i].broker_id == b->info.broker_id)
+            address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
+                                   addresses->brokers[i].port);
     return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:I, s:s?}", "broker", b->info.broker_id,
                      "address", admin_text(slice_str(address)), "state", inventory_broker_state(b), "drained",
                      b->info.drained, "rack", admin_text(b->info.rack), "replicas", b->replicas, "in_sync",
@@ -62,15 +73,30 @@ static int list(struct admin *a)
                                                  {"SIZE", "{bytes/size}"},
                                                  {"FREE", "{free_bytes/size}"}}};
     struct inventory inv;
+    a->impatient = true;
     int status = inventory_read_overview(a, &inv);
-    if (status != ADMIN_OK)
+    bool last_known = status != ADMIN_OK && a->no_quorum && inventory_read_last_known(a, &inv) == ADMIN_OK;
+    if (status != ADMIN_OK && !last_known)
         return status;
+    if (last_known)
+        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS; // nobody has fenced the brokers that are down
     inventory_measure(a, &inv);
+    struct kp_describe_cluster_response addresses = read_addresses(a);
     json_t *rows = json_array();
-    for (int32_t i = 0; i < inv.brokers_count; i++)
-        json_array_append_new(rows, broker_json(a, &inv, &inv.brokers[i]));
-    status = admin_print(a, rows, &view);
-    for (int32_t i = 0; i < inv.brokers_count; i++)
+    for (const struct inventory_broker *b = inv.brokers; b < inv.brokers + inv.brokers_count; b++) {
+        json_t *row = broker_json(a, &inv, b, &addresses);
+        json_object_set_new(row, "last_known", json_boolean(last_known));
+        if (last_known) // no advice that needs a controller
+            json_object_set_new(row, "hint", json_null());
+        struct kclient_conn *conn;
+        if (last_known && !b->info.fenced && kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0)
+            json_object_set_new(row, "state", json_string("unreachable"));
+        json_array_append_new(rows, row);
+    }
+    if (last_known && !a->json)
+        puts("This is the last known state: there is no active controller.");
+    (void)admin_print(a, rows, &view);
+    for (int32_t i = 0; !last_known && i < inv.brokers_count; i++)
         print_hint(a, &inv, &inv.brokers[i]);
     return status;
 }
@@ -130,7 +156,8 @@ static int describe(struct admin *a)
         return admin_refused(a, "broker %d is not registered; 'kraft-admin brokers list' shows the brokers",
                              id);
     inventory_measure(a, &inv);
-    json_t *answer = broker_json(a, &inv, b);
+    struct kp_describe_cluster_response addresses = read_addresses(a);
+    json_t *answer = broker_json(a, &inv, b, &addresses);
     json_object_set_new(answer, "log_dirs", log_dirs_json(b));
     json_object_set_new(answer, "topics", topics_json(&inv, id));
     status = admin_print(a, answer, &view);

@@ -6,12 +6,28 @@
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tools/kraft-admin/admin.h"
 #include "tools/kraft-admin/brokers.h"
+#include "tools/kraft-admin/quorum.h"
+
+#define LEADER_TIMEOUT_MS 1000 // the rest of the answer needs no quorum, and must not wait for one
+
+// A broker names any broker as the controller, since clients cannot reach the real one. Returns -1 if there
+// is none, or if the user may not describe the quorum.
+static node_id active_controller(struct admin *a)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    a->muted = true;
+    a->client->first->opts.timeout_ms = LEADER_TIMEOUT_MS;
+    int status = quorum_ask(a, &r, &s);
+    a->muted = false;
+    return status == ADMIN_OK ? s->leader_id : -1;
+}
 
 static int cluster(struct admin *a)
 {
     struct kp_describe_cluster_request q;
     struct kp_describe_cluster_response r;
-    static const struct view view = {.line = "cluster {cluster_id}  controller {controller}",
+    static const struct view view = {.line = "cluster {cluster_id}  controller {controller|none}",
                                      .rows = "nodes",
                                      .columns = {{"NODE", "{node}{controller? *:}"},
                                                  {"HOST", "{host}"},
@@ -26,6 +42,8 @@ static int cluster(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+    if (q.endpoint_type == 1)
+        r.controller_id = active_controller(a);
     json_t *nodes = json_array();
     for (int32_t i = 0; i < r.brokers_count; i++) {
         const struct kp_describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];

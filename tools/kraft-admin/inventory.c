@@ -200,6 +200,20 @@ int inventory_read_overview(struct admin *a, struct inventory *out)
     return ADMIN_OK;
 }
 
+int inventory_read_last_known(struct admin *a, struct inventory *out)
+{
+    const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL, .last_known = true};
+    struct kp_describe_replicas_response r;
+    *out = (struct inventory){0};
+    int status = admin_call_controller(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    if (status != ADMIN_OK)
+        return status;
+    if (r.error_code)
+        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+    fill(a, &r, out);
+    return ADMIN_OK;
+}
+
 static void add_sizes(struct inventory *inv, struct inventory_broker *b, const log_dir *dir)
 {
     if (dir->usable_bytes >= 0 && !dir->is_cordoned)

@@ -45,6 +45,8 @@ int inventory_read(struct admin *a, const char *topic, broker_id holder, struct 
 // Reads all brokers and partitions for display. If the controllers are Apache Kafka's, it uses a broker's
 // Metadata, which may lag and omits fenced brokers that hold nothing.
 int inventory_read_overview(struct admin *a, struct inventory *out);
+// Everything, from the metadata of the broker that is asked. For a cluster without an active controller.
+int inventory_read_last_known(struct admin *a, struct inventory *out);
 // Asks the live brokers for sizes. One that does not answer keeps its sizes unknown.
 void inventory_measure(struct admin *a, struct inventory *inv);
 

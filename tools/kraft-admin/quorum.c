@@ -8,10 +8,12 @@
 #include "core/protocol/gen/remove_raft_voter_response.h"
 #include "core/protocol/gen/unregister_controller_request.h"
 #include "core/protocol/gen/unregister_controller_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/inventory.h"
+#include "tools/kraft-admin/no_quorum.h"
 #include "tools/kraft-admin/quorum.h"
 
-typedef struct kp_describe_quorum_response_replica_state replica_state;
-typedef struct kp_describe_quorum_response_partition_data quorum_state;
+#define ONLINE_MS 2000 // the default of controller.quorum.fetch.timeout.ms
 
 int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quorum_state **state)
 {
@@ -26,7 +28,10 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quo
     topic.partitions_count = 1;
     q.topics = &topic;
     q.topics_count = 1;
+    bool impatient = a->impatient;
+    a->impatient = true;
     int rc = admin_call(a, KP_API_DESCRIBE_QUORUM, &q, r);
+    a->impatient = impatient;
     if (rc)
         return admin_failed(a, rc);
     if (r->error_code)
@@ -34,71 +39,50 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quo
     if (r->topics_count != 1 || r->topics[0].partitions_count != 1)
         return admin_refused(a, "the quorum is missing from the response");
     *state = &r->topics[0].partitions[0];
+    if ((*state)->error_code == KE_NOT_LEADER_OR_FOLLOWER && no_quorum_find(a, a->client->first))
+        return admin_failed(a, ERR_TIMEOUT); // a controller was asked directly
     if ((*state)->error_code)
         return admin_refusal(a, topic.topic_name, (*state)->error_code, (*state)->error_message);
     return ADMIN_OK;
 }
 
-static const struct kp_describe_quorum_response_node *node_of(const struct kp_describe_quorum_response *r,
-                                                              int32_t id)
+const replica_state *quorum_find_voter(const quorum_state *s, node_id id)
 {
-    for (int32_t i = 0; i < r->nodes_count; i++)
-        if (r->nodes[i].node_id == id)
-            return &r->nodes[i];
+    for (int32_t i = 0; i < s->current_voters_count; i++)
+        if (s->current_voters[i].replica_id == id)
+            return &s->current_voters[i];
     return NULL;
 }
 
-static void add_replica(struct admin *a, const struct kp_describe_quorum_response *r, const quorum_state *s,
-                        const replica_state *replica, const char *role, json_t *rows)
+int64_t quorum_silence_ms(const quorum_state *s, const replica_state *replica)
 {
-    char directory[UUID_TEXT_BYTES];
-    const struct kp_describe_quorum_response_node *node = node_of(r, replica->replica_id);
-    int64_t end = replica->log_end_offset, leader_end = -1;
-    for (int32_t i = 0; i < s->current_voters_count; i++)
-        if (s->current_voters[i].replica_id == s->leader_id)
-            leader_end = s->current_voters[i].log_end_offset;
-    json_int_t lag = end >= 0 && leader_end >= 0 ? (json_int_t)(leader_end - end) : -1;
-    if (replica->replica_id == s->leader_id)
-        role = "leader";
-    const char *address = NULL;
-    if (node && node->listeners_count > 0)
-        address = arena_printf(&a->arena, SLICE_FMT "://" SLICE_FMT ":%u", SLICE_ARG(node->listeners[0].name),
-                               SLICE_ARG(node->listeners[0].host), node->listeners[0].port);
-    uuid_format(replica->replica_directory_id, directory);
-    json_array_append_new(
-        rows, json_pack("{s:i, s:s, s:s, s:I, s:I, s:I, s:I, s:s?, s:o}", "node", replica->replica_id, "role",
-                        role, "directory_id", directory, "log_end_offset", (json_int_t)end, "lag", lag,
-                        "last_fetch_timestamp", (json_int_t)replica->last_fetch_timestamp,
-                        "last_caught_up_timestamp", (json_int_t)replica->last_caught_up_timestamp,
-                        "directory", uuid_is_zero(replica->replica_directory_id) ? NULL : directory,
-                        "address", admin_text(slice_str(address))));
+    const replica_state *leader = quorum_find_voter(s, s->leader_id);
+    if (!leader || leader->last_fetch_timestamp < 0 || replica->last_fetch_timestamp < 0)
+        return -1;
+    int64_t ms = leader->last_fetch_timestamp - replica->last_fetch_timestamp;
+    return ms > 0 ? ms : 0;
 }
 
-static int quorum_describe(struct admin *a)
+bool quorum_is_online(const quorum_state *s, const replica_state *replica)
 {
-    struct kp_describe_quorum_response r;
-    const quorum_state *s;
-    static const struct view view = {.line =
-                                         "leader {leader}  epoch {epoch}  high watermark {high_watermark}",
-                                     .rows = "replicas",
-                                     .columns = {{"NODE", "{node}"},
-                                                 {"ROLE", "{role}"},
-                                                 {"LOG END", "{log_end_offset}"},
-                                                 {"LAG", "{lag|-}"},
-                                                 {"DIRECTORY", "{directory|-}"},
-                                                 {"ADDRESS", "{address|-}"}}};
-    int status = quorum_ask(a, &r, &s);
-    if (status)
-        return status;
-    json_t *rows = json_array();
-    for (int32_t i = 0; i < s->current_voters_count; i++)
-        add_replica(a, &r, s, &s->current_voters[i], "voter", rows);
-    for (int32_t i = 0; i < s->observers_count; i++)
-        add_replica(a, &r, s, &s->observers[i], "observer", rows);
-    return admin_print(a,
-                       json_pack("{s:i, s:i, s:I, s:o}", "leader", s->leader_id, "epoch", s->leader_epoch,
-                                 "high_watermark", (json_int_t)s->high_watermark, "replicas", rows),
-                       &view);
+    int64_t ms = quorum_silence_ms(s, replica);
+    return (ms >= 0 && ms <= ONLINE_MS) || replica == quorum_find_voter(s, s->leader_id);
+}
+
+const replica_state *quorum_find_observer(const quorum_state *s, node_id id)
+{
+    const replica_state *newest = NULL;
+    for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++)
+        if (o->replica_id == id && (!newest || o->last_fetch_timestamp > newest->last_fetch_timestamp))
+            newest = o;
+    return newest;
+}
+
+const char *quorum_listener_of(struct admin *a, const replica_state *observer)
+{
+    struct slice text =
+        observer ? kp_tag_get(&observer->unknown_tags, KP_TAG_CONTROLLER_LISTENER) : SLICE_NULL;
+    return text.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(text)) : NULL;
 }
 
 // Directory id of a node: from --directory-id, else what the quorum tells of it. False: an error was printed.
@@ -115,19 +99,17 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
     }
     if (quorum_ask(a, &r, &s))
         return false;
-    int32_t count = voter ? s->current_voters_count : s->observers_count;
-    const replica_state *rows = voter ? s->current_voters : s->observers;
-    for (int32_t i = 0; i < count; i++)
-        if (rows[i].replica_id == id) {
-            *out = rows[i].replica_directory_id;
-            return true;
-        }
-    (void)admin_refused(
-        a,
-        voter ? "node %d is not a voter; kraft-admin quorum describe lists the voters"
-              : "the quorum does not know node %d yet: give --directory-id ID, which kraft-format info "
-                "--config FILE prints on that node",
-        id);
+    const replica_state *found = voter ? quorum_find_voter(s, id) : quorum_find_observer(s, id);
+    if (found) {
+        *out = found->replica_directory_id;
+        return true;
+    }
+    (void)admin_refused(a,
+                        voter ? "node %d is not a voter; kraft-admin quorum describe lists the voters"
+                              : "the quorum does not know node %d yet: start it, or give --directory-id ID, "
+                                "which kraft-format info "
+                                "--config FILE prints on that node",
+                        id);
     return false;
 }
 
@@ -144,62 +126,82 @@ static bool parse_listener(struct admin *a, const char *text, struct kp_add_raft
     return true;
 }
 
-static int quorum_add(struct admin *a)
+int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener)
 {
     struct kp_add_raft_voter_request q;
     struct kp_add_raft_voter_response r;
     struct kp_add_raft_voter_request_listener listeners[ARGS_OPTIONS_MAX];
-    int64_t id;
     int next = 0;
-    if (!admin_need(a, "node"))
-        return ADMIN_USAGE;
-    if (!args_number(&a->args, "node", 0, INT32_MAX, -1, &id))
-        return admin_usage(a, "%s", a->args.error);
     kp_add_raft_voter_request_init(&q);
     q.cluster_id = SLICE_NULL;
-    q.voter_id = (int32_t)id;
+    q.voter_id = id;
+    q.voter_directory_id = directory_id;
     q.timeout_ms = a->client->opts.timeout_ms;
     q.listeners = listeners;
-    for (const char *text; (text = args_each(&a->args, "listener", &next));) {
+    for (const char *text = listener ? listener : args_each(&a->args, "listener", &next); text;
+         text = listener ? NULL : args_each(&a->args, "listener", &next)) {
         kp_add_raft_voter_request_listener_init(&listeners[q.listeners_count]);
         if (!parse_listener(a, text, &listeners[q.listeners_count++]))
-            return admin_usage(a, "--listener must be NAME://HOST:PORT");
+            return admin_usage(a, "--listener must be NAME://HOST:PORT, not %s", text);
     }
-    if (q.listeners_count == 0)
-        return admin_usage(
-            a, "--listener NAME://HOST:PORT is needed: where the other controllers reach the new one");
-    if (!directory_of(a, q.voter_id, false, &q.voter_directory_id))
-        return ADMIN_REFUSED;
     int rc = admin_call(a, KP_API_ADD_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
-    if (r.error_code)
-        return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
+    return r.error_code
+               ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
+               : ADMIN_OK;
+}
+
+static int quorum_add(struct admin *a)
+{
     static const struct view view = {.line = "node {node} is now a voter"};
-    return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    const char *listener = NULL;
+    struct uuid directory_id;
+    node_id id;
+    if (!admin_need_id(a, "node", &id))
+        return ADMIN_USAGE;
+    if (!args_value(&a->args, "listener")) {
+        int status = quorum_ask(a, &r, &s);
+        if (status != ADMIN_OK)
+            return status;
+        listener = quorum_listener_of(a, quorum_find_observer(s, id));
+        if (!listener)
+            return admin_usage(a,
+                               "no controller %d follows the quorum as an observer: start it, or give "
+                               "--listener NAME://HOST:PORT",
+                               id);
+    }
+    if (!directory_of(a, id, false, &directory_id))
+        return ADMIN_REFUSED;
+    int status = quorum_add_voter_at(a, id, directory_id, listener);
+    return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
+}
+
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id)
+{
+    struct kp_remove_raft_voter_request q = {.voter_id = id, .voter_directory_id = directory_id};
+    struct kp_remove_raft_voter_response r;
+    int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r.error_code
+               ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
+               : ADMIN_OK;
 }
 
 static int quorum_remove(struct admin *a)
 {
-    struct kp_remove_raft_voter_request q;
-    struct kp_remove_raft_voter_response r;
-    int64_t id;
-    if (!admin_need(a, "node"))
-        return ADMIN_USAGE;
-    if (!args_number(&a->args, "node", 0, INT32_MAX, -1, &id))
-        return admin_usage(a, "%s", a->args.error);
-    kp_remove_raft_voter_request_init(&q);
-    q.cluster_id = SLICE_NULL;
-    q.voter_id = (int32_t)id;
-    if (!directory_of(a, q.voter_id, true, &q.voter_directory_id))
-        return ADMIN_REFUSED;
-    int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    if (r.error_code)
-        return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
     static const struct view view = {.line = "node {node} is no longer a voter"};
-    return admin_print(a, json_pack("{s:i}", "node", q.voter_id), &view);
+    struct uuid directory_id;
+    node_id id;
+    if (!admin_need_id(a, "node", &id))
+        return ADMIN_USAGE;
+    if (!directory_of(a, id, true, &directory_id))
+        return ADMIN_REFUSED;
+    int status = quorum_remove_voter_at(a, id, directory_id);
+    return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
 }
 
 static int quorum_unregister(struct admin *a)
@@ -227,12 +229,18 @@ static const struct args_option unregister_options[] = {
 static const struct args_option add_options[] = {
     {"node", "ID", "the controller's node.id (required)"},
     {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
-    {"listener", "NAME://HOST:PORT", "its address for the other controllers (required); repeatable"},
+    {"listener", "NAME://HOST:PORT",
+     "its address for the other controllers (default: ask the quorum); repeatable"},
     {0},
 };
 static const struct args_option remove_options[] = {
     {"node", "ID", "the controller's node.id (required)"},
     {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
+    {0},
+};
+static const struct args_option replace_options[] = {
+    {"node", "ID", "the voter to replace (required)"},
+    {"with", "ID", "the new controller's node.id (default: the same)"},
     {0},
 };
 static const struct args_option transfer_options[] = {
@@ -244,12 +252,12 @@ const struct admin_verb quorum_verbs[] = {
     {{.name = "quorum describe",
       .purpose = "show the voters and observers of the metadata log",
       .example = "kraft-admin quorum describe"},
-     quorum_describe},
+     quorum_describe_command},
     {{.name = "quorum add",
       .positional = "NODE",
       .purpose = "make a running controller a voter",
       .options = add_options,
-      .example = "kraft-admin quorum add 4 --listener CONTROLLER://host4:9093"},
+      .example = "kraft-admin quorum add 4"},
      quorum_add},
     {{.name = "quorum remove",
       .positional = "NODE",
@@ -257,6 +265,14 @@ const struct admin_verb quorum_verbs[] = {
       .options = remove_options,
       .example = "kraft-admin quorum remove 2"},
      quorum_remove},
+    {{.name = "quorum replace",
+      .purpose = "give a voter's place to a controller on a new disk or machine",
+      .options = replace_options,
+      .positional = "NODE",
+      .details = "First format the new controller with --no-initial-controllers and start it. If the command "
+                 "is interrupted, run it again.",
+      .example = "kraft-admin quorum replace 2"},
+     quorum_replace},
     {{.name = "quorum unregister",
       .positional = "NODE",
       .purpose = "forget a stopped controller that is no longer a voter",

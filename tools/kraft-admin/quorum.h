@@ -7,6 +7,9 @@
 #include "core/protocol/gen/describe_quorum_response.h"
 #include "tools/kraft-admin/admin.h"
 
+typedef struct kp_describe_quorum_response_replica_state replica_state;
+typedef struct kp_describe_quorum_response_partition_data quorum_state;
+
 struct quorum_health {
     node_id leader;               // the active controller
     leader_epoch epoch;           // its epoch
@@ -21,6 +24,21 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
 // Takes up to two seconds if a voter is down. Returns at once, without `caught_up`, if `node` is given (not
 // -1) and is not a voter.
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
+// `listener` is NAME://HOST:PORT; NULL takes every --listener.
+int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id);
+int quorum_describe_command(struct admin *a);
+int quorum_replace(struct admin *a);
 int quorum_transfer(struct admin *a);
+
+// These return NULL if there is none.
+const replica_state *quorum_find_voter(const quorum_state *s, node_id id);
+const replica_state *quorum_find_observer(const quorum_state *s, node_id id); // the one that fetched last
+const char *quorum_listener_of(struct admin *a,
+                               const replica_state *observer); // of a controller; accepts NULL
+
+// Since the leader last heard from it; -1 if it has not in this epoch.
+int64_t quorum_silence_ms(const quorum_state *s, const replica_state *replica);
+bool quorum_is_online(const quorum_state *s, const replica_state *replica);
 
 #endif

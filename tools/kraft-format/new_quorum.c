@@ -11,7 +11,7 @@
 
 #define ASK_TIMEOUT_MS 2000    // for each controller
 #define ENDPOINT_CONTROLLERS 2 // DescribeCluster's endpoint type
-#define ADVICE \
+#define ADVICE                                                                                               \
     "To replace this controller, format with --no-initial-controllers, start it and run kraft-admin quorum " \
     "replace. If no majority of the voters is left, " ADVICE_RECOVER ". --force formats all the same"
 
@@ -30,7 +30,8 @@ static bool is_own_address(const struct server_config *c, const struct config_vo
             slice_equal_str(at->host, "127.0.0.1"));
 }
 
-static bool serves_cluster(const struct config_voter *at, const struct kclient_options *options, const char *cluster_id)
+static bool serves_cluster(const struct config_voter *at, const struct kclient_options *options,
+                           const char *cluster_id)
 {
     const struct kp_describe_cluster_request request = {.endpoint_type = ENDPOINT_CONTROLLERS};
     struct kp_describe_cluster_response answer;
@@ -56,19 +57,24 @@ static int ask_controllers(const struct format_options *o, const struct server_c
     if (others == 0)
         return 0;
     struct kclient_security security;
-    const struct kclient_options options = {.client_id = "kraft-format", .timeout_ms = ASK_TIMEOUT_MS, .security = &security};
+    const struct kclient_options options = {
+        .client_id = "kraft-format", .timeout_ms = ASK_TIMEOUT_MS, .security = &security};
     struct errmsg ignored; // the stores may be installed after the format
     const struct config_voter *found = NULL;
     bool can_ask = kclient_security_of_node(&security, c, NULL, &ignored) == 0;
-    for (const struct config_voter *at = c->bootstrap; can_ask && !found && at < c->bootstrap + c->bootstrap_count; at++)
+    for (const struct config_voter *at = c->bootstrap;
+         can_ask && !found && at < c->bootstrap + c->bootstrap_count; at++)
         if (!is_own_address(c, at) && serves_cluster(at, &options, o->cluster_id))
             found = at;
     kclient_security_fini(&security);
     if (found)
-        return err_set(msg, ERR_EXISTS, "the controller at " SLICE_FMT ":%u already serves cluster %s, and this node would lead a second, empty one. " ADVICE,
+        return err_set(msg, ERR_EXISTS,
+                       "the controller at " SLICE_FMT
+                       ":%u already serves cluster %s, and this node would lead a second, empty one. " ADVICE,
                        SLICE_ARG(found->host), (unsigned)found->port, o->cluster_id);
     fputs("kraft-format: warning: this starts a new cluster with one voter. If the other controllers of "
-          "controller.quorum.bootstrap.servers already have one, use --no-initial-controllers instead\n", stderr);
+          "controller.quorum.bootstrap.servers already have one, use --no-initial-controllers instead\n",
+          stderr);
     return 0;
 }
 
@@ -78,6 +84,9 @@ int format_check_new_quorum(const struct format_options *o, const struct server_
     struct vfs *fs = vfs_posix();
     for (const struct meta_dir *d = dirs->dirs; d < dirs->dirs + dirs->count; d++)
         if (d->state == META_DIR_FORMATTED && fs->ops->list(fs, d->path, find_partition, NULL) == ERR_EXISTS)
-            return err_set(msg, ERR_EXISTS, "%s holds partitions of cluster %s, which a new metadata log would not know. " ADVICE, d->path, o->cluster_id);
+            return err_set(
+                msg, ERR_EXISTS,
+                "%s holds partitions of cluster %s, which a new metadata log would not know. " ADVICE,
+                d->path, o->cluster_id);
     return alone && c->voters_count == 0 ? ask_controllers(o, c, msg) : 0;
 }

@@ -62,12 +62,13 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
             "--standalone, --initial-controllers and --no-initial-controllers are mutually exclusive");
     }
     if (c->voters_count > 0 && given > 0) {
-        return err_set(msg, ERR_INVALID,
-                       "%s starts a quorum whose voters change at run time, but controller.quorum.voters "
-                       "names fixed ones: the node "
-                       "would end up in two quorums. For a static quorum leave the option out. For a dynamic one, "
- "also one that was upgraded, set controller.quorum.bootstrap.servers instead of that key",
-                       option);
+        return err_set(
+            msg, ERR_INVALID,
+            "%s starts a quorum whose voters change at run time, but controller.quorum.voters "
+            "names fixed ones: the node "
+            "would end up in two quorums. For a static quorum leave the option out. For a dynamic one, "
+            "also one that was upgraded, set controller.quorum.bootstrap.servers instead of that key",
+            option);
     }
     if (c->voters_count > 0 && wanted > 0) {
         return err_set(msg, ERR_INVALID,
@@ -232,11 +233,12 @@ static int look(struct work *w, struct errmsg *msg)
     }
     char *log = path_join(c->metadata_log_dir, METADATA_DIR);
     if (w->metadata->state == META_DIR_EMPTY && w->fs->ops->list(w->fs, log, has_log, NULL) == ERR_EXISTS) {
-        rc = err_set(msg, ERR_EXISTS,
-                     "%s holds a metadata log, but %s has no meta.properties: formatting would lose it. "
-                     "Restore meta.properties. Empty the directory only if the other voters are a majority, or "
- "if the whole cluster is no longer wanted",
-                     log, c->metadata_log_dir);
+        rc = err_set(
+            msg, ERR_EXISTS,
+            "%s holds a metadata log, but %s has no meta.properties: formatting would lose it. "
+            "Restore meta.properties. Empty the directory only if the other voters are a majority, or "
+            "if the whole cluster is no longer wanted",
+            log, c->metadata_log_dir);
     }
     mem_free(log);
     return rc || !c->is_controller
@@ -248,7 +250,8 @@ static int look(struct work *w, struct errmsg *msg)
 static int check_new_quorum(struct work *w, struct errmsg *msg)
 {
     bool alone = w->voters_count == 1 || (w->c->is_controller && w->c->voters_count == 1);
-    if (!w->o->check_new_quorum || w->metadata->state == META_DIR_FORMATTED || (!alone && w->voters_count == 0))
+    if (!w->o->check_new_quorum || w->metadata->state == META_DIR_FORMATTED ||
+        (!alone && w->voters_count == 0))
         return 0;
     return w->o->check_new_quorum(w->o, w->c, w->dirs, alone, msg);
 }

@@ -11,21 +11,31 @@ int unformatted_explain(const struct server_config *c, const struct meta_dirs *d
     const char *dir = c->metadata_log_dir, *id = dirs->cluster_id[0] ? dirs->cluster_id : "ID";
     bool used = dirs->cluster_id[0] != 0; // another directory of this node is formatted
     if (!c->is_controller)
-        return err_set(msg, ERR_NOTFOUND, "%s is not formatted: mount its disk, or run " FORMAT " --ignore-formatted", dir, id);
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s is not formatted: mount its disk, or run " FORMAT " --ignore-formatted", dir, id);
     if (c->voters_count > 1)
-        return err_set(msg, ERR_NOTFOUND,
-                       "%s is not formatted: mount its disk, or run " FORMAT ". On a replaced disk, do that only if the "
-                       "other voters are a majority ('Replace a controller' in operations.md); if not, " ADVICE_RECOVER,
-                       dir, id);
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s is not formatted: mount its disk, or run " FORMAT ". On a replaced disk, do that only if the "
+            "other voters are a majority ('Replace a controller' in operations.md); if not, " ADVICE_RECOVER,
+            dir, id);
     if (c->voters_count == 0 && (used || c->bootstrap_count > 1))
-        return err_set(msg, ERR_NOTFOUND,
-                       "%s is not formatted: mount its disk, or join the cluster with " FORMAT " --no-initial-controllers "
-                       "('Replace a controller' in operations.md). If no majority of the voters is left, " ADVICE_RECOVER "%s",
-                       dir, id, used ? "" : ". For a new cluster, see 'Set up' in operations.md");
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s is not formatted: mount its disk, or join the cluster with " FORMAT
+            " --no-initial-controllers "
+            "('Replace a controller' in operations.md). If no majority of the voters is left, " ADVICE_RECOVER
+            "%s",
+            dir, id, used ? "" : ". For a new cluster, see 'Set up' in operations.md");
     if (used)
-        return err_set(msg, ERR_NOTFOUND,
-                       "%s is not formatted, but this node belongs to cluster %s and is its only voter: mount its disk, "
-                       "or " ADVICE_RECOVER, dir, id);
-    return err_set(msg, ERR_NOTFOUND, "%s is not formatted: run " FORMAT "%s before the first start", dir, id,
-                   c->voters_count ? "" : " (with --no-initial-controllers to join a cluster, or --standalone if there is none yet)");
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s is not formatted, but this node belongs to cluster %s and is its only voter: mount its disk, "
+            "or " ADVICE_RECOVER,
+            dir, id);
+    return err_set(
+        msg, ERR_NOTFOUND, "%s is not formatted: run " FORMAT "%s before the first start", dir, id,
+        c->voters_count
+            ? ""
+            : " (with --no-initial-controllers to join a cluster, or --standalone if there is none yet)");
 }

@@ -64,7 +64,9 @@ struct controller_observer {
     log_offset log_end_offset; // its fetch offset
     time_ms last_fetch_ms;     // wall clock of its last fetch
     time_ms last_caught_up_ms; // wall clock when it last had everything
+    char *listener;            // of a controller, as NAME://HOST:PORT; NULL for a broker
 };
+#define CONTROLLER_LISTENER_BYTES (QUORUM_LISTENER_BYTES + QUORUM_HOST_BYTES + 16) // longest such text
 #define CONTROLLER_OBSERVERS_MAX 256 // remembered ones; the longest silent one makes room
 
 struct controller_node_opts {
@@ -83,6 +85,7 @@ struct controller_node_opts {
     // Another leader is known (never -1). On the controller loop; may be NULL.
     void (*on_leader)(void *data, node_id leader, leader_epoch epoch);
     void (*on_cut_off)(void *data, bool cut_off); // see quorum_hooks; may be NULL
+    void (*on_voters)(void *data);                // the same
     // quorum_shutdown is done.
     void (*stopped)(void *data);
     void *data;
@@ -123,9 +126,21 @@ bool controller_node_is_serving(
 void controller_node_watch_broker(struct controller_node *cn, struct request *rq, broker_id id,
                                   broker_epoch epoch);
 
+struct uuid controller_node_directory_id(const struct controller_node *cn); // of the metadata directory
+
+// ---- while this controller is itself an observer ----
+// Takes a committed image that did not come from the quorum member, if it is newer.
+void controller_node_follow_image(struct controller_node *cn, const struct image *image);
+void controller_node_follow_leader(struct controller_node *cn,
+                                   node_id leader); // -1: none, or it observes no more
+node_id controller_node_followed_leader(const struct controller_node *cn);
+
 // ---- observers of the log -------------------------------------------------------------------------------
 void controller_node_observe(struct controller_node *cn, node_id id, struct uuid directory_id,
                              log_offset log_end_offset);
+// Notes the listener of an observer. One that has not fetched yet is listed from now on.
+void controller_node_observe_controller(struct controller_node *cn, node_id id, struct uuid directory_id,
+                                        struct slice listener);
 const struct controller_observer *controller_node_observers(const struct controller_node *cn,
                                                             unsigned *count);
 // A fetch that waits for the high watermark to pass `offset`.

@@ -137,6 +137,32 @@ static void cut_off_hook(void *data, bool cut_off)
     cn->opts.on_cut_off(cn->opts.data, cut_off);
 }
 
+static void voters_hook(void *data)
+{
+    struct controller_node *cn = data;
+    cn->opts.on_voters(cn->opts.data);
+}
+
+// ---- as an observer ----
+void controller_node_follow_image(struct controller_node *cn, const struct image *image)
+{
+    if (cn->state != CONTROLLER_FOLLOWING || image_offset(image) <= image_offset(cn->committed))
+        return;
+    image_unref(cn->committed);
+    cn->committed = image_ref(image);
+    cn->caught_up = true;
+}
+
+void controller_node_follow_leader(struct controller_node *cn, node_id leader)
+{
+    cn->followed_leader = leader;
+}
+
+node_id controller_node_followed_leader(const struct controller_node *cn)
+{
+    return cn->followed_leader;
+}
+
 // ---- committed images and who waits for them ------------------------------------------------------------
 static void wake_waiters(struct controller_node *cn)
 {
@@ -153,6 +179,8 @@ static void wake_waiters(struct controller_node *cn)
 static void image_hook(void *data, struct image *image, log_offset end_offset, leader_epoch epoch)
 {
     struct controller_node *cn = data;
+    if (image_offset(image) < image_offset(cn->committed)) // a new member replays what it has observed
+        return;
     image_unref(cn->committed);
     cn->committed = image_ref(image);
     cn->caught_up = cn->caught_up || (cn->quorum && quorum_is_caught_up(cn->quorum));
@@ -192,10 +220,9 @@ void controller_node_wait(struct controller_node *cn, struct controller_waiter *
 }
 
 // ---- observers ------------------------------------------------------------------------------------------
-void controller_node_observe(struct controller_node *cn, node_id id, struct uuid directory_id,
-                             log_offset log_end_offset)
+static struct controller_observer *observer_of(struct controller_node *cn, node_id id,
+                                               struct uuid directory_id)
 {
-    time_ms now = node_wall(cn->opts.node);
     struct controller_observer *o = NULL;
     for (unsigned i = 0; i < cn->observers_count && !o; i++)
         if (cn->observers[i].id == id && uuid_equal(cn->observers[i].directory_id, directory_id))
@@ -208,8 +235,30 @@ void controller_node_observe(struct controller_node *cn, node_id id, struct uuid
             if (cn->observers[i].last_fetch_ms < o->last_fetch_ms)
                 o = &cn->observers[i];
     }
-    if (o->id != id || !uuid_equal(o->directory_id, directory_id))
-        *o = (struct controller_observer){.id = id, .directory_id = directory_id, .last_caught_up_ms = -1};
+    if (o->id != id || !uuid_equal(o->directory_id, directory_id)) {
+        mem_free(o->listener);
+        *o = (struct controller_observer){.id = id,
+                                          .directory_id = directory_id,
+                                          .log_end_offset = -1,
+                                          .last_fetch_ms = node_wall(cn->opts.node),
+                                          .last_caught_up_ms = -1};
+    }
+    return o;
+}
+
+void controller_node_observe_controller(struct controller_node *cn, node_id id, struct uuid directory_id,
+                                        struct slice listener)
+{
+    struct controller_observer *o = observer_of(cn, id, directory_id);
+    mem_free(o->listener);
+    o->listener = slice_dup_str(listener);
+}
+
+void controller_node_observe(struct controller_node *cn, node_id id, struct uuid directory_id,
+                             log_offset log_end_offset)
+{
+    time_ms now = node_wall(cn->opts.node);
+    struct controller_observer *o = observer_of(cn, id, directory_id);
     o->log_end_offset = log_end_offset;
     o->last_fetch_ms = now;
     if (log_end_offset >= quorum_high_watermark(cn->quorum))
@@ -226,6 +275,11 @@ const struct controller_observer *controller_node_observers(const struct control
 struct quorum *controller_node_quorum(struct controller_node *cn)
 {
     return cn->quorum;
+}
+
+struct uuid controller_node_directory_id(const struct controller_node *cn)
+{
+    return cn->directory_id;
 }
 
 struct image *controller_node_image(struct controller_node *cn)
@@ -290,6 +344,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
                                     .on_leadership = leadership_hook,
                                     .is_missing = is_missing_hook,
                                     .on_cut_off = opts->on_cut_off ? cut_off_hook : NULL,
+                                    .on_voters = opts->on_voters ? voters_hook : NULL,
                                     .stopped = stopped_hook};
     int err = quorum_create(&q, &cn->quorum, msg);
     if (err != 0) {
@@ -298,7 +353,8 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
         mem_free(cn);
         return err;
     }
-    cn->kraft_version = opts->quorum->static_voters ? 0 : 1;
+    cn->directory_id = opts->quorum->directory_id;
+    cn->followed_leader = -1;
     cn->opts.quorum = NULL; // the caller's, not needed any more
     cn->turn_end.run = turn_end_cb;
     node_loop_add_turn_end(opts->loop, &cn->turn_end);
@@ -340,6 +396,8 @@ void controller_node_destroy(struct controller_node *cn)
     quorum_destroy(cn->quorum);
     cn->quorum = NULL;
     roll_call_fini(&cn->roll_call);
+    for (; cn->observers_count > 0; cn->observers_count--)
+        mem_free(cn->observers[cn->observers_count - 1].listener);
     controller_sessions_fini(&cn->sessions);
     image_unref(cn->committed);
 }

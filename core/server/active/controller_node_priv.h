@@ -38,7 +38,8 @@ struct controller_batch {
 struct controller_node {
     struct controller_node_opts opts;    // as given
     struct quorum *quorum;               // the log and its voters
-    int16_t kraft_version;               // of the quorum: 0 static voters, 1 dynamic
+    struct uuid directory_id;            // of the metadata directory
+    node_id followed_leader;             // while this controller observes; else -1
     enum controller_state state;         // see above
     bool caught_up;                      // `committed` has been up to date at least once
     bool activate_again;                 // its first records found no room: the tick tries again

@@ -46,6 +46,8 @@ struct controller_channel {
     char client_id[64];                                      // in request headers
     struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX]; // places to ask
     unsigned known_count;                                    // in use
+    struct controller_endpoint *configured;                  // opts.bootstrap
+    unsigned configured_count;                               // of them
     unsigned next;                                           // which to ask next
     struct controller_endpoint at;                           // the one dialed or connected
     node_id active;                                          // last seen active controller; -1 none
@@ -418,6 +420,9 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     requests_init(&ch->sent);
     for (unsigned i = 0; i < opts->bootstrap_count; i++)
         controller_channel_learn(ch, &opts->bootstrap[i]);
+    ch->configured = mem_calloc(opts->bootstrap_count + 1, sizeof *ch->configured);
+    for (; ch->configured_count < opts->bootstrap_count; ch->configured_count++)
+        ch->configured[ch->configured_count] = opts->bootstrap[ch->configured_count];
     return ch;
 }
 
@@ -446,19 +451,41 @@ void controller_channel_cancel(struct controller_channel *ch, struct channel_req
         request_forget(ch, r);
 }
 
+static bool is_same_place(const struct controller_endpoint *a, const struct controller_endpoint *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+static bool has_place(const struct controller_endpoint *list, unsigned count,
+                      const struct controller_endpoint *at)
+{
+    for (unsigned i = 0; i < count; i++)
+        if (is_same_place(&list[i], at))
+            return true;
+    return false;
+}
+
+// A configured address is never forgotten: after a move it is right, and what the controllers have registered
+// is not.
 void controller_channel_learn(struct controller_channel *ch, const struct controller_endpoint *at)
 {
+    struct controller_endpoint add = *at;
     for (unsigned i = 0; i < ch->known_count; i++) {
         struct controller_endpoint *k = &ch->known[i];
-        bool same_place = k->port == at->port && strcmp(k->host, at->host) == 0;
-        if ((at->id >= 0 && k->id == at->id) || same_place) {
-            if (!k->fixed)
-                *k = *at;
+        if ((at->id < 0 || k->id != at->id) && !is_same_place(k, at))
+            continue;
+        if (k->fixed)
             return;
-        }
+        add = *k;
+        add.id = -1;
+        *k = *at;
+        if (has_place(ch->known, ch->known_count, &add) ||
+            !has_place(ch->configured, ch->configured_count, &add))
+            return;
+        break;
     }
     if (ch->known_count < CHANNEL_ENDPOINTS_MAX)
-        ch->known[ch->known_count++] = *at;
+        ch->known[ch->known_count++] = add;
 }
 
 void controller_channel_follow(struct controller_channel *ch, node_id active)
@@ -502,5 +529,6 @@ void controller_channel_free(struct controller_channel *ch)
         return;
     MUST(ch->magic == CHANNEL_MAGIC);
     ch->magic = 0;
+    mem_free(ch->configured);
     mem_free(ch);
 }

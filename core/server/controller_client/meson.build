@@ -14,4 +14,6 @@ server_sources += files(
   'metadata_follower_snapshot.c',
   'producer_ids.c',
   'roll_call_client.c',
+  'voter_directory.c',
+  'voter_survey.c',
 )

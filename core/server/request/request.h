@@ -89,7 +89,8 @@ struct request_listener {
     node_id node_id;                         // this node
     struct quota_ledger *quotas;             // usage of client quotas
     struct admission_listener *admission;    // connection limits; may be NULL
-    int16_t kraft_version; // of the quorum: 0 static voters, 1 dynamic; shown among the finalized features
+    struct voter_directory *voters;          // as this node knows them
+    _Atomic int16_t kraft_version;           // 0 static voters, 1 dynamic; the only field that changes
     // Controller listener: the committed image to answer from, borrowed for this turn; NULL = none yet. NULL
     // on broker listeners.
     const struct image *(*image)(const struct request *rq);

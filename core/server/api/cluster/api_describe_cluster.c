@@ -2,6 +2,7 @@
 // DescribeCluster: the brokers, or on a controller listener the controllers (KIP-700, KIP-919).
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
@@ -170,6 +171,8 @@ static void handle_controller(struct request *rq)
     describe_controllers(rq, request_image(rq), &out);
     show_own_endpoint(rq, &out);
     out.controller_id = rq->listener->controller_id != NULL ? rq->listener->controller_id(rq) : -1;
+    if (controller_node_followed_leader(rq->listener->controller_node) >= 0)
+        kp_tag_add(&out.unknown_tags, KP_TAG_OBSERVER, SLICE_LIT(""), &rq->arena);
     REQUEST_REPLY(rq, describe_cluster_response, &out);
 }
 

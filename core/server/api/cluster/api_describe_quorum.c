@@ -8,9 +8,11 @@
 
 #include "core/protocol/gen/describe_quorum_request.h"
 #include "core/protocol/gen/describe_quorum_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/active/controller_node_priv.h"
 
 #define METADATA_TOPIC "__cluster_metadata"
+#define NAMESAKE_FORGET_MS 10000 // for an observer that has a member's node id
 
 typedef struct kp_describe_quorum_response_partition_data partition_data;
 typedef struct kp_describe_quorum_response_replica_state replica_state;
@@ -32,12 +34,16 @@ static void fill_voters(const struct quorum_description *d, partition_data *p, s
     }
 }
 
-static bool is_voter(const struct quorum_description *d, node_id id)
+// A member fetches while no leader sends it the log. Another directory under a member's node id is listed
+// only while it runs: it may be that member's replacement, or its predecessor.
+static bool is_listed(const struct quorum_description *d, const struct controller_observer *o, time_ms now)
 {
-    for (uint32_t i = 0; i < d->members_count; i++)
-        if (d->members[i].is_voter && d->members[i].voter.id == id)
-            return true;
-    return false;
+    for (const struct quorum_member *m = d->members; m < d->members + d->members_count; m++)
+        if (m->voter.id == o->id)
+            return d->kraft_version > 0 && !uuid_is_zero(o->directory_id) &&
+                   !uuid_equal(m->voter.directory_id, o->directory_id) &&
+                   now - o->last_fetch_ms <= NAMESAKE_FORGET_MS;
+    return now - o->last_fetch_ms <= CONTROLLER_OBSERVER_FORGET_MS;
 }
 
 // Who fetches without a vote, and who is on the way to becoming a voter.
@@ -59,7 +65,7 @@ static void fill_observers(struct controller_node *cn, const struct quorum_descr
         r->last_caught_up_timestamp = d->members[i].last_caught_up_ms;
     }
     for (unsigned i = 0; i < count; i++) {
-        if (now - o[i].last_fetch_ms > CONTROLLER_OBSERVER_FORGET_MS || is_voter(d, o[i].id))
+        if (!is_listed(d, &o[i], now))
             continue;
         replica_state *r = &p->observers[p->observers_count++];
         kp_describe_quorum_response_replica_state_init(r);
@@ -68,6 +74,8 @@ static void fill_observers(struct controller_node *cn, const struct quorum_descr
         r->log_end_offset = o[i].log_end_offset;
         r->last_fetch_timestamp = o[i].last_fetch_ms;
         r->last_caught_up_timestamp = o[i].last_caught_up_ms;
+        if (o[i].listener)
+            kp_tag_add(&r->unknown_tags, KP_TAG_CONTROLLER_LISTENER, slice_str(o[i].listener), arena);
     }
 }
 

@@ -2,15 +2,49 @@
 // DescribeReplicas (Kraft only): brokers and replicas as the active controller sees them.
 #include "core/server/api/controller_api.h"
 
+#include "core/config/server_config.h"
 #include "core/controller/controller_moves.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
+#include "core/server/partition/broker.h"
 
 CONTROLLER_API_DECIDE(describe_replicas, controller_describe_replicas)
 CONTROLLER_API_FAIL(describe_replicas)
 CONTROLLER_API(describe_replicas)
 
+#define PARTITION_BYTES 256 // that the answer needs for one partition
+
+// The decider runs without heartbeats, so their ages mean nothing.
+static void describe_last_known(struct request *rq, const struct kp_describe_replicas_request *in)
+{
+    const struct image *image = request_image(rq);
+    if (!request_has_room(rq, (size_t)image_partition_count(image), PARTITION_BYTES))
+        return;
+    const struct controller_opts opts = {.min_insync_replicas =
+                                             request_broker(rq)->config->min_insync_replicas};
+    struct controller_sessions sessions;
+    struct controller c = {.opts = &opts,
+                           .image = image,
+                           .sessions = &sessions,
+                           .now = node_now(rq->loop->loop),
+                           .arena = &rq->arena};
+    struct kp_describe_replicas_response out;
+    controller_sessions_init(&sessions, c.now);
+    controller_describe_replicas(&c, in, &out, NULL);
+    controller_sessions_fini(&sessions);
+    REQUEST_REPLY(rq, describe_replicas_response, &out);
+}
+
+static void handle_on_broker(struct request *rq)
+{
+    struct kp_describe_replicas_request *in = REQUEST_DECODE(rq, describe_replicas_request);
+    if (in && in->last_known)
+        describe_last_known(rq, in);
+    else if (in)
+        forward_decoded(rq);
+}
+
 const struct request_api api_describe_replicas = {.key = KP_API_DESCRIBE_REPLICAS,
                                                   .version_max = 0,
-                                                  .on_broker = forward_handler,
+                                                  .on_broker = handle_on_broker,
                                                   .on_controller = handle_on_controller};

@@ -12,7 +12,8 @@
 #include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
 
-#define REGISTRATION_WAIT_MS 5000 // for controllers that could not register before this request's metadata.version
+#define REGISTRATION_WAIT_MS                                                                                 \
+    5000 // for controllers that could not register before this request's metadata.version
 
 struct upgrade {
     struct controller_waiter waiter; // first member; for the registrations
@@ -57,7 +58,8 @@ static int check_registered(struct controller_op *op, const struct image *image,
     for (uint32_t i = 0; err == 0 && i < d->members_count; i++) {
         const struct image_controller *c = image_controller(image, d->members[i].voter.id);
         if (!c || release_of(c->features, c->features_count) == RELEASE_STOCK)
-            err = err_set(why, ERR_AGAIN, "Controller %d has not registered as a Kraft node.", d->members[i].voter.id);
+            err = err_set(why, ERR_AGAIN, "Controller %d has not registered as a Kraft node.",
+                          d->members[i].voter.id);
     }
     mem_free(d);
     return err;
@@ -100,7 +102,8 @@ static void try_upgrade(struct controller_waiter *w)
     struct controller_node *cn = u->op->node;
     struct errmsg why = {""};
     mono_us now = node_now(cn->opts.loop);
-    int err = cn->stopping || !controller_node_is_serving(cn) ? ERR_NOTLEADER : check_registered(u->op, cn->committed, &why);
+    int err = cn->stopping || !controller_node_is_serving(cn) ? ERR_NOTLEADER
+                                                              : check_registered(u->op, cn->committed, &why);
     if (err == ERR_AGAIN && now < u->until)
         controller_node_wait(cn, w, (uint32_t)((u->until - now) / 1000) + 1);
     else if (err != 0)
@@ -117,8 +120,9 @@ static void reply(struct controller_op *op)
         return;
     }
     struct upgrade *u = arena_alloc(op->arena, sizeof *u);
-    *u = (struct upgrade){
-        .waiter.wake = try_upgrade, .op = op, .until = node_now(op->node->opts.loop) + REGISTRATION_WAIT_MS * 1000ull};
+    *u = (struct upgrade){.waiter.wake = try_upgrade,
+                          .op = op,
+                          .until = node_now(op->node->opts.loop) + REGISTRATION_WAIT_MS * 1000ull};
     try_upgrade(&u->waiter);
 }
 

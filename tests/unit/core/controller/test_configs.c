@@ -372,7 +372,7 @@ static void a_static_quorum_becomes_dynamic_only_without_older_releases(void **s
     cluster_commit(k);
     struct kp_update_features_response refused = update(k, "kraft.version", 1, 1);
     assert_int_equal(refused.error_code, KE_INVALID_UPDATE_VERSION);
-    assert_true(slice_has_prefix(refused.error_message, SLICE_LIT("Controller 7 runs an older Kraft release")));
+    assert_memory_equal(refused.error_message.data, "Controller 7 runs an older", 26);
 }
 
 static void one_bad_update_stops_all(void **state)

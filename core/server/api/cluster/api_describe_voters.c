@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeVoters (Kraft only): which voters answer, as this node finds by connecting to them.
+#include "core/protocol/gen/describe_voters_request.h"
+#include "core/protocol/gen/describe_voters_response.h"
+#include "core/server/active/controller_node.h"
+#include "core/server/api/api.h"
+#include "core/server/controller_client/voter_survey.h"
+
+static void refuse(struct request *rq, enum kafka_error error, const char *text)
+{
+    struct kp_describe_voters_response out;
+    kp_describe_voters_response_init(&out);
+    out.error_code = (int16_t)error;
+    out.error_message = slice_str(text);
+    REQUEST_REPLY(rq, describe_voters_response, &out);
+}
+
+static void reply(void *data, const struct voter_report *report)
+{
+    struct request *rq = data;
+    struct kp_describe_voters_response out = {.leader_id = report->leader, .leader_epoch = report->epoch};
+    out.voters = arena_alloc(&rq->arena, (report->count + 1) * sizeof *out.voters);
+    for (const struct voter_state *v = report->voters; v < report->voters + report->count; v++)
+        out.voters[out.voters_count++] = (struct kp_describe_voters_response_voter){
+            .node_id = v->id,
+            .directory_id = v->directory_id,
+            .host = arena_dup_slice(&rq->arena, slice_str(v->host)),
+            .port = v->port,
+            .error = slice_str(v->error),
+            .log_end_offset = v->log_end_offset};
+    rq->cancel = NULL;
+    REQUEST_REPLY(rq, describe_voters_response, &out);
+}
+
+static void describe_self(struct request *rq)
+{
+    struct controller_node *cn = rq->listener->controller_node;
+    const struct quorum *q = controller_node_quorum(cn);
+    struct voter_state self = {.id = rq->listener->node_id,
+                               .directory_id = controller_node_directory_id(cn),
+                               .host = "",
+                               .log_end_offset = quorum_log_end(q)};
+    reply(rq, &(struct voter_report){.leader = quorum_is_active(q) ? self.id : -1,
+                                     .epoch = quorum_term(q),
+                                     .count = 1,
+                                     .voters = &self});
+}
+
+static void cancel(struct request *rq)
+{
+    voter_survey_cancel(rq->state);
+    request_abandon(rq);
+}
+
+static void handle(struct request *rq)
+{
+    struct kp_describe_voters_request *in = REQUEST_DECODE(rq, describe_voters_request);
+    if (!in)
+        return;
+    bool self_only = in->self_only && rq->listener->controller;
+    bool from_node = self_only && authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    if (!from_node && !authorize(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        refuse(rq, KE_CLUSTER_AUTHORIZATION_FAILED, "DescribeVoters needs DESCRIBE on the cluster.");
+    } else if (self_only) {
+        describe_self(rq);
+    } else if (atomic_load(&rq->listener->voters->surveys) >= VOTER_SURVEYS_MAX) {
+        refuse(rq, KE_THROTTLING_QUOTA_EXCEEDED, "Too many clients ask for the voters at once. Try again.");
+    } else {
+        rq->state = voter_survey_start(rq->listener->voters, rq->loop->loop, reply, rq);
+        rq->cancel = cancel;
+    }
+}
+
+const struct request_api api_describe_voters = {
+    .key = KP_API_DESCRIBE_VOTERS, .on_broker = handle, .on_controller = handle};

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+// A controller that is no voter follows the quorum as an observer.
+//
+// Once a second, a controller that gets no log or is not among the voters it knows sends ObserveQuorum. If
+// the active controller confirms that it is no voter, it names that leader to clients, answers them from a
+// fetched image, registers, and logs the command that makes it a voter. The image is kept in memory; a
+// combined node takes the one that its broker fetches. All this ends when the node is a voter.
+#include "core/server/server_priv.h"
+
+#include <stdio.h>
+
+#include "core/base/mem.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/observe_quorum_request.h"
+#include "core/protocol/gen/observe_quorum_response.h"
+
+#define FIRST_LOOK_MS 100 // a new controller shows up at once
+#define LOOK_MS 1000
+#define ANSWER_MS 3000 // without an answer, no leader is known
+
+enum standing { STANDING_VOTER, STANDING_OUTSIDE, STANDING_ID_IN_USE };
+
+struct server_observer {
+    struct server *server;              // whose
+    struct node_timer timer;            // next look
+    struct channel_request request;     // ObserveQuorum
+    bool in_flight;                     // it is under way
+    enum standing standing;             // as last told
+    log_offset committed;               // high watermark at the first answer; older images are not shown
+    struct controller_channel *channel; // for fetches; NULL until needed
+    struct metadata_follower *follower; // NULL on a combined node, and for a voter
+};
+
+static void take_image(struct server_observer *o, const struct image *image)
+{
+    struct server *s = o->server;
+    if (image_offset(image) + 1 < o->committed)
+        return;
+    controller_node_follow_image(s->controller, image);
+    server_recheck_peers(s, controller_node_image(s->controller));
+    if (!s->broker_loop)
+        tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
+}
+
+static void fetched_cb(void *data, struct image *image, log_offset offset)
+{
+    struct server_observer *o = data;
+    server_voters_from_follower(o->server, o->follower, image);
+    take_image(o, image);
+}
+
+static void start_fetching(struct server_observer *o)
+{
+    struct server *s = o->server;
+    if (!o->channel)
+        o->channel =
+            server_open_channel(s, s->controller_loop, "observer", s->config->fetch_timeout_ms, NULL);
+    struct metadata_follower_opts opts = {.node = s->node,
+                                          .loop = s->controller_loop,
+                                          .log = s->log,
+                                          .fs = s->opts.fs,
+                                          .channel = o->channel,
+                                          .id = s->config->id,
+                                          .directory_id = s->opts.metadata_dir_id,
+                                          .cluster_id = s->cluster_id,
+                                          .on_image = fetched_cb,
+                                          .data = o};
+    o->follower = metadata_follower_start_in_memory(&opts, s->config->metadata_log_dir,
+                                                    controller_node_image(s->controller));
+}
+
+static void stop_observing(struct server_observer *o)
+{
+    if (o->follower)
+        (void)metadata_follower_stop(o->follower, NULL); // it has no log that could fail to close
+    o->follower = NULL;
+    o->standing = STANDING_VOTER;
+    controller_node_follow_leader(o->server->controller, -1);
+}
+
+static void observe(struct server_observer *o, const struct kp_observe_quorum_response *answer)
+{
+    struct server *s = o->server;
+    enum standing standing = answer->id_in_use ? STANDING_ID_IN_USE : STANDING_OUTSIDE;
+    if (o->standing == STANDING_VOTER)
+        o->committed = answer->high_watermark;
+    if (o->standing != standing)
+        log_info(s->log, "membership",
+                 "this controller is not a voter, and follows the quorum as an observer",
+                 "leader=%d to_join=\"kraft-admin quorum %s --node %d\"", answer->leader_id,
+                 answer->id_in_use ? "replace" : "add", s->config->id);
+    o->standing = standing;
+    controller_node_follow_leader(s->controller, answer->leader_id);
+    if (s->broker_loop) {
+        const struct image *image = broker_image(&s->broker);
+        if (image)
+            take_image(o, image);
+        image_unref(image);
+    } else if (!o->follower) {
+        start_fetching(o);
+    }
+    // Two processes that register under one node id would overwrite each other for ever.
+    if (standing == STANDING_OUTSIDE &&
+        image_offset(controller_node_image(s->controller)) + 1 >= o->committed)
+        controller_registration_image(s->registration, controller_node_image(s->controller));
+}
+
+static int encode(struct channel_request *r, int16_t version, struct rope *out)
+{
+    const struct server *s = LIST_ENTRY(r, struct server_observer, request)->server;
+    const struct config_endpoint *e = &s->controller_endpoint;
+    bool ipv6 = e->host.len > 0 && memchr(e->host.data, ':', e->host.len) != NULL;
+    char listener[CONTROLLER_LISTENER_BYTES];
+    (void)snprintf(listener, sizeof listener, SLICE_FMT "://%s" SLICE_FMT "%s:%u", SLICE_ARG(e->name),
+                   ipv6 ? "[" : "", SLICE_ARG(e->host), ipv6 ? "]" : "", (unsigned)e->port);
+    struct kp_observe_quorum_request request = {.cluster_id = slice_str(s->cluster_id),
+                                                .node_id = s->config->id,
+                                                .directory_id = s->opts.metadata_dir_id,
+                                                .listener = slice_str(listener)};
+    return kp_observe_quorum_request_encode(&request, out, version);
+}
+
+static enum channel_verdict answer_cb(struct channel_request *r, int err, int16_t version, struct slice body)
+{
+    struct server_observer *o = LIST_ENTRY(r, struct server_observer, request);
+    struct kp_observe_quorum_response answer;
+    struct kp_reader reader;
+    struct arena arena;
+    arena_init(&arena);
+    kp_reader_init(&reader, body, &arena, NULL);
+    err = err ? err : kp_observe_quorum_response_decode(&answer, &reader, version);
+    arena_fini(&arena);
+    if (err == 0 && answer.error_code == KE_NOT_CONTROLLER)
+        return CHANNEL_ELSEWHERE;
+    o->in_flight = false;
+    if (err != 0 || answer.error_code != KE_NONE)
+        controller_node_follow_leader(o->server->controller, -1);
+    else if (answer.is_voter)
+        stop_observing(o);
+    else
+        observe(o, &answer);
+    return CHANNEL_DONE;
+}
+
+static void look(struct node_timer *t)
+{
+    struct server_observer *o = LIST_ENTRY(t, struct server_observer, timer);
+    struct server *s = o->server;
+    node_timer_start(s->controller_loop, t, LOOK_MS);
+    if (o->in_flight)
+        return;
+    const char *role = quorum_activity(controller_node_quorum(s->controller)).role;
+    if (!atomic_load(&s->cut_off) && strcmp(role, "observer") != 0) {
+        stop_observing(o);
+        return;
+    }
+    o->request = (struct channel_request){
+        .api = KP_API_OBSERVE_QUORUM, .timeout_ms = ANSWER_MS, .encode = encode, .answer = answer_cb};
+    o->in_flight = true;
+    controller_channel_send(s->registrations, &o->request);
+}
+
+void server_observer_start(struct server *s)
+{
+    s->observer = mem_alloc(sizeof *s->observer);
+    *s->observer = (struct server_observer){.server = s, .timer.fire = look};
+    node_timer_start(s->controller_loop, &s->observer->timer, FIRST_LOOK_MS);
+}
+
+void server_observer_stop(struct server *s)
+{
+    struct server_observer *o = s->observer;
+    if (!o)
+        return;
+    node_timer_stop(s->controller_loop, &o->timer);
+    if (o->in_flight)
+        controller_channel_cancel(s->registrations, &o->request);
+    stop_observing(o);
+    if (o->channel)
+        controller_channel_close(o->channel);
+}
+
+void server_observer_free(struct server *s)
+{
+    if (s->observer)
+        controller_channel_free(s->observer->channel);
+    mem_free(s->observer);
+}
