@@ -220,6 +220,16 @@ static int restore_front(struct partition_log *log, log_offset from, struct errm
     return find_holes(log, 0, true, msg);
 }
 
+// Whether the segment at `base` is one that the `checksums` file lists, or was begun since the last flush.
+static bool continues(const struct partition_log *log, log_offset base)
+{
+    const struct checksums *recorded = &log->loaded->checksums.recorded;
+    if (recorded->count == 0)
+        return false;
+    const struct checksums_segment *last = &recorded->segments[recorded->count - 1];
+    return checksums_find(recorded, base) || (base > last->base && plog_recovery_point(log) <= last->end);
+}
+
 // Where the log began before its first segments were lost. The manifest has the exact log start. After a
 // crash the checkpoint may be older than a retention step, but the `checksums` file is not.
 static log_offset former_start(const struct partition_log *log, const struct log_files *files)
@@ -228,7 +238,7 @@ static log_offset former_start(const struct partition_log *log, const struct log
     log_offset start = plog_start_offset(log), first = log->loaded->segments[0]->base;
     if (plog_end_offset(log) > 0)
         return start;
-    if (!checksums_find(recorded, first) || files->retired >= recorded->segments[0].base)
+    if (!continues(log, first) || files->retired >= recorded->segments[0].base)
         return first;
     return start > recorded->segments[0].base ? start : recorded->segments[0].base;
 }

@@ -217,6 +217,10 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__snapshots_drop_stale(log);
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, -1, msg);
+    if (rc == 0 && had) { // the segments that it lists would count as lost
+        rc = plog__remove_file(log, CHECKSUMS_NAME, msg);
+        l->checksums.written = CHECKSUM_UNKNOWN;
+    }
     if (rc == 0 && had) {
         rc = at.fs->ops->sync_dir(at.fs, dir);
         if (rc)
@@ -247,7 +251,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
         plog__segment_add(log, s);
-        (void)plog__checksums_write(log, NULL); // segments that it still lists would count as lost
+        (void)plog__checksums_write(log, NULL);
         rc = at.fs->ops->sync_dir(at.fs, dir);  // its name is all that tells where the log goes on
         if (rc == 0)                            // the log itself may be new
             rc = at.fs->ops->sync_dir(at.fs, log_dir_path(log->dir));

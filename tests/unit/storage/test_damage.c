@@ -297,6 +297,37 @@ static void missing_and_shortened_segments_are_damage_even_in_a_compacted_log(vo
     }
 }
 
+// Taken for the log start, its end would be passed on to the replicas that still have it.
+static void a_first_segment_that_was_rolled_since_the_last_flush_is_missed(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END, .epoch = 5});
+    go_down(&r, KILLED);
+    for (log_offset base = 0; base < END; base += PER_SEGMENT * RECORDS)
+        remove_segment(&r, base);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_start_offset(r.locks.log), 0);
+    assert_int_equal(only_damage(&r).to, END);
+    replica_fini(&r);
+}
+
+static void a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies(void **state)
+{
+    for (int rc = ERR_IO, call = 1; rc != 0; call++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        vfs_faulty_fail(r.store.disk, VFS_CALL_CREATE, call, ERR_IO, true, false);
+        rc = plog_truncate_fully(r.locks.log, 2 * END, NULL);
+        vfs_faulty_heal(r.store.disk);
+        go_down(&r, KILLED);
+        come_up(&r, KILLED);
+        assert_false(plog_is_damaged(r.locks.log));
+        replica_fini(&r);
+    }
+}
+
 static void a_shortened_segment_is_no_sign_that_tombstones_were_removed(void **state)
 {
     struct replica r;
@@ -737,6 +768,8 @@ int main(void)
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
+        cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
+        cmocka_unit_test(a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies),
         cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),
         cmocka_unit_test(a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed),
         cmocka_unit_test(segments_that_retention_removed_are_not_missed_after_a_crash),
