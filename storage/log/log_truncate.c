@@ -252,8 +252,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     if (rc == 0) {
         plog__segment_add(log, s);
         (void)plog__checksums_write(log, NULL);
-        rc = at.fs->ops->sync_dir(at.fs, dir);  // its name is all that tells where the log goes on
-        if (rc == 0)                            // the log itself may be new
+        rc = at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
+        if (rc == 0)                           // the log itself may be new
             rc = at.fs->ops->sync_dir(at.fs, log_dir_path(log->dir));
         if (rc)
             (void)err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));

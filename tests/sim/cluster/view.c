@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
+#include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/replica_internal.h"
 #include "raft/quorum_impl.h"
@@ -126,6 +127,8 @@ static unsigned metadata_segments(struct sim_node *n)
     const struct mlog *m = q ? q->log_store : NULL;
     const struct mlog_segment *last = NULL;
     unsigned count = m ? m->segments_count : 0;
+    if (n->server && n->server->follower && n->server->follower->plog)
+        count += segments_of(n->server->follower->plog);
     for (raft_index i = m ? mlog_first_index(m) : 1; m && i <= mlog_last_index(m); i++) {
         const struct mlog_segment *s = mlog_entry_at(m, i)->segment;
         count += s != last && (m->segments_count == 0 || s->base < m->segments[0]->base);
