@@ -207,7 +207,7 @@ static int check_one(const struct meta_dirs *d, const struct meta_dir *m, node_i
     }
     if (!uuid_is_zero(p->directory_id) && uuid_is_reserved(p->directory_id)) {
         return err_set(msg, ERR_INVALID,
-                       "%s/" META_PROPERTIES_NAME " has a reserved directory.id: format the directory anew",
+                       "%s/" META_PROPERTIES_NAME " has a reserved directory.id: restore the file from a copy",
                        m->path);
     }
     for (const struct meta_dir *o = d->dirs; o < m; o++) {
@@ -240,9 +240,7 @@ int meta_dirs_check(const struct meta_dirs *d, const char *metadata_dir, node_id
         }
         if (m->state == META_DIR_EMPTY) {
             return err_set(msg, ERR_NOTFOUND,
-                           "%s is not formatted: run kraft-format format --config FILE --cluster-id ID (and "
-                           "--standalone for the "
-                           "first node) before the first start",
+                           "%s is not formatted: mount its disk, or prepare it with kraft-format",
                            m->path);
         }
         if (m->state == META_DIR_FAILED) {
