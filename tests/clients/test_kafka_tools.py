@@ -119,6 +119,14 @@ def test_features_are_described(node, by):
     assert finalized['metadata.version'].startswith('4.') and finalized['kraft.version'] == '1' and finalized['group.version'] in '01'
 
 
+@pytest.mark.extended
+def test_a_static_quorum_is_upgraded_to_a_release(cluster):
+    (server,), _ = quorum.build(cluster, 1, combined=True, static=True, options=[['--release-version', '3.8']])
+    kafka.tool('FeatureCommand', '--bootstrap-server', server.start().address, 'upgrade', '--release-version', '3.9-IV0')
+    levels = json.loads(kraft.admin(server.address, 'features', 'describe', '--output', 'json').stdout)
+    assert {'kraft.version': 1, 'metadata.version': 21}.items() <= {f['feature']: f['level'] for f in levels}.items()
+
+
 def test_features_are_upgraded_and_refused(node):
     assert 'streams.version was upgraded to 1' in kafka.tool('FeatureCommand', *broker(node), 'upgrade', '--feature', 'streams.version=1')
     done = kafka.java(kafka.TOOLS + 'FeatureCommand', *broker(node), 'upgrade', '--feature', 'streams.version=99', check=False)
