@@ -206,9 +206,9 @@ static int check_one(const struct meta_dirs *d, const struct meta_dir *m, node_i
                        m->path, p->id, id);
     }
     if (!uuid_is_zero(p->directory_id) && uuid_is_reserved(p->directory_id)) {
-        return err_set(msg, ERR_INVALID,
-                       "%s/" META_PROPERTIES_NAME " has a reserved directory.id: restore the file from a copy",
-                       m->path);
+        return err_set(
+            msg, ERR_INVALID,
+            "%s/" META_PROPERTIES_NAME " has a reserved directory.id: restore the file from a copy", m->path);
     }
     for (const struct meta_dir *o = d->dirs; o < m; o++) {
         if (o->state == META_DIR_FORMATTED && !uuid_is_zero(p->directory_id) &&
@@ -240,8 +240,7 @@ int meta_dirs_check(const struct meta_dirs *d, const char *metadata_dir, node_id
         }
         if (m->state == META_DIR_EMPTY) {
             return err_set(msg, ERR_NOTFOUND,
-                           "%s is not formatted: mount its disk, or prepare it with kraft-format",
-                           m->path);
+                           "%s is not formatted: mount its disk, or prepare it with kraft-format", m->path);
         }
         if (m->state == META_DIR_FAILED) {
             return err_set(msg, ERR_IO,

@@ -121,7 +121,8 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
         node_stop(
             lc->opts.node,
             "the controllers belong to another cluster than this broker's directories (cluster id %s): check "
-            "controller.quorum.bootstrap.servers. If the controllers were formatted again, keep these directories "
+            "controller.quorum.bootstrap.servers. If the controllers were formatted again, keep these "
+            "directories "
             "and see recovery.md",
             lc->opts.cluster_id);
     mono_us waited = node_now(lc->opts.loop) - lc->started;
