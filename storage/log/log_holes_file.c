@@ -207,10 +207,15 @@ static int find_stored(struct partition_log *log, log_offset *outdated, struct e
 }
 
 // ---- missing segments -------------------------------------------------------------------------------------
-// Puts an empty segment, which is one hole, where the first segments were.
-static int restore_front(struct partition_log *log, log_offset from, struct errmsg *msg)
+// Puts an empty segment, which is one hole, where the first segments were. The log start may lie inside a
+// batch, so it takes the name of the segment that held `start`.
+static int restore_front(struct partition_log *log, log_offset start, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
+    const struct checksums *recorded = &l->checksums.recorded;
+    log_offset from = start;
+    for (unsigned i = 0; i < recorded->count && recorded->segments[i].base <= start; i++)
+        from = recorded->segments[i].base;
     struct segment *s;
     int rc = plog__new_segment(log, from, l->segments[0]->created, &s, msg);
     if (rc)

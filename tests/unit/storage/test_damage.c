@@ -313,6 +313,28 @@ static void a_first_segment_that_was_rolled_since_the_last_flush_is_missed(void 
     replica_fini(&r);
 }
 
+static void a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch(void **state)
+{
+    for (enum restart how = STOPPED; how <= KILLED; how++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        assert_int_equal(plog_advance_start(r.locks.log, 5, NULL), 0);
+        assert_int_equal(log_dir_checkpoint(r.store.dir, NULL), 0);
+        go_down(&r, how);
+        remove_segment(&r, 0);
+        come_up(&r, how);
+        assert_int_equal(plog_load(r.locks.log, NULL), 0);
+        assert_true(plog_is_damaged(r.locks.log));
+        patch_all(&r);
+        go_down(&r, KILLED);
+        come_up(&r, KILLED);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(plog_start_offset(r.locks.log), 5);
+        assert_int_equal(store_verify(r.locks.log), BATCHES - 2);
+        replica_fini(&r);
+    }
+}
+
 static void a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies(void **state)
 {
     for (int rc = ERR_IO, call = 1; rc != 0; call++) {
@@ -769,6 +791,7 @@ int main(void)
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
         cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
+        cmocka_unit_test(a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch),
         cmocka_unit_test(a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies),
         cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),
         cmocka_unit_test(a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_noticed),
