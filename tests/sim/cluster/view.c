@@ -5,6 +5,7 @@
 #include "core/metadata/image.h"
 #include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/partition/fetch_session.h"
+#include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
@@ -68,8 +69,10 @@ unsigned sim_node_segments(const struct sim_node *n)
     }
     for (size_t i = 0; i < topics->cap; i++) {
         const struct topic_replicas *t = topics->slots[i].value;
-        for (int32_t k = 0; t && k < t->slots_count; k++)
-            count += t->slots[k] ? segments_of(t->slots[k]->log) : 0;
+        for (int32_t k = 0; t && k < t->slots_count; k++) {
+            const struct partition *p = t->slots[k];
+            count += p ? segments_of(p->log) + (p->move ? segments_of(p->move->future) : 0) : 0;
+        }
     }
     return count;
 }
