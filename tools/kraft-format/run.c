@@ -89,7 +89,7 @@ static int check_quorum_options(struct work *w, struct errmsg *msg)
     if (c->is_controller && c->voters_count == 0 && given == 0) {
         return err_set(msg, ERR_INVALID,
                        "choose how this controller gets its quorum. To join a cluster or replace a disk: "
-                       "--no-initial-controllers. Only for a new cluster: --standalone (one first node) or "
+                       "--no-initial-controllers. Only for a new cluster: --standalone (a first node) or "
                        "--initial-controllers LIST (several at once)");
     }
     if (!c->is_controller && o->scram_count > 0) {
