@@ -282,7 +282,7 @@ static int read_control(struct reader *r, const struct record *rec, struct errms
         r->plain = voter_set_decode_record(rec->value, &configuration);
         return r->plain ? 0 : corrupt(msg, "the KRAFT_VOTERS record is malformed");
     default:
-        return corrupt(msg, "a control record that does not belong in a snapshot");
+        return corrupt(msg, "a control record that is not allowed in a snapshot");
     }
 }
 
@@ -292,7 +292,7 @@ static int read_batch(struct reader *r, const uint8_t *b, struct errmsg *msg)
     struct record rec;
     int err = 0;
     if (r->footer)
-        return corrupt(msg, "bytes after the footer");
+        return corrupt(msg, "trailing bytes after the footer");
     if (batch_base_offset(b) != r->next)
         return corrupt(msg, "the offsets have a gap");
     r->next = batch_next_offset(b);
@@ -301,7 +301,7 @@ static int read_batch(struct reader *r, const uint8_t *b, struct errmsg *msg)
         if (batch_is_control(b))
             err = read_control(r, &rec, msg);
         else if (!r->header)
-            err = corrupt(msg, "no header at the beginning");
+            err = corrupt(msg, "the header is missing");
         else if (r->each)
             err = r->each(r->data, rec.value, msg);
     }
@@ -324,7 +324,7 @@ static int read_file(struct reader *r, struct vfs_file *f, struct errmsg *msg)
             break;
         if (got < sizeof head || batch_length(head) < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES ||
             (uint64_t)batch_size(head) > size - pos || batch_size(head) > BATCH_BYTES_MAX_READ) {
-            err = corrupt(msg, "it is cut short");
+            err = corrupt(msg, "it is truncated");
             break;
         }
         whole = batch_size(head);
@@ -338,7 +338,7 @@ static int read_file(struct reader *r, struct vfs_file *f, struct errmsg *msg)
             err = batch_parse(slice_of(buf, whole), &whole, msg);
         // No release wrote a batch of another format. A record of a later release is another matter.
         if (err == ERR_UNSUPPORTED)
-            err = corrupt(msg, "a batch has another format");
+            err = corrupt(msg, "a batch has an unsupported format");
         if (!err)
             err = batch_check_crc(buf, msg);
         if (!err)

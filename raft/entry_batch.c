@@ -45,7 +45,7 @@ static int control_entry(struct entry_batch *e, struct record_iter *rest, const 
     if (!barrier && control_type_of(r.key) != CONTROL_KRAFT_VERSION &&
         control_type_of(r.key) != CONTROL_KRAFT_VOTERS)
         return err_set(msg, ERR_MALFORMED,
-                       "a control batch at offset %lld that does not belong in the metadata log",
+                       "a control batch at offset %lld is not allowed in the metadata log",
                        (long long)e->base);
     e->type = barrier ? RAFT_BARRIER : RAFT_COMMAND;
     do {
@@ -88,7 +88,7 @@ int entry_batch_parse(struct slice bytes, struct entry_batch *out, struct errmsg
     const uint8_t *b = bytes.data;
     if (batch_count(b) < 1 || batch_last_offset_delta(b) != batch_count(b) - 1 || batch_base_offset(b) < 0 ||
         batch_leader_epoch(b) < 0 || batch_codec(b) != CODEC_NONE)
-        return err_set(msg, ERR_MALFORMED, "the batch at offset %lld is not one of a metadata log",
+        return err_set(msg, ERR_MALFORMED, "the batch at offset %lld is not a metadata batch",
                        (long long)batch_base_offset(b));
     out->bytes = slice_of(b, size);
     out->epoch = batch_leader_epoch(b);

@@ -156,7 +156,7 @@ void wire_put_small(struct rope *out, const struct raft_message *m)
         put_u64(&b, m->timeout_now.last_log_term);
         break;
     default:
-        UNREACHABLE("a message of another kind");
+        UNREACHABLE("unexpected message type");
     }
     end(&b, out, 0);
 }

@@ -19,7 +19,7 @@
 #include "raft/limits.h"
 
 #define WINDOW_BYTES (QUORUM_BATCH_BYTES_MAX + (1u << 20)) // holds the largest batch
-#define REJOIN "This controller must not start with less than it acknowledged. " ADVICE_REPLACE
+#define REJOIN "This controller cannot start without metadata that it has acknowledged. " ADVICE_REPLACE
 
 struct scan {
     struct mlog *m;
@@ -148,8 +148,8 @@ static int cut_torn(struct scan *s, struct mlog_segment *seg, uint64_t pos, cons
         mem_free(rest);
         if (err)
             return err_set(msg, err, "%s: %s", path, err_text(err));
-        log_warn(m->opts.log, "raft", "torn write at the end of the metadata log cut off",
-                 "segment=%lld position=%llu bytes=%llu kept=%s why=%s", (long long)seg->base,
+        log_warn(m->opts.log, "raft", "truncated a torn write at the end of the metadata log",
+                 "segment=%lld position=%llu bytes=%llu kept=%s reason=%s", (long long)seg->base,
                  (unsigned long long)pos, (unsigned long long)(size - pos), path, why);
         uint64_t cut = pos;
         err = ops->truncate(seg->file, cut);
@@ -176,9 +176,9 @@ static int bad_batch(struct scan *s, struct mlog_segment *seg, uint64_t pos, con
 static const char *unfit(const struct scan *s, const struct entry_batch *e)
 {
     if (e->base != s->next)
-        return "the base offset does not follow";
+        return "the base offset is not contiguous";
     if (e->epoch < s->epoch)
-        return "the leader epoch falls";
+        return "the leader epoch decreases";
     return NULL;
 }
 
@@ -224,7 +224,7 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
             at = 0;
             continue;
         }
-        const char *reason = err ? (why.text[0] ? why.text : "it is cut short") : unfit(s, &e);
+        const char *reason = err ? (why.text[0] ? why.text : "it is truncated") : unfit(s, &e);
         if (reason) {
             voter_set_unref(err ? NULL : e.voters);
             return bad_batch(s, seg, pos, reason, msg);
@@ -253,7 +253,7 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
         if (s->bases[0] < s->mark)
             return err_set(
                 msg, ERR_CORRUPT,
-                "the sidecar of the first segment in %s is missing and no snapshot meets the log. " REJOIN,
+                "the sidecar of the first segment in %s is missing and no snapshot reaches the start of the log. " REJOIN,
                 m->opts.dir);
         first = s->base.index + 1;
     }
@@ -290,7 +290,7 @@ static int scan_all(struct scan *s, struct errmsg *msg)
                 break;
             }
             s->stopped = true; // what lies behind a torn place was never acknowledged
-            log_warn(s->m->opts.log, "raft", "segment behind a torn place removed", "base=%lld",
+            log_warn(s->m->opts.log, "raft", "removed a segment after a torn write", "base=%lld",
                      (long long)s->bases[i]);
             err = mlog__remove_files(s->m, s->bases[i], msg);
             continue;
@@ -340,7 +340,7 @@ static int judge(struct scan *s, struct errmsg *msg)
         m->end = s->base.offset;
         if (s->mark > s->base.offset)
             return err_set(msg, ERR_CORRUPT,
-                           "%s: no segment is there, but the log was synced up to offset %lld. " REJOIN,
+                           "%s: there are no segments, but the log was synced up to offset %lld. " REJOIN,
                            m->opts.dir, (long long)s->mark);
         return 0;
     }
@@ -355,7 +355,7 @@ static int judge(struct scan *s, struct errmsg *msg)
                        (long long)m->end, (long long)s->mark);
     if (s->at_base && !s->disagrees)
         return 0;
-    log_info(m->opts.log, "raft", "metadata log begins anew at the snapshot",
+    log_info(m->opts.log, "raft", "restarted the metadata log at the snapshot",
              "log_end=%lld snapshot_end=%lld", (long long)m->end, (long long)s->base.offset);
     return empty_log(s, msg);
 }

@@ -101,7 +101,7 @@ static void check_leadership(struct quorum *q)
         leader = 0; // the one it names led an older term
     bool turned = q->seen_state != q->raft.state || q->seen_term != q->raft.current_term;
     if (turned) {
-        log_info(q->log, "raft", "state of the quorum member", "state=%s term=%llu",
+        log_info(q->log, "raft", "quorum state changed", "state=%s term=%llu",
                  raft_state_name(q->raft.state), q->raft.current_term);
         q->active = false;
         q->barrier_term = 0;

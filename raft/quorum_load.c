@@ -85,7 +85,7 @@ static void set_aside(struct quorum *q, const struct manifest *m, const char *wh
     checkpoint_name(m->end_offset, m->epoch, "", from);
     checkpoint_name(m->end_offset, m->epoch, ".damaged", to);
     char *a = path_join(q->dir, from), *b = path_join(q->dir, to);
-    log_error(q->log, "raft", "damaged snapshot set aside", "file=%s why=\"%s\"", b, why);
+    log_error(q->log, "raft", "set a damaged snapshot aside", "file=%s reason=\"%s\"", b, why);
     (void)q->opts.fs->ops->rename(q->opts.fs, a, b);
     mem_free(a);
     mem_free(b);
@@ -381,8 +381,7 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
         q->state.term = last;
     if (had_file && q->state.term < last)
         return err_set(msg, ERR_CORRUPT,
-                       "%s/quorum-state has term %d, but the log has entries of term %d: the file is of an "
-                       "older time. " ADVICE_REPLACE,
+                       "%s/quorum-state has term %d, but the log has entries of term %d: the file is outdated. " ADVICE_REPLACE,
                        q->dir, (int)q->state.term, (int)last);
     if (!had_file && q->log_store->end > 0)
         return lost_vote(q, msg);
@@ -441,8 +440,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     // A majority of voters like this one begins a new log, whatever there was before.
     if (!err && q->log_store->end == 0)
         log_info(q->log, "raft",
-                 "the metadata log is empty: this controller is new, or its disk is (a majority on new disks "
-                 "would begin a new cluster)",
+                 "the metadata log is empty: new controller or replaced disk (a majority with empty disks would start a new cluster)",
                  "dir=%s", q->dir);
     if (!err)
         (void)quorum_state_keep_spare(q->opts.fs, q->dir);

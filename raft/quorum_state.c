@@ -196,9 +196,9 @@ static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
     const char *start = text + strspn(text, " \n\r\t");
     const char *end = strrchr(text, '}');
     if (*start != '{' || !end || !find_int(text, "data_version", &version))
-        return err_set(msg, ERR_CORRUPT, "no JSON object with a data_version");
+        return err_set(msg, ERR_CORRUPT, "not a JSON object with a data_version");
     if (!checksum_fits(text))
-        return err_set(msg, ERR_CORRUPT, "the checksum does not fit: term and vote may be wrong");
+        return err_set(msg, ERR_CORRUPT, "the checksum does not match: term and vote may be wrong");
     if (version != 0 && version != 1)
         return err_set(msg, ERR_UNSUPPORTED, "data_version %d is not known", (int)version);
     if (!find_int(text, "leaderEpoch", &out->term) || out->term < 0 || !find_int(text, "votedId", &voted))

@@ -35,7 +35,7 @@ void quorum__deliver(struct quorum *q, struct raft_message *m, raft_id from)
 static bool tell_loss(struct quorum *q, raft_term term, log_offset offset, leader_epoch epoch)
 {
     if (q->loss_told != term)
-        log_error(q->log, "raft", "the leader has lost committed metadata that is here: it is not followed",
+        log_error(q->log, "raft", "not following a leader that lacks metadata committed on this node",
                   "offset=%lld epoch=%d term=%llu", (long long)offset, (int)epoch, term);
     q->loss_told = term;
     return true;
@@ -95,7 +95,7 @@ static bool parse_entries(struct quorum *q, const struct wire_append *w, struct 
     for (uint32_t i = 0; i < w->count; i++) {
         struct entry_batch *e = &in->entries[i];
         if (entry_batch_parse(rest, e, &msg) != 0) {
-            log_warn(q->log, "raft", "a batch of a member is not good", "why=\"%s\"", msg.text);
+            log_warn(q->log, "raft", "invalid batch from a voter", "reason=\"%s\"", msg.text);
             return false;
         }
         in->count = i + 1;
@@ -180,7 +180,7 @@ static void deliver_append(struct quorum *q, struct incoming *in, raft_id from)
 
 static int second_leader(struct quorum *q, const struct link *l)
 {
-    log_error(q->log, "raft", "another member says that it leads our term: a vote was given twice",
+    log_error(q->log, "raft", "another voter claims to lead this node's term: a voter has voted twice",
               "node=%d term=%llu", (int)l->peer->node_id, q->raft.current_term);
     return ERR_MALFORMED;
 }

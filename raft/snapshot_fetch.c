@@ -133,7 +133,7 @@ static void check_done(struct node_job *j)
                 (f->link->by_position ? quorum__offer_from_positions(q, &f->offer)
                                       : f->info.index == f->offer.last_index);
     if (f->err)
-        log_error(q->log, "raft", "fetched snapshot is not good", "why=\"%s\"", f->msg.text);
+        log_error(q->log, "raft", "the fetched snapshot is invalid", "reason=\"%s\"", f->msg.text);
     if (!f->err)
         f->begun = (struct manifest){0}; // it has its own name now
     if (!ours) {
@@ -156,7 +156,7 @@ static void check_done(struct node_job *j)
     q->install_info.voters = voter_set_ref(offer.voters);
     f->image = NULL;
     quorum__fetch_drop(q);
-    log_info(q->log, "raft", "snapshot of the metadata log fetched", "end_offset=%lld epoch=%d bytes=%llu",
+    log_info(q->log, "raft", "fetched a metadata snapshot", "end_offset=%lld epoch=%d bytes=%llu",
              (long long)offer.manifest.end_offset, (int)offer.manifest.epoch,
              (unsigned long long)offer.manifest.size);
     deliver(q, &offer, from);
@@ -256,7 +256,7 @@ static void write_done(struct node_job *j)
     if (q->closing) {
         quorum__close_settle(q);
     } else if (err) {
-        log_error(q->log, "raft", "snapshot could not be written", "why=%s", err_text(err));
+        log_error(q->log, "raft", "snapshot could not be written", "reason=%s", err_text(err));
         quorum__fetch_drop(q);
     } else if (q->fetch.state == FETCH_READING) {
         advance(q);
@@ -322,7 +322,7 @@ int quorum__fetch_offer(struct quorum *q, struct link *l, struct wire_install *o
     f->link = l;
     f->from = l->peer->id;
     if (open_part(q, &offer->manifest) != 0) {
-        log_error(q->log, "raft", "no file for a snapshot that the leader offers", "dir=%s", q->dir);
+        log_error(q->log, "raft", "cannot create a file for the leader's snapshot", "dir=%s", q->dir);
         quorum__fetch_drop(q);
         return 0;
     }

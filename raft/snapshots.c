@@ -190,7 +190,7 @@ static void replace_damaged(struct quorum *q)
     (void)mlog_prune(q->log_store, q->current.manifest.end_offset, 0, INT64_MIN);
     if (mlog_start(q->log_store) < q->damaged)
         return; // it goes on in the active segment, which has been rolled now: the next snapshot covers it
-    log_info(q->log, "raft", "a snapshot has taken the place of the damaged metadata", "log_start=%lld",
+    log_info(q->log, "raft", "replaced the damaged metadata with a snapshot", "log_start=%lld",
              (long long)mlog_start(q->log_store));
     q->damaged = 0;
 }
@@ -234,8 +234,8 @@ void quorum__disk_damaged(struct quorum *q, const struct errmsg *why)
 {
     if (q->damaged != 0)
         return;
-    log_error(q->log, "raft", "the disk has damaged metadata, a new snapshot will take its place",
-              "why=\"%s\"", why->text);
+    log_error(q->log, "raft", "metadata on disk is damaged and will be replaced by a new snapshot",
+              "reason=\"%s\"", why->text);
     q->damaged = q->log_store->end;
 }
 
@@ -309,7 +309,7 @@ static void take_done(struct node_job *j)
     if (err)
         q->snapshot_not_before = node_clock(q->opts.node) + RAFT_SNAPSHOT_RETRY_MS * 1000ull;
     if (err)
-        log_error(q->log, "raft", "snapshot of the metadata log failed, it is tried again", "why=\"%s\"",
+        log_error(q->log, "raft", "cannot write a metadata snapshot, retrying", "reason=\"%s\"",
                   t->msg.text);
     if (!err && !q->closing)
         take_finished(q);
@@ -325,7 +325,7 @@ static void take_done(struct node_job *j)
     quorum__leave(q);
     if (err)
         return;
-    log_info(q->log, "raft", "snapshot of the metadata log written", "end_offset=%lld epoch=%d bytes=%llu",
+    log_info(q->log, "raft", "wrote a metadata snapshot", "end_offset=%lld epoch=%d bytes=%llu",
              (long long)q->current.manifest.end_offset, (int)q->current.manifest.epoch,
              (unsigned long long)q->current.manifest.size);
     mlog_trim(q->log_store, q->raft.trail.offset);

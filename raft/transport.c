@@ -269,8 +269,8 @@ static void link_closed(struct node_conn *c, int reason)
     if (p && p->out == l) {
         p->out = NULL;
         if (was_ready) { // it worked until now: dial at once, and know what a refusal means
-            log_info(q->log, "raft", "connection to a member lost", "node=%d reason=%s", (int)p->node_id,
-                     reason == 0 ? "closed by it" : err_text(reason));
+            log_info(q->log, "raft", "lost the connection to a quorum member", "node=%d reason=%s", (int)p->node_id,
+                     reason == 0 ? "closed by the peer" : err_text(reason));
             p->gone_suspected = true;
             p->retry_ms = 0;
             if (p->member && !q->transport.closed)
@@ -323,7 +323,7 @@ static int refuse(struct link *l, enum refuse_reason reason, const char *words)
     char host[64];
     uint16_t port;
     node_conn_peer(l->conn, host, sizeof host, &port);
-    log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u why=\"%s\"", host, (unsigned)port,
+    log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u reason=\"%s\"", host, (unsigned)port,
              words);
     send_refusal(l, reason, words);
     return 0;
@@ -344,12 +344,11 @@ static void refuse_other_address(struct link *l, raft_id expected)
     if (l->q->dynamic &&
         (expected == quorum_raft_id(id, UUID_ZERO, false) || (id > 0 && expected >> 32 == (raft_id)id)))
         (void)err_set(&why, ERR_INVALID,
-                      "node %d runs on another directory than the voter set says; to make it a "
-                      "voter again, run kraft-admin quorum replace --node %d",
+                      "node %d has a different directory id than in the voter set; to make it a voter again, run kraft-admin quorum replace --node %d",
                       (int)id, (int)id);
     else
         (void)err_set(&why, ERR_INVALID,
-                      "another controller is reached at this address than the voter set says");
+                      "the controller at this address is not the one in the voter set");
     send_refusal(l, REFUSE_IDENTITY, why.text);
 }
 
@@ -389,9 +388,9 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     struct quorum *q = l->q;
     struct errmsg msg = {{0}};
     if (h->protocol != WIRE_PROTOCOL)
-        return refuse(l, REFUSE_PROTOCOL, "another version of the quorum protocol"), false;
+        return refuse(l, REFUSE_PROTOCOL, "unsupported version of the quorum protocol"), false;
     if (strcmp(h->cluster_id, q->cluster_id) != 0)
-        return refuse(l, REFUSE_CLUSTER, "another cluster id: this node belongs to another cluster"), false;
+        return refuse(l, REFUSE_CLUSTER, "cluster id mismatch: this node belongs to a different cluster"), false;
     if (h->generation < q->generation)
         return refuse(l, REFUSE_GENERATION,
                       "the quorum was recovered since the connecting node was a member"),
@@ -410,13 +409,13 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
         return transport_close_link(l), false;
     if (l->peer && l->peer->id != h->id)
         return refuse(l, REFUSE_IDENTITY,
-                      "another controller answers at this address than the voter set says"),
+                      "the controller that answers at this address is not the one in the voter set"),
                false;
     int err = h->dynamic ? 0 : voter_memory_check(q, h->node, h->directory, h->replaced, &msg);
     if (err == ERR_FENCED)
         return refuse(l, REFUSE_DIRECTORY, msg.text), false;
     if (err == ERR_NOSPACE) { // it dials again, or we do
-        log_warn(q->log, "raft", "no space to write down a voter's directory id: it has to wait", "node=%d",
+        log_warn(q->log, "raft", "no disk space to record a voter's directory id; the voter has to wait", "node=%d",
                  (int)h->node);
         return transport_close_link(l), false;
     }
@@ -468,7 +467,7 @@ static int handle_refused(struct link *l, struct slice body)
     // Only a voter's word stops us: anybody may dial, and say this even before a hello.
     bool voter = l->peer && voter_set_find(quorum__voters(q), l->peer->id);
     if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
-        node_stop(q->opts.node, "a voter of the quorum refused this one: %s", r.words);
+        node_stop(q->opts.node, "a voter refused this node: %s", r.words);
     if (r.reason == REFUSE_GENERATION &&
         q->log_store->end == 0) { // that one dials us, and we adopt its generation
         transport_close_link(l);
@@ -482,7 +481,7 @@ static int handle_refused(struct link *l, struct slice body)
     l->refused = true;
     bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
     if (!wrong_guess)
-        log_warn(q->log, "raft", "refused by a member", "node=%d why=\"%s\"",
+        log_warn(q->log, "raft", "a quorum member refused the connection", "node=%d reason=\"%s\"",
                  l->peer ? (int)l->peer->node_id : -1, r.words);
     transport_close_link(l);
     return 0;

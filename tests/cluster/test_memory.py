@@ -102,7 +102,7 @@ def test_a_broker_forwards_no_request_with_too_many_elements(node):
     before = node.memory_kib()[0]
     with oversized.send_unread(node.port, frame) as s:
         assert oversized.has_reacted(s, 60) and s.recv(1) == b''
-    assert 'could not be forwarded' not in node.log_tail() and 'asks for too much' in node.log_tail()
+    assert 'could not be forwarded' not in node.log_tail() and 'needs too much memory' in node.log_tail()
     assert growth_mib(node, before) < 64
 
 

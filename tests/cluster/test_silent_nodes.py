@@ -110,7 +110,7 @@ def test_nodes_that_are_frozen_together_accuse_nobody(cluster):
     assert brokers.produce('t', wire.batch()) == 1
     time.sleep(1)  # for a wrong verdict to show
     since = ''.join(logs([n])[start:] for n, start in zip(brokers.nodes, before))
-    assert not re.search('fenced a broker|silent broker|state of the quorum member', since), since
+    assert not re.search('fenced a broker|silent broker|quorum state changed', since), since
 
 
 def test_a_removed_voter_gets_metadata_also_after_the_log_has_moved_on(cluster):

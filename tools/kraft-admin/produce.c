@@ -141,13 +141,13 @@ static int read_options(struct producer *p)
     if (args_is(args, "key-separator", ""))
         return admin_usage(p->a, "--key-separator is empty");
     if (codec && !codec_from_name(slice_str(codec), &p->opts.codec))
-        return admin_usage(p->a, "--compression is none, gzip, snappy, lz4 or zstd");
+        return admin_usage(p->a, "--compression must be none, gzip, snappy, lz4 or zstd");
     if (!acks || strcmp(acks, "all") == 0 || strcmp(acks, "-1") == 0)
         p->acks = -1;
     else if (strcmp(acks, "0") == 0 || strcmp(acks, "1") == 0)
         p->acks = (int16_t)(*acks - '0');
     else
-        return admin_usage(p->a, "--acks is 0, 1 or all");
+        return admin_usage(p->a, "--acks must be 0, 1 or all");
     if (p->idempotent && p->acks != -1)
         return admin_usage(p->a, "--idempotent needs --acks all");
     return ADMIN_OK;

@@ -301,7 +301,7 @@ static void log_too_large(struct request *rq, size_t bytes)
 {
     budget_count_refusal(rq->loop->memory.share);
     const struct kp_api_info *api = kp_api_find(rq->api_key);
-    log_warn(rq->loop->log, "request", "request asks for too much at once, connection closed",
+    log_warn(rq->loop->log, "request", "request needs too much memory, connection closed",
              "api=%s version=%d client=" SLICE_FMT
              " bytes=%zu limit_bytes=%zu setting=kraft.memory.budget.bytes",
              api != NULL ? api->name : "unknown", rq->version, SLICE_ARG(rq->ctx->client_host), bytes,

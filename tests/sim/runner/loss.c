@@ -135,9 +135,9 @@ static bool has_any(const char *text, const char *const *words)
 static bool tells_of_loss(struct run *r, const struct sim_note *n)
 {
     static const char *const lines[] = {
-        "the metadata log is empty",           "torn write at the end of the metadata log cut off",
-        "segment behind a torn place removed", "damaged snapshot set aside",
-        "the disk has damaged metadata",       NULL};
+        "the metadata log is empty",           "truncated a torn write at the end of the metadata log",
+        "removed a segment after a torn write", "set a damaged snapshot aside",
+        "metadata on disk is damaged",       NULL};
     static const char *const met[] = {"the quorum lost committed records",
                                       "the controllers belong to another cluster", NULL};
     static const char *const ends[] = {"format a fresh directory", "has forgotten its vote",

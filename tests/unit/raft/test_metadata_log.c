@@ -170,7 +170,7 @@ static void a_log_that_is_gone_is_refused(void **state)
     struct cluster *c = one_with_log(205, 0, 10);
     struct vfs *fs = vfs_faulty_fs(disk_of(c));
     assert_int_equal(fs->ops->unlink(fs, LOG), 0);
-    refuses(c, ERR_CORRUPT, "no segment is there");
+    refuses(c, ERR_CORRUPT, "there are no segments");
 }
 
 static void a_lost_sidecar_is_counted_again(void **state)
@@ -363,7 +363,7 @@ static void a_quorum_state_of_an_older_term_than_the_log_is_refused(void **state
     struct errmsg msg = {{0}};
     assert_int_equal(
         quorum_state_write(vfs_faulty_fs(disk_of(c)), CLUSTER_DIR, true, CLUSTER_ID, NULL, &s, &msg), 0);
-    refuses(c, ERR_CORRUPT, "is of an older time");
+    refuses(c, ERR_CORRUPT, "the file is outdated");
 }
 
 // A log whose start is above every snapshot covers nothing: it is refused, with the names.
