@@ -41,6 +41,9 @@ static json_t *totals_of(const struct view *v)
     json_t *totals = json_object();
     set_number(totals, "brokers", image_broker_count(v->image));
     set_number(totals, "brokers_up", up);
+    const struct voter_report *voters = &v->round->voters;
+    set_number(totals, "voters", voters->count > 0 ? (int64_t)voters->count : UNKNOWN);
+    set_number(totals, "voters_answering", voters->count > 0 ? (int64_t)voters->answering : UNKNOWN);
     set_number(totals, "topics", image_topic_count(v->image));
     set_number(totals, "partitions", image_partition_count(v->image));
     set_number(totals, "groups", v->complete[SOURCE_GROUPS] ? groups : UNKNOWN);

@@ -125,6 +125,23 @@ static void ask_for_reports(struct monitor *m)
     quorum_query_send(&r->quorum, m->controllers);
 }
 
+static void voters_cb(void *data, const struct voter_report *report)
+{
+    struct monitor *m = data;
+    struct round *r = m->survey.running;
+    struct voter_state *voters = arena_alloc(&r->arena, report->count * sizeof *voters);
+    for (unsigned i = 0; i < report->count; i++) {
+        const struct voter_state *from = &report->voters[i];
+        voters[i] = *from;
+        voters[i].host = arena_printf(&r->arena, "%s", from->host);
+        voters[i].error = from->error ? arena_printf(&r->arena, "%s", from->error) : NULL;
+    }
+    r->voters = *report;
+    r->voters.voters = voters;
+    m->survey.voters = NULL;
+    count_answer(m);
+}
+
 static void ask_for_backlogs(struct monitor *m)
 {
     struct survey *s = &m->survey;
@@ -135,6 +152,10 @@ static void ask_for_backlogs(struct monitor *m)
     for (struct report *leader = r->reports; leader < r->reports + r->reports_count; leader++) {
         stats_request request = round_backlog_request(r, leader);
         s->outstanding += leader->answered && leader->offsets && survey_peer_ask(m, leader->broker, &request);
+    }
+    if (r->detailed && !r->quorum.state) {
+        s->voters = voter_survey_start(m->server->voters, m->loop, voters_cb, m);
+        s->outstanding++;
     }
     node_timer_start(m->loop, &s->timer, s->outstanding > 0 ? STEP_MS : 0);
 }
@@ -182,6 +203,9 @@ static void finish_round(struct monitor *m)
 static void end_step(struct monitor *m)
 {
     survey_peers_cancel(m);
+    if (m->survey.voters)
+        voter_survey_cancel(m->survey.voters);
+    m->survey.voters = NULL;
     if (m->survey.running)
         controller_channel_cancel(m->controllers, &m->survey.running->quorum.request);
 }

@@ -3,7 +3,8 @@
 // elsewhere.
 //
 // A round first asks the active controller and every broker for a report. Then it asks the partitions'
-// leaders what lies behind the offsets that groups have committed. While a console is open, rounds are
+// leaders what lies behind the offsets that groups have committed, and each voter if no controller
+// answered. While a console is open, rounds are
 // detailed and cover all replicas and groups. Otherwise they cover total traffic and this broker's own groups
 // and disks.
 #ifndef KRAFT_MONITOR_SURVEY_H
@@ -13,6 +14,7 @@
 #include "core/metadata/image.h"
 #include "core/monitor/quorum_query.h"
 #include "core/server/api/cluster/broker_stats.h"
+#include "core/server/controller_client/voter_survey.h"
 
 #define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds
 #define UNKNOWN (-1)       // of any size, rate, offset or lag
@@ -85,6 +87,7 @@ struct round {
     bool detailed;
     time_ms time; // of its start
     struct quorum_query quorum;
+    struct voter_report voters; // empty unless the round is detailed and no active controller answered
     struct report *reports; // for each registered broker, by id
     int32_t reports_count;
     struct group_lag *groups;
@@ -102,6 +105,7 @@ struct survey {
     struct round *running;                        // NULL between rounds
     bool second_step;                             // it asks for backlogs
     unsigned outstanding;                         // answers that the step waits for
+    struct voter_survey *voters; // part of the second step; NULL if none is running
     struct node_timer timer;                      // ends the step, or starts the next round
     mono_us watched_until;                        // rounds are detailed until then
     struct hmap peers;                            // broker id -> struct survey_peer

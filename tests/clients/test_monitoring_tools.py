@@ -371,5 +371,6 @@ def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
             node.kill()
         until('the dead nodes', lambda: page.texts('td[data-label="Restart"]') == ['start it', 'start it', 'wait'])
         until('the warning', lambda: page.texts('#table-groups .notice:not([hidden])') and not page.texts('#table-groups .empty:not([hidden])'))
+        until('the voters', lambda: page.texts('#table-quorum .state') == ['answers', 'no answer', 'no answer'] and page.texts('#totals dd')[1] == '1 / 3')
         assert page.texts('#totals dd')[-1].startswith('≥')
         picture(page, 'no-quorum')

@@ -45,6 +45,8 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
     for node in brokers.nodes[1:]:
         node.kill()
     until('the silence', lambda: [row['restart'] for row in rows(one, 'brokers', sort='id')] == ['wait', 'start', 'start'])
+    until('the voters', lambda: [(row['id'], row['answers'], row['error']) for row in rows(one, 'quorum')] == [
+        (1, True, None), (2, False, 'connection refused'), (3, False, 'connection refused')])
     assert [(row['topic'], row['records'], row['bytes_in'], row['groups']) for row in rows(one, 'topics', search='s', sort='topic')[1:]] == [
         ('shared', 3, None, None), ('spread', None, None, None)]
     overview, groups = get(one, '/api/v1/overview'), get(one, '/api/v1/groups')

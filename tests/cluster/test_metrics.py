@@ -218,7 +218,7 @@ def test_a_frozen_controller_is_left_for_its_successor(cluster):
     brokers = monitoring.trio(cluster)
     leader = quorum.wait_leader(brokers[1])
     other = brokers[leader % 3 + 1]
-    until('a quorum', lambda: rows(other, 'quorum'))
+    until('a quorum', lambda: get(other, '/api/v1/overview')['quorum'])
     brokers[leader].signal(signal.SIGSTOP)
     until('the successor', lambda: f'Controller {leader} is down or behind' in problems(other))
 

@@ -62,7 +62,7 @@ function restart(advice, {restart_offline: offline, restart_under_min_isr: refus
 
 function voterRole(role, {caught_up: caughtUp, answers, error}) {
   if (role !== 'voter') return state(caughtUp ? role : 'behind');
-  return span('', state(answers ? 'answers' : 'no answer'), ...error ? [span('soft aside', error)] : []);
+  return el('span', {title: error ?? ''}, state(answers ? 'answers' : 'no answer'));
 }
 
 function configValue(value, {name}) {
@@ -96,7 +96,7 @@ const TABLES = {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
     note: ({quorum}) => quorum ? `epoch ${quorum.epoch}` : 'no leader',
     columns: [['ID', 'id', String], ['Role', 'role', voterRole],
-      ['Log end', 'log_end_offset', count, false], ...LAG],
+      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false]],
   },
   topics: {
     title: 'Topics', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
