@@ -132,7 +132,7 @@ const TABLES = {
       ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]],
   },
   transactions: {
-    title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'transactions list',
+    title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
     partial: 'Transactions may be missing: a coordinator has not reported, or has too many to list.',
     columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
       ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
