@@ -241,7 +241,7 @@ static int take_window(struct inspection *in, struct slice bytes, bool more, boo
             return 0;
         }
         if (err)
-            return err == ERR_AGAIN ? err_set(why, ERR_CORRUPT, "a batch is cut short") : ERR_CORRUPT;
+            return err == ERR_AGAIN ? err_set(why, ERR_CORRUPT, "a batch is truncated") : ERR_CORRUPT;
         err = take_batch(in, &e, why);
         voter_set_unref(e.voters);
         if (err)

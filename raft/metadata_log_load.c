@@ -251,10 +251,10 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
     int side = m->opts.imported ? 0 : mlog__read_sidecar(m, s->bases[i], &first);
     if (i == 0 && side != 0 && count_to_base(s, &first) != 0) {
         if (s->bases[0] < s->mark)
-            return err_set(
-                msg, ERR_CORRUPT,
-                "the sidecar of the first segment in %s is missing and no snapshot reaches the start of the log. " REJOIN,
-                m->opts.dir);
+            return err_set(msg, ERR_CORRUPT,
+                           "the sidecar of the first segment in %s is missing and no snapshot reaches the "
+                           "start of the log. " REJOIN,
+                           m->opts.dir);
         first = s->base.index + 1;
     }
     if (i > 0 && first != s->index + 1)

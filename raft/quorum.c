@@ -101,8 +101,8 @@ static void check_leadership(struct quorum *q)
         leader = 0; // the one it names led an older term
     bool turned = q->seen_state != q->raft.state || q->seen_term != q->raft.current_term;
     if (turned) {
-        log_info(q->log, "raft", "quorum state changed", "state=%s term=%llu",
-                 raft_state_name(q->raft.state), q->raft.current_term);
+        log_info(q->log, "raft", "quorum state changed", "state=%s term=%llu", raft_state_name(q->raft.state),
+                 q->raft.current_term);
         q->active = false;
         q->barrier_term = 0;
         transport_forget_offers(q);

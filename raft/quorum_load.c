@@ -381,7 +381,8 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
         q->state.term = last;
     if (had_file && q->state.term < last)
         return err_set(msg, ERR_CORRUPT,
-                       "%s/quorum-state has term %d, but the log has entries of term %d: the file is outdated. " ADVICE_REPLACE,
+                       "%s/quorum-state has term %d, but the log has entries of term %d: the file is "
+                       "outdated. " ADVICE_REPLACE,
                        q->dir, (int)q->state.term, (int)last);
     if (!had_file && q->log_store->end > 0)
         return lost_vote(q, msg);
@@ -440,7 +441,8 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     // A majority of voters like this one begins a new log, whatever there was before.
     if (!err && q->log_store->end == 0)
         log_info(q->log, "raft",
-                 "the metadata log is empty: new controller or replaced disk (a majority with empty disks would start a new cluster)",
+                 "the metadata log is empty: new controller or replaced disk (a majority with empty disks "
+                 "would start a new cluster)",
                  "dir=%s", q->dir);
     if (!err)
         (void)quorum_state_keep_spare(q->opts.fs, q->dir);

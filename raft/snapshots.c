@@ -309,8 +309,7 @@ static void take_done(struct node_job *j)
     if (err)
         q->snapshot_not_before = node_clock(q->opts.node) + RAFT_SNAPSHOT_RETRY_MS * 1000ull;
     if (err)
-        log_error(q->log, "raft", "cannot write a metadata snapshot, retrying", "reason=\"%s\"",
-                  t->msg.text);
+        log_error(q->log, "raft", "cannot write a metadata snapshot, retrying", "reason=\"%s\"", t->msg.text);
     if (!err && !q->closing)
         take_finished(q);
     voter_set_unref(t->info.voters);

@@ -269,8 +269,8 @@ static void link_closed(struct node_conn *c, int reason)
     if (p && p->out == l) {
         p->out = NULL;
         if (was_ready) { // it worked until now: dial at once, and know what a refusal means
-            log_info(q->log, "raft", "lost the connection to a quorum member", "node=%d reason=%s", (int)p->node_id,
-                     reason == 0 ? "closed by the peer" : err_text(reason));
+            log_info(q->log, "raft", "lost the connection to a quorum member", "node=%d reason=%s",
+                     (int)p->node_id, reason == 0 ? "closed by the peer" : err_text(reason));
             p->gone_suspected = true;
             p->retry_ms = 0;
             if (p->member && !q->transport.closed)
@@ -344,11 +344,11 @@ static void refuse_other_address(struct link *l, raft_id expected)
     if (l->q->dynamic &&
         (expected == quorum_raft_id(id, UUID_ZERO, false) || (id > 0 && expected >> 32 == (raft_id)id)))
         (void)err_set(&why, ERR_INVALID,
-                      "node %d has a different directory id than in the voter set; to make it a voter again, run kraft-admin quorum replace --node %d",
+                      "node %d has a different directory id than in the voter set; to make it a voter again, "
+                      "run kraft-admin quorum replace --node %d",
                       (int)id, (int)id);
     else
-        (void)err_set(&why, ERR_INVALID,
-                      "the controller at this address is not the one in the voter set");
+        (void)err_set(&why, ERR_INVALID, "the controller at this address is not the one in the voter set");
     send_refusal(l, REFUSE_IDENTITY, why.text);
 }
 
@@ -390,7 +390,8 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     if (h->protocol != WIRE_PROTOCOL)
         return refuse(l, REFUSE_PROTOCOL, "unsupported version of the quorum protocol"), false;
     if (strcmp(h->cluster_id, q->cluster_id) != 0)
-        return refuse(l, REFUSE_CLUSTER, "cluster id mismatch: this node belongs to a different cluster"), false;
+        return refuse(l, REFUSE_CLUSTER, "cluster id mismatch: this node belongs to a different cluster"),
+               false;
     if (h->generation < q->generation)
         return refuse(l, REFUSE_GENERATION,
                       "the quorum was recovered since the connecting node was a member"),
@@ -415,8 +416,8 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     if (err == ERR_FENCED)
         return refuse(l, REFUSE_DIRECTORY, msg.text), false;
     if (err == ERR_NOSPACE) { // it dials again, or we do
-        log_warn(q->log, "raft", "no disk space to record a voter's directory id; the voter has to wait", "node=%d",
-                 (int)h->node);
+        log_warn(q->log, "raft", "no disk space to record a voter's directory id; the voter has to wait",
+                 "node=%d", (int)h->node);
         return transport_close_link(l), false;
     }
     if (err)

@@ -22,7 +22,7 @@ static int find_broker(const struct image *img, broker_id id, broker_epoch epoch
     if (!b)
         return err_set(msg, ERR_INVALID, "broker %d is not registered", id);
     if (b->epoch != epoch)
-        return err_set(msg, ERR_INVALID, "broker %d has epoch %lld, the record says %lld", id,
+        return err_set(msg, ERR_INVALID, "broker %d has epoch %lld, but the record has %lld", id,
                        (long long)b->epoch, (long long)epoch);
     *out = b;
     return 0;
@@ -59,7 +59,7 @@ int replay__change_broker(struct image *img, const struct kp_broker_registration
     if (err)
         return err;
     if (r->fenced < -1 || r->fenced > 1 || r->in_controlled_shutdown < 0 || r->in_controlled_shutdown > 1)
-        return err_set(msg, ERR_INVALID, "changes of fenced by %d and of controlled shutdown by %d",
+        return err_set(msg, ERR_INVALID, "invalid broker change: fenced %d, controlled shutdown %d",
                        r->fenced, r->in_controlled_shutdown);
     bool fenced = r->fenced == 0 ? b->fenced : r->fenced == 1;
     bool shutdown = b->in_controlled_shutdown || r->in_controlled_shutdown == 1;

@@ -88,7 +88,7 @@ struct round {
     time_ms time; // of its start
     struct quorum_query quorum;
     struct voter_report voters; // empty unless the round is detailed and no active controller answered
-    struct report *reports; // for each registered broker, by id
+    struct report *reports;     // for each registered broker, by id
     int32_t reports_count;
     struct group_lag *groups;
     int32_t groups_count;
@@ -105,7 +105,7 @@ struct survey {
     struct round *running;                        // NULL between rounds
     bool second_step;                             // it asks for backlogs
     unsigned outstanding;                         // answers that the step waits for
-    struct voter_survey *voters; // part of the second step; NULL if none is running
+    struct voter_survey *voters;                  // part of the second step; NULL if none is running
     struct node_timer timer;                      // ends the step, or starts the next round
     mono_us watched_until;                        // rounds are detailed until then
     struct hmap peers;                            // broker id -> struct survey_peer

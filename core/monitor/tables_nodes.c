@@ -85,15 +85,18 @@ static void add_member(struct table *t, const quorum_replica *r, bool votes)
                          cell_bool(lag_ms >= 0 && lag_ms <= VOTER_BEHIND_MS),
                          cell_number(r->log_end_offset),
                          cell_number(distance(r->log_end_offset, q->state->high_watermark)),
-                         cell_number(lag_ms), cell_number(UNKNOWN), cell_text(NULL)};
+                         cell_number(lag_ms),
+                         cell_number(UNKNOWN),
+                         cell_text(NULL)};
     TABLE_ADD(t, votes, row);
 }
 
 // Without a leader, nobody knows how far behind a voter is.
 static void add_voter(struct table *t, const struct voter_state *v)
 {
-    struct cell row[] = {cell_number(v->id), cell_text("voter"), cell_bool(false), cell_number(v->log_end_offset),
-                         cell_number(UNKNOWN), cell_number(UNKNOWN), cell_bool(v->answers), cell_text(v->error)};
+    struct cell row[] = {
+        cell_number(v->id),   cell_text("voter"),   cell_bool(false),      cell_number(v->log_end_offset),
+        cell_number(UNKNOWN), cell_number(UNKNOWN), cell_bool(v->answers), cell_text(v->error)};
     TABLE_ADD(t, 0, row);
 }
 
@@ -113,7 +116,9 @@ static void fill_quorum(struct table *t)
 }
 
 const struct table_type table_quorum = {
-    fill_quorum, {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error"}, SOURCE_METADATA};
+    fill_quorum,
+    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error"},
+    SOURCE_METADATA};
 
 static void fill_disks(struct table *t)
 {

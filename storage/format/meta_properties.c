@@ -66,12 +66,12 @@ static int take_fields(const struct properties *p, struct meta_properties *out, 
     const struct property *strange = slice_is_null(directory) ? strange_key(p) : NULL;
     if (strange) {
         return err_set(msg, ERR_CORRUPT,
-                       "has no directory.id, but \"" SLICE_FMT "\", which is no key of this file",
+                       "has no directory.id, but \"" SLICE_FMT "\", which is not a valid key",
                        SLICE_ARG(strange->key));
     }
     if (!slice_is_null(directory) && !uuid_parse(directory, &out->directory_id)) {
         return err_set(msg, ERR_CORRUPT,
-                       "has directory.id \"" SLICE_FMT "\", which is no id of 22 characters",
+                       "has directory.id \"" SLICE_FMT "\", which is not an id of 22 characters",
                        SLICE_ARG(directory));
     }
     memcpy(out->cluster_id, cluster.data, cluster.len);
@@ -245,7 +245,7 @@ int meta_dirs_check(const struct meta_dirs *d, const char *metadata_dir, node_id
         if (m->state == META_DIR_FAILED) {
             return err_set(msg, ERR_IO,
                            "the metadata log directory cannot be read: %s. Give it to the user that runs the "
-                           "server, or mend the disk",
+                           "server, or repair the disk",
                            m->why.text);
         }
     }
@@ -277,7 +277,7 @@ int meta_dirs_complete(struct vfs *fs, struct meta_dirs *d, node_id id, struct u
         }
         int rc = m->state == META_DIR_EMPTY ? fs->ops->mkdir(fs, m->path) : 0;
         if (rc && rc != ERR_EXISTS) {
-            return err_set(msg, rc, "%s cannot be made: %s", m->path, err_text(rc));
+            return err_set(msg, rc, "%s cannot be created: %s", m->path, err_text(rc));
         }
         rc = meta_dir_format(fs, m, d->cluster_id, id, make_id(data), msg);
         if (rc) {

@@ -284,9 +284,8 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
     vfs_file_unref(file);
     if (rc == 0 && r->bad && r->next < intact_below)
         return err_set(msg, ERR_CORRUPT,
-                       "%s/%020lld.log is damaged at byte %llu (offset %lld), below offset %lld which was on "
-                       "disk: the disk has lost or "
-                       "changed data that this node has promised to keep",
+                       "%s/%020lld.log is damaged at byte %llu (offset %lld), below offset %lld, which was "
+                       "synced: the disk has lost or changed acknowledged data",
                        r->at.dir, (long long)s->base, (unsigned long long)r->end, (long long)r->next,
                        (long long)intact_below);
     if (rc == 0 && apart) { // the one before is the last that counts: make it the active one

@@ -73,7 +73,7 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
             return admin_refusal(a, name.len ? name : SLICE_LIT("all brokers"), r->results[i].error_code,
                                  r->results[i].error_message);
     if (r->results_count != 1)
-        return admin_refused(a, SLICE_FMT ": the server does not tell about it", SLICE_ARG(name));
+        return admin_refused(a, SLICE_FMT ": missing from the response", SLICE_ARG(name));
     return ADMIN_OK;
 }
 

@@ -145,7 +145,8 @@ static int read_offset(struct admin *a, struct consumer_range *r)
     if (args_is(args, "offset", "earliest") || args_is(args, "offset", "latest"))
         r->place = args_is(args, "offset", "earliest") ? OFFSET_EARLIEST : OFFSET_LATEST;
     else if (!args_number(args, "offset", -CONSUMER_LAST_MAX, INT64_MAX, 0, &number))
-        return admin_usage(a, "--offset must be a number, earliest, latest, or -1 to -%d for the last records",
+        return admin_usage(a,
+                           "--offset must be a number, earliest, latest, or -1 to -%d for the last records",
                            CONSUMER_LAST_MAX);
     else if (number < 0)
         r->last = -number;
@@ -193,7 +194,8 @@ static int read_options(struct consume *c)
         !args_number(args, "idle-timeout", 0, INT32_MAX, -1, &consumer->idle_ms))
         return admin_usage(a, "%s", args->error);
     if (!record_format_parse(format ? format : "value", separator ? separator : "\t", &c->format))
-        return admin_usage(a, "--format must be value, key-value, json, or a template such as '%%p:%%o %%k %%v'");
+        return admin_usage(
+            a, "--format must be value, key-value, json, or a template such as '%%p:%%o %%k %%v'");
     consumer->not_before = c->range.since_ms > 0 ? c->range.since_ms : 0;
     consumer->exit_eof = args_flag(args, "exit-eof") || c->range.stop_at_end;
     consumer->committed = args_flag(args, "committed") || args_is(args, "isolation-level", "read_committed");

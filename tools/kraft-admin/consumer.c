@@ -188,7 +188,8 @@ static int send_fetch(struct consumer *c, int32_t leader, int *version)
         return rc;
     *version = kclient_version(conn, KP_API_FETCH, FETCH_VERSION_MAX);
     if (*version < 0)
-        return err_set(&c->a->err, ERR_UNSUPPORTED, "broker %d and this tool have no version of Fetch in common", leader);
+        return err_set(&c->a->err, ERR_UNSUPPORTED,
+                       "broker %d and this tool have no version of Fetch in common", leader);
     return kclient_send(conn, KP_API_FETCH, *version, &q, &c->a->err);
 }
 

@@ -108,7 +108,7 @@ static int migrate_check(struct admin *a)
         char host[KCLIENT_HOST_BYTES];
         uint16_t port;
         if (!kclient_parse_address(address, strlen(address), host, &port))
-            return admin_usage(a, "--controller is HOST:PORT, not '%s'", address);
+            return admin_usage(a, "--controller must be HOST:PORT, not '%s'", address);
     }
     struct migrate_cluster *c = mem_zalloc(sizeof *c);
     findings_init(&c->findings);

@@ -193,8 +193,8 @@ static int send_to(struct producer *p, int32_t leader, int *version)
         return rc;
     *version = kclient_version(conn, KP_API_PRODUCE, PRODUCE_VERSION_MAX);
     if (*version < 0)
-        return err_set(&p->a->err, ERR_UNSUPPORTED, "broker %d and this tool have no version of Produce in common",
-                       leader);
+        return err_set(&p->a->err, ERR_UNSUPPORTED,
+                       "broker %d and this tool have no version of Produce in common", leader);
     return kclient_send(conn, KP_API_PRODUCE, *version, &q, &p->a->err);
 }
 

@@ -141,7 +141,8 @@ static int topics_create(struct admin *a)
     t.num_partitions = (int32_t)partitions;
     t.replication_factor = (int16_t)replicas;
     if (assignment && (partitions >= 0 || replicas >= 0))
-        return admin_usage(a, "--replica-assignment cannot be combined with --partitions or --replication-factor");
+        return admin_usage(
+            a, "--replica-assignment cannot be combined with --partitions or --replication-factor");
     if (assignment && !parse_assignment(a, assignment, &t))
         return admin_usage(a, "--replica-assignment must list the replicas of each partition, as in 1:2,2:3");
     if (!topics_parse_configs(a, &t))

@@ -221,7 +221,7 @@ static int survey_replica(struct adoption *a, struct replica *r, struct errmsg *
     if (rc == 0 && r->survey.damaged >= 0)
         findings_add(a->f, &damaged,
                      arena_printf(&a->f->arena, "%s/%020lld.log", r->path, (long long)r->survey.damaged),
-                     "Segments have bytes that are no records");
+                     "Segments have bytes that are not records");
     return rc == ERR_NOTFOUND && a->result->in_use ? 0 : rc;
 }
 

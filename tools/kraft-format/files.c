@@ -51,7 +51,8 @@ static int make_one(const char *path, struct errmsg *msg)
                        path);
     }
     return err_set(msg, ERR_IO,
-                   "the directory %s cannot be created (%s): create it and give it to the user that runs the server, or name another one in log.dirs",
+                   "the directory %s cannot be created (%s): create it and give it to the user that runs the "
+                   "server, or name another one in log.dirs",
                    path, strerror(errno));
 }
 

@@ -81,7 +81,7 @@ static int read_user(struct slice list, struct user *u, struct errmsg *msg)
         return err_set(msg, ERR_INVALID, "give either password=... or saltedpassword=...");
     }
     if (!slice_is_null(u->salted_password) && slice_is_null(u->salt)) {
-        return err_set(msg, ERR_INVALID, "saltedpassword=... needs the salt=... it was made with");
+        return err_set(msg, ERR_INVALID, "saltedpassword=... needs the salt=... that it was derived with");
     }
     return 0;
 }
@@ -234,10 +234,11 @@ static int pick_metadata_version(const struct format_options *o, int16_t *out, s
         }
         if (o->release_version) {
             return err_set(msg, ERR_INVALID,
-                           "--release-version and --feature metadata.version say the same thing: drop one");
+                           "--release-version and --feature metadata.version both set the metadata version: "
+                           "use only one");
         }
         if (!metadata_version_of(level)) {
-            return err_set(msg, ERR_INVALID, "metadata.version %d is not supported: from %d to %d are", level,
+            return err_set(msg, ERR_INVALID, "metadata.version %d is not supported: use %d to %d", level,
                            METADATA_VERSION_MIN, METADATA_VERSION_MAX);
         }
         *out = level;

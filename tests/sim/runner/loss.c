@@ -134,10 +134,12 @@ static bool has_any(const char *text, const char *const *words)
 // and an observer that meets controllers which have less than it, or a wrong id.
 static bool tells_of_loss(struct run *r, const struct sim_note *n)
 {
-    static const char *const lines[] = {
-        "the metadata log is empty",           "truncated a torn write at the end of the metadata log",
-        "removed a segment after a torn write", "set a damaged snapshot aside",
-        "metadata on disk is damaged",       NULL};
+    static const char *const lines[] = {"the metadata log is empty",
+                                        "truncated a torn write at the end of the metadata log",
+                                        "removed a segment after a torn write",
+                                        "set a damaged snapshot aside",
+                                        "metadata on disk is damaged",
+                                        NULL};
     static const char *const met[] = {"the quorum lost committed records",
                                       "the controllers belong to another cluster", NULL};
     static const char *const ends[] = {"format a fresh directory", "has forgotten its vote",
