@@ -93,7 +93,7 @@ class Format(unittest.TestCase):
         self.refused("same directory id", "-I", f"1@h:1:{one},2@g:1:{one}")
 
     def test_a_controller_must_say_how_it_gets_its_quorum(self):
-        self.refused("--standalone (a first node)")
+        self.refused("--standalone (one first node)")
         for pair in (("-s", "-N"), ("-s", "-I", "1@h:1:x"), ("-N", "-I", "1@h:1:x")):
             self.refused("mutually exclusive", *pair)
         self.assertEqual(self.format("--no-initial-controllers").returncode, 0)
@@ -211,9 +211,9 @@ class Format(unittest.TestCase):
     def test_feature_levels(self):
         self.refused("not known", "-s", "-r", "9.9")
         self.refused("NAME=LEVEL", "-s", "-f", "metadata.version")
-        self.refused("from 7 to", "-s", "-f", "metadata.version=6")
+        self.refused("use 7 to", "-s", "-f", "metadata.version=6")
         self.refused("no such feature", "-s", "-f", "speed=1")
-        self.refused("drop one", "-s", "-r", "4.3", "-f", "metadata.version=30")
+        self.refused("use only one", "-s", "-r", "4.3", "-f", "metadata.version=30")
         self.refused("needs metadata.version 11", "-s", "-r", "3.4", "-S", "SCRAM-SHA-256=[name=a,password=b]")
         self.assertEqual(self.format("-s", "--release-version=4.2").returncode, 0)
 
