@@ -93,7 +93,7 @@ class Format(unittest.TestCase):
         self.refused("same directory id", "-I", f"1@h:1:{one},2@g:1:{one}")
 
     def test_a_controller_must_say_how_it_gets_its_quorum(self):
-        self.refused("--standalone (one first node)")
+        self.refused("--standalone (a first node)")
         for pair in (("-s", "-N"), ("-s", "-I", "1@h:1:x"), ("-N", "-I", "1@h:1:x")):
             self.refused("mutually exclusive", *pair)
         self.assertEqual(self.format("--no-initial-controllers").returncode, 0)
