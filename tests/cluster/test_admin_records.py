@@ -198,15 +198,21 @@ def test_trim_by_time_and_in_all_partitions(hourly):
     assert hourly.starts() == [3, 3, 0]
 
 
-def test_several_topics_are_all_handled_or_refused(topic):
+def test_several_topics_are_all_handled(topic):
     names = ['first', 'second']
     made = topic.admin('topics', 'create', '--topic', 'first', '--topic', topic.name, 'second', 'first', '-o', 'json', status=1)
     assert [row['topic'] for row in json.loads(made.stdout)] == names and made.stderr.count('TOPIC_ALREADY_EXISTS') == 1
     assert [row['topic'] for row in json.loads(topic.admin('topics', 'describe', *names, '-o', 'json').stdout)] == names
-    topic.admin('topics', 'alter', '--topic', 'first', '--topic', 'second', '-p', '2', status=2)
-    for line in 'configs alter --broker 1 --broker 2 --set a=b', 'configs describe -g a -g b', 'quotas remove -u a -u b':
-        topic.admin(*line.split(), status=2)
     assert topic.admin('topics', 'delete', *names).stdout.count('deleted') == 2
+
+
+def test_the_last_of_two_values_counts_with_a_warning(topic):
+    for line in (f'topics offsets --topic absent --topic {topic.name}', f'topics alter --topic absent --topic {topic.name} --partitions 4',
+                 'configs describe --broker 9 --broker 1', 'configs describe --broker-logger 9 --broker-logger 1',
+                 'configs describe --group a --group b', 'quotas list --user a --user b', 'log-dirs --broker 9 --broker 1'):
+        assert topic.admin(*line.split()).stderr.count('takes one value; using only the last') == 1, line
+    assert topic.admin('topics', 'offsets', '--topic', topic.name, '--topic', topic.name).stderr == ''
+    assert 'warning' not in topic.admin('groups', 'describe', '--group', 'a', '--group', 'b', status=2).stderr
 
 
 def test_configs_take_units(topic):

@@ -29,7 +29,8 @@ struct args_command {
     // Options that may be given as operands, in upper case as the usage line shows them: "TOPIC PARTITION",
     // "[GROUP]", "TOPIC...". Only one with dots takes several values. May be NULL.
     const char *positional;
-    unsigned flags; // for the program's own use
+    bool refuses_repeats; // two values for an option that takes one are an error; otherwise the last counts
+    unsigned flags;       // for the program's own use
 };
 
 struct args_program {
@@ -66,6 +67,9 @@ int args_usage(const struct args *a, const char *fmt, ...) __attribute__((format
 
 // The short form of an option; 0 if it has none.
 char args_letter(const struct args_program *program, const struct args_option *o);
+
+// Drops all values of an option but the last, with a warning if any of them differs from it.
+void args_keep_last(struct args *a, const char *name);
 
 bool args_flag(const struct args *a, const char *name);
 const char *args_value(const struct args *a, const char *name);           // the last one; NULL if absent

@@ -24,18 +24,48 @@ static const char *first_value(const struct args *a, const struct args_option *o
     return NULL;
 }
 
-// Without this check, a command would act on the last of two topics and report success.
-static bool has_one_value(struct args *a, const struct args_option *o)
+static int count_values(const struct args *a, const struct args_option *o)
 {
-    const char *first = first_value(a, o);
-    for (int i = 0; first && i < a->options_count; i++) {
-        if (a->options[i].option == o && strcmp(a->options[i].value, first) != 0) {
-            (void)snprintf(a->error, sizeof a->error, "give only one --%.*s", (int)strcspn(o->name, ","),
-                           o->name);
-            return false;
+    int count = 0;
+    for (int i = 0; i < a->options_count; i++)
+        count += a->options[i].option == o;
+    return count;
+}
+
+static void keep_last(struct args *a, const struct args_option *o)
+{
+    const char *first = first_value(a, o), *last = first;
+    bool differs = false;
+    int left = count_values(a, o), kept = 0;
+    for (int i = 0; i < a->options_count; i++) {
+        bool ours = a->options[i].option == o;
+        if (first && ours) {
+            last = a->options[i].value;
+            differs |= strcmp(first, last) != 0;
         }
+        if (!ours || --left == 0)
+            a->options[kept++] = a->options[i];
     }
-    return true;
+    a->options_count = kept;
+    if (differs)
+        (void)fprintf(stderr, "%s %s: warning: --%.*s takes one value; using only the last, %s\n",
+                      a->program->name, a->command->name, (int)strcspn(o->name, ","), o->name, last);
+}
+
+void args_keep_last(struct args *a, const char *name)
+{
+    keep_last(a, find_option(a->command, name, strlen(name)));
+}
+
+// Scripts rely on a later value overriding an earlier one, but a user may have meant both.
+static bool reduce_to_one(struct args *a, const struct args_option *o)
+{
+    if (!a->command->refuses_repeats || count_values(a, o) < 2) {
+        keep_last(a, o);
+        return true;
+    }
+    (void)snprintf(a->error, sizeof a->error, "give only one --%.*s", (int)strcspn(o->name, ","), o->name);
+    return false;
 }
 
 static bool take_word(struct args *a, const struct args_option *o)
@@ -63,12 +93,12 @@ bool operands_assign(struct args *a)
                 return false;
         if (repeats)
             repeating = o;
-        else if (!has_one_value(a, o))
+        else if (!reduce_to_one(a, o))
             return false;
     }
     for (const char *const *name = a->program->single; name && *name; name++) {
         const struct args_option *o = find_option(a->command, *name, strlen(*name));
-        if (o != repeating && !has_one_value(a, o))
+        if (o && o != repeating && !reduce_to_one(a, o))
             return false;
     }
     return true;

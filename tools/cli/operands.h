@@ -5,8 +5,8 @@
 
 #include "tools/cli/args.h"
 
-// Moves words to the options, and leaves those that fit nowhere. Sets a->error and returns false if an option
-// that takes one value has two, or if there are too many.
+// Moves words to the options, and leaves those that fit nowhere. Sets a->error and returns false if there are
+// too many, or if the command refuses a repeated option.
 bool operands_assign(struct args *a);
 
 #endif

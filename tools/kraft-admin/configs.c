@@ -115,11 +115,11 @@ static bool resource_of(struct admin *a, int8_t *type, const char **name)
                  {"client-metrics", CONFIG_RESOURCE_CLIENT_METRICS}};
     int found = 0;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        int next = 0;
-        for (const char *value; (value = args_each(&a->args, kinds[i].option, &next));) {
-            found += found == 0 || *type != kinds[i].type || strcmp(*name, value) != 0;
+        args_keep_last(&a->args, kinds[i].option);
+        if (args_value(&a->args, kinds[i].option)) {
             *type = kinds[i].type;
-            *name = value;
+            *name = args_value(&a->args, kinds[i].option);
+            found++;
         }
     }
     if (args_flag(&a->args, "all-brokers")) {

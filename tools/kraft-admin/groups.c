@@ -97,13 +97,8 @@ static int groups_remove_members(struct group_client *g)
 
 static int run(struct admin *a, int (*command)(struct group_client *g))
 {
-    int next = 0, groups = 0;
-    while (args_each(&a->args, "group", &next))
-        groups++;
     if (command != groups_list && !admin_need(a, "group"))
         return ADMIN_USAGE;
-    if (command != groups_delete && groups > 1)
-        return admin_usage(a, "give only one --group");
     struct group_client g;
     int status = group_open(&g, a);
     if (status == ADMIN_OK)
@@ -195,12 +190,14 @@ const struct admin_verb groups_verbs[] = {
      run_list},
     {{.name = "groups describe",
       .positional = "GROUP",
+      .refuses_repeats = true,
       .purpose = "show a group's members, offsets and lag",
       .options = describe_options,
       .example = "kraft-admin groups describe billing --watch"},
      run_describe},
     {{.name = "groups reset-offsets",
       .positional = "GROUP",
+      .refuses_repeats = true,
       .purpose = "move a group's committed offsets",
       .options = reset_options,
       .example = "kraft-admin groups reset-offsets billing --topic orders --by-duration 2h --dry-run"},
@@ -213,12 +210,14 @@ const struct admin_verb groups_verbs[] = {
      run_delete},
     {{.name = "groups delete-offsets",
       .positional = "GROUP TOPIC...",
+      .refuses_repeats = true,
       .purpose = "delete a group's offsets of topics it no longer reads",
       .options = delete_offsets_options,
       .example = "kraft-admin groups delete-offsets billing --topic orders"},
      run_delete_offsets},
     {{.name = "groups remove-members",
       .positional = "GROUP [MEMBER]...",
+      .refuses_repeats = true,
       .purpose = "remove members before their session times out",
       .options = remove_members_options,
       .example = "kraft-admin groups remove-members billing --member billing-3"},

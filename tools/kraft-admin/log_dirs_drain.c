@@ -194,6 +194,7 @@ static const struct args_option undrain_options[] = {
 const struct admin_verb log_dirs_drain_verbs[] = {
     {{.name = "log-dirs drain",
       .positional = "BROKER DIRECTORY",
+      .refuses_repeats = true,
       .purpose = "move all replicas of a log directory to the broker's other ones",
       .options = drain_options,
       .details = "The broker config replica.alter.log.dirs.io.max.bytes.per.second limits the speed.",
@@ -201,6 +202,7 @@ const struct admin_verb log_dirs_drain_verbs[] = {
      drain},
     {{.name = "log-dirs undrain",
       .positional = "BROKER DIRECTORY",
+      .refuses_repeats = true,
       .purpose = "stop a drain and let the log directory take replicas again",
       .options = undrain_options,
       .example = "kraft-admin log-dirs undrain 2 /disk2"},

@@ -152,6 +152,7 @@ static const struct args_option options[] = {
 const struct admin_verb partitions_move_verbs[] = {
     {{.name = "partitions move",
       .positional = "TOPIC PARTITION",
+      .refuses_repeats = true,
       .purpose = "move one partition to other brokers, or one replica to another disk",
       .options = options,
       .example = "kraft-admin partitions move orders 0 --from 1 --to 4 --wait\n"

@@ -19,11 +19,13 @@ static const struct args_command delete = {
     .name = "topics delete", .purpose = "", .options = options, .positional = "TOPIC..."};
 static const struct args_command explain = {
     .name = "explain", .purpose = "", .options = options, .positional = "TOPIC [PARTITION]"};
+static const struct args_command move = {
+    .name = "move", .purpose = "", .options = options, .positional = "TOPIC", .refuses_repeats = true};
 static const struct args_program program = {
     .name = "test",
     .purpose = "",
     .footer = "",
-    .commands = (const struct args_command *const[]){&delete, &explain, NULL},
+    .commands = (const struct args_command *const[]){&delete, &explain, &move, NULL},
     .options = (const struct args_option[]){{"output,o", "table|json", ""}, {0}},
     .letters = (const char *const[]){"topic,t", "partition,p", "wait,w", "yes,y", NULL},
     .single = (const char *const[]){"partition", "topic", NULL},
@@ -71,10 +73,12 @@ static void operands_fill_their_options(void **state)
     assert_int_equal(parse("explain orders 3 4"), ARGS_USAGE);
 }
 
-static void a_second_value_is_not_dropped_silently(void **state)
+static void the_last_value_counts_unless_the_command_refuses_repeats(void **state)
 {
-    assert_int_equal(parse("explain --topic a --topic b"), ARGS_USAGE);
-    assert_int_equal(parse("topics delete a -p 1 -p 2"), ARGS_USAGE);
+    assert_string_equal(parsed("explain --topic a --yes --topic b"), "yes= topic=b");
+    assert_string_equal(parsed("topics delete a b -p 1 -p 2"), "partition=2 topic=a topic=b");
+    assert_int_equal(parse("move --topic a --topic b"), ARGS_USAGE);
+    assert_int_equal(parse("move a -p 1 -p 2"), ARGS_USAGE);
     assert_int_equal(parse("explain --topic a --topic a -o json -o table"), ARGS_RUN);
     assert_true(args_is(&args, "output", "table"));
 }
@@ -134,7 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(operands_fill_their_options),
-        cmocka_unit_test(a_second_value_is_not_dropped_silently),
+        cmocka_unit_test(the_last_value_counts_unless_the_command_refuses_repeats),
         cmocka_unit_test(letters_and_singular_nouns_are_accepted),
         cmocka_unit_test(a_short_option_is_not_taken_for_a_missing_name),
         cmocka_unit_test(a_number_in_brackets_may_be_left_out),
