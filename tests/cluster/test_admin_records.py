@@ -186,16 +186,22 @@ def test_a_topic_is_created_only_on_request(shared_node):
 
 
 def test_trim_by_time_and_in_all_partitions(hourly):
-    assert 'would start at offset 2' in hourly.run('topic trim', '--before', '3h', '--dry-run').stdout
+    assert 'would start at offset 2' in hourly.run('topic trim', '--all-partitions', '--before', '3h', '--dry-run').stdout
     assert hourly.starts() == [0, 0, 0]
     assert json.loads(hourly.run('topic trim', '-p', '1', '--before', '4h', '-o', 'json').stdout)['start_offset'] == 1
-    assert [row['start_offset'] for row in json.loads(hourly.run('topic trim', '--before', '1h', '-o', 'json').stdout)] == [3, 2, 0]
+    assert [row['start_offset'] for row in json.loads(hourly.run('topic trim', '--all-partitions', '--before', '1h', '-o', 'json').stdout)] == [3, 2, 0]
     assert hourly.values('--from-beginning', '-e') == ['f']
-    assert f'{hourly.name}-2: OFFSET_OUT_OF_RANGE' in hourly.run('topic trim', '--before', '1', status=1).stderr
-    hourly.run('topic trim', '--before', 'yesterday', status=2)
-    assert at_terminal(hourly.node, '\n', 'topic', 'trim', hourly.name, '--before', '-1')[0] == 1 and hourly.starts() == [3, 2, 0]
-    hourly.run('topic trim', '--before', '-1')
+    assert f'{hourly.name}-2: OFFSET_OUT_OF_RANGE' in hourly.run('topic trim', '--all-partitions', '--before', '1', status=1).stderr
+    hourly.run('topic trim', '--all-partitions', '--before', 'yesterday', status=2)
+    assert at_terminal(hourly.node, '\n', 'topic', 'trim', hourly.name, '--all-partitions', '--before', '-1')[0] == 1 and hourly.starts() == [3, 2, 0]
+    hourly.run('topic trim', '--all-partitions', '--before', '-1')
     assert hourly.starts() == [3, 3, 0]
+
+
+def test_a_doubtful_trim_deletes_nothing(hourly):
+    for args in '--before -1', '--before 1h --yes', '-p 0 --all-partitions --before 1', '-p 0 --before 2205-03-01', '-p 0 --before 6M':
+        hourly.run('topic trim', *args.split(), status=2)
+    assert hourly.starts() == [0, 0, 0]
 
 
 def test_several_topics_are_all_handled(topic):
@@ -220,7 +226,7 @@ def test_configs_take_units(topic):
     topic.admin('config', 'alter', 'units', '--set', 'retention.bytes=1.5GB', '--set', 'flush.ms=1m30s')
     assert json.loads(topic.admin('topic', 'describe', 'units', '-o', 'json').stdout)[0]['configs'] == {
         'retention.ms': '604800000', 'segment.bytes': '1073741824', 'retention.bytes': '1500000000', 'flush.ms': '90000'}
-    for wrong in 'retention.ms=1GB', 'retention.bytes=7d', 'flush.messages=1k':
+    for wrong in 'retention.ms=1GB', 'retention.ms=6M', 'retention.bytes=1.5', 'retention.bytes=7d', 'flush.messages=1k':
         assert 'INVALID_CONFIG' in topic.run('config alter', '--set', wrong, status=1).stderr
 
 

@@ -45,7 +45,7 @@ static bool to_whole(double value, int64_t *out)
     return true;
 }
 
-bool quantity_duration(const char *text, int64_t *ms)
+bool quantity_duration_any_case(const char *text, int64_t *ms)
 {
     bool days_only = toupper((unsigned char)*text) == 'P'; // before the T, an M would mean months
     const char *at = text + days_only;
@@ -61,6 +61,11 @@ bool quantity_duration(const char *text, int64_t *ms)
         sum += count * unit;
     } while (*at);
     return to_whole(sum, ms);
+}
+
+bool quantity_duration(const char *text, int64_t *ms)
+{
+    return (toupper((unsigned char)*text) == 'P' || !strchr(text, 'M')) && quantity_duration_any_case(text, ms);
 }
 
 bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes)

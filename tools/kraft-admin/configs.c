@@ -2,7 +2,9 @@
 // kraft-admin configs: describe and alter the configs of topics, brokers and groups.
 #include "tools/kraft-admin/configs.h"
 
-#include "core/config/check.h"
+#include <ctype.h>
+
+#include "core/config/key.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
@@ -204,8 +206,8 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
     } times[] = {{".ms", 1}, {".seconds", 1000}, {".minutes", 60000}, {".hours", 3600000}};
     const struct config_key *known = config_find((enum config_kind)type, key);
     int64_t number;
-    if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) ||
-        config_read_long(slice_str(value), &number))
+    bool has_unit = *value && isalpha((unsigned char)value[strlen(value) - 1]); // 1.5 must not become 1 byte
+    if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) || !has_unit)
         return slice_str(value);
     for (size_t i = 0; i < sizeof times / sizeof *times; i++)
         if (ends_with(known->name, times[i].suffix))

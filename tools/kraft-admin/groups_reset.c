@@ -48,7 +48,7 @@ static int read_number(struct reset *r)
     if (r->kind == TO_DATETIME && !time_text_datetime(r->text, &r->number))
         return admin_usage(a, "--to-datetime needs a time such as 2025-03-31T14:00:00+02:00, not %s",
                            r->text);
-    if (r->kind == BY_DURATION && !quantity_duration(r->text, &r->number))
+    if (r->kind == BY_DURATION && !quantity_duration_any_case(r->text, &r->number))
         return admin_usage(a, "--by-duration needs a duration such as 1h30m or PT1H30M, not %s", r->text);
     if (r->kind == BY_DURATION)
         r->number = now > r->number ? now - r->number : 0;

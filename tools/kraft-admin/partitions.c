@@ -189,7 +189,8 @@ static const struct args_option elect_options[] = {
 };
 static const struct args_option trim_options[] = {
     {"topic", "NAME", "the topic (required)"},
-    {"partition", "N", "the partition (default: all)"},
+    {"partition", "N", "the partition (required, or --all-partitions)"},
+    {"all-partitions", NULL, "trim every partition of the topic"},
     {"before", "WHERE",
      "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
     {"dry-run", NULL, "show the new start offsets, and delete nothing"},
@@ -213,7 +214,8 @@ const struct admin_verb partitions_verbs[] = {
       .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
       .example =
-          "kraft-admin topics trim orders --before 7d\nkraft-admin topics trim orders -p 0 --before 120000"},
+          "kraft-admin topics trim orders --all-partitions --before 7d\n"
+          "kraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
       .purpose = "show the brokers' log directories and what is set aside in them",

@@ -25,6 +25,8 @@ static int read_before(struct trim *t)
     bool good = config_read_long(slice_str(text), &t->offset)
                     ? t->offset >= -1
                     : time_text_moment(text, group_wall_ms(), &t->time_ms);
+    if (good && t->time_ms > group_wall_ms()) // probably a typo or a local time, and would delete everything
+        return admin_usage(t->a, "--before is in the future; a time without a zone is in UTC");
     return good ? ADMIN_OK
                 : admin_usage(t->a,
                               "--before takes an offset, -1 for all records, or a time: " TIME_TEXT_EXAMPLES);
@@ -128,7 +130,7 @@ static int trim_all(struct trim *t)
     return status;
 }
 
-// With --partition the answer is one object, and without it an array of them.
+// With --partition the answer is one object, and with --all-partitions an array of them.
 static int report(struct trim *t, bool single)
 {
     const struct view view = {.line = t->dry_run ? "{topic}-{partition} would start at offset {start_offset}"
@@ -159,6 +161,8 @@ int topics_trim(struct admin *a)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "partition", 0, INT32_MAX, -1, &only))
         return admin_usage(a, "%s", a->args.error);
+    if ((only < 0) != args_flag(&a->args, "all-partitions"))
+        return admin_usage(a, "give either --partition or --all-partitions");
     int status = choose_partitions(&t, (int32_t)only);
     if (status != ADMIN_OK)
         return status;

@@ -159,7 +159,7 @@ int txn_blockers(struct group_client *g)
 {
     const char *older = args_value(&g->a->args, "older-than");
     int64_t min_ms = -1;
-    if (older && !quantity_duration(older, &min_ms))
+    if (older && !quantity_duration_any_case(older, &min_ms))
         return admin_usage(g->a, "--older-than must be a duration such as 30s, 5m or 1h");
     json_t *blockers, *shown = json_array(), *row;
     int status = find_blockers(g, &blockers);
