@@ -17,6 +17,7 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
     enum fence_reason fence = b->fenced ? (enum fence_reason)b->fence_reason : last->fence_reason;
     return (struct kp_describe_replicas_response_broker){
         .broker_id = b->id,
+        .broker_epoch = b->epoch,
         .rack = arena_dup_slice(c->arena, b->rack),
         .fenced = b->fenced,
         .stopping = b->in_controlled_shutdown,

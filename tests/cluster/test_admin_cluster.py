@@ -145,6 +145,12 @@ def test_a_command_that_fails_or_restarts_nothing_ends_the_restart(shared_node):
     assert 'neither' in admin(shared_node.address, *roll, 'true', '9', status=1).stderr
 
 
+def test_a_closed_connection_is_not_taken_for_a_restart(cluster):
+    node = cluster.single(extra={'connections.max.idle.ms': 300})
+    done = admin(node.address, 'brokers', 'rolling-restart', '--step-timeout', '1', '--exec', 'sleep 2', status=1)
+    assert 'left: 1' in done.stderr
+
+
 def test_names_from_the_cluster_stay_text(cluster, tmp_path):
     rack = f"$(touch {tmp_path}/run)'; touch {tmp_path}/run; '{{id}}"
     node = cluster.single(extra={'broker.rack': rack})

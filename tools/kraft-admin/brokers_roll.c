@@ -8,6 +8,7 @@
 //      looks healthy until then.
 //   4. Wait until the node answers again, has caught up as a voter, and is back in every ISR that it was in.
 //      A broker answers only once its new registration is unfenced, so the ISRs are those of the new process.
+//      A connection also breaks when it idles or the network fails, so a broker must have a new epoch too.
 //
 // A command that fails, or a wait that exceeds --step-timeout, ends the restart at that node.
 #include <stdlib.h>
@@ -41,6 +42,7 @@ struct roll {
     int32_t done;                 // how many are restarted; the index of the current one
     int64_t step_ms;              // --step-timeout
     struct kclient_conn *witness; // to the current node's old process; NULL if it cannot be reached
+    broker_epoch epoch; // of that process; -1 if it is no broker or the controller does not tell
     json_t *behind;               // table of the partitions whose ISR it was not in before
     json_t *verdict;              // the last one of can-restart
 };
@@ -209,6 +211,12 @@ static bool is_behind(const struct inventory_partition *p, broker_id id)
            !broker_list_has(BROKER_LIST(p->info, adding), id);
 }
 
+static broker_epoch epoch_of(const struct inventory *inv, broker_id id)
+{
+    const struct inventory_broker *b = inventory_broker(inv, id);
+    return b && b->registered ? b->info.broker_epoch : -1;
+}
+
 static int check_safe(struct admin *a, struct roll *r)
 {
     broker_id id = r->nodes[r->done].facts.id;
@@ -216,6 +224,7 @@ static int check_safe(struct admin *a, struct roll *r)
     int status = survey(a, r, 0, r->count - 1, &inv);
     if (status != ADMIN_OK || (status = open_witness(a, r)) != ADMIN_OK)
         return status;
+    r->epoch = epoch_of(&inv, id);
     json_object_clear(r->behind);
     for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
         if (is_behind(p, id))
@@ -244,6 +253,8 @@ static int check_back(struct admin *a, struct roll *r)
     int status = open_witness(a, r), missing = 0;
     if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, &inv)) != ADMIN_OK)
         return status;
+    if (r->epoch >= 0 && epoch_of(&inv, id) == r->epoch)
+        return admin_refused(a, "broker %d has not restarted", id);
     for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
         missing += is_behind(p, id) &&
                    !group_find_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
