@@ -235,6 +235,39 @@ def test_a_replica_changes_its_disk_and_a_disk_is_emptied(cluster):
     assert dirs() == [(6, 'online'), (0, 'online'), (0, 'cordoned')]
 
 
+def test_a_move_between_disks_does_not_delete_committed_cutoff_files(cluster):
+    a, b = (os.path.join(cluster.root, name) for name in 'ab')
+    node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{a},{b}'})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t-1', [[1]])
+    brokers.produce('t-1', wire.batch([b'x']))
+    source, target = (a, b) if os.path.isdir(f'{a}/t-1-0') else (b, a)
+    cutoff = f'{source}/t-1-0/{0:020}.committed-1.cutoff'
+    with open(cutoff, 'wb') as file:
+        file.write(wire.batch([b'the last copy']))
+    assert cutoff in admin(node.address, 'log-dirs', 'drain', '1', source, '--wait', status=1).stderr
+    assert cutoff in admin(node.address, 'partitions', 'move', 't-1', '0', '--broker', '1', '--directory', target, status=1).stderr
+    admin(node.address, 'log-dirs', 'remove', '--broker', '1', '--reason', 'committed')
+    assert 'moved' in admin(node.address, 'log-dirs', 'drain', '1', source, '--wait').stdout
+
+
+def test_a_drain_without_a_cordon_fails_if_replicas_arrive_meanwhile(cluster, background):
+    a, b = (os.path.join(cluster.root, name) for name in 'ab')
+    node = cluster.add(1, extra={**replicated.SETTINGS, 'log.dirs': f'{a},{b}'})
+    node.format(cluster.cluster_id, '--standalone', '--release-version', '4.0')
+    brokers = replicated.Brokers([node.start()])
+    admin(node.address, 'configs', 'alter', '--broker', '1', '--set', f'{DISK_RATE}=1')
+    brokers.create_topic('t', [[1]])
+    for _ in range(8):
+        brokers.produce('t', wire.batch([bytes(10000)]))
+    source = a if os.path.isdir(f'{a}/t-0') else b
+    drain = background(kraft.tool('kraft-admin'), 'log-dirs', 'drain', '1', source, '--wait', '-b', node.address)
+    kraft.wait_for('the copy', lambda: any(name.endswith('-future') for name in os.listdir(b if source == a else a)))
+    brokers.create_topic('late', [[1]] * 4)
+    admin(node.address, 'configs', 'alter', '--broker', '1', '--delete', DISK_RATE)
+    assert drain.wait(30) == 1 and 'is not empty: late-' in drain.err.read_text()
+
+
 @pytest.mark.slow
 def test_undrain_ends_the_moves_and_a_waiting_drain_says_so(cluster, background):
     a, b = (os.path.join(cluster.root, name) for name in 'ab')

@@ -8,6 +8,8 @@
 #include "core/protocol/gen/alter_replica_log_dirs_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "tools/kraft-admin/group_client.h"
+#include "tools/kraft-admin/log_dirs_aside.h"
 #include "tools/kraft-admin/progress.h"
 #include "tools/kraft-admin/units.h"
 #include "tools/kraft-admin/waiting.h"
@@ -127,6 +129,42 @@ int disks_assign(struct admin *a, struct disk_replica *replica, struct disk *tar
                              replica->topic, replica->partition, units_bytes(replica->bytes).text);
     target->free_bytes -= replica->bytes;
     return ADMIN_OK;
+}
+
+// The name of a cutoff file is TOPIC-PARTITION/FILE.
+static const struct disk_replica *owner_of(struct admin *a, const struct disks *d, const char *name)
+{
+    char *topic = arena_printf(&a->arena, "%.*s", (int)strcspn(name, "/"), name), *dash = strrchr(topic, '-');
+    if (!dash)
+        return NULL;
+    *dash = 0;
+    return disks_replica(d, topic, (partition_id)strtol(dash + 1, NULL, 10));
+}
+
+int disks_check_cutoffs(struct admin *a, const struct disks *d)
+{
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < d->count; i++)
+        json_array_append_new(rows, json_pack("{s:i, s:o}", "broker", d->broker, "directory",
+                                              admin_text(slice_str(d->items[i].path))));
+    a->muted = true; // other directories may be offline
+    log_dirs_add_aside(a, d->broker, rows);
+    a->muted = false;
+    int status = ADMIN_OK;
+    for (int32_t i = 0; i < d->count; i++) {
+        const json_t *row = json_array_get(rows, (size_t)i), *item;
+        for (size_t k = 0; status == ADMIN_OK && (item = field_at(row, "set_aside", k)); k++) {
+            const struct disk_replica *r = owner_of(a, d, field_text(item, "name"));
+            if (r && r->disk == &d->items[i] && r->target && r->target != r->disk &&
+                strcmp(field_text(item, "reason"), "committed") == 0)
+                status = admin_refused(a,
+                                       "the move would delete %s/%s, which holds committed records. Replay or copy "
+                                       "such files, then delete them with 'kraft-admin log-dirs remove'.",
+                                       r->disk->path, field_text(item, "name"));
+        }
+    }
+    json_decref(rows);
+    return status;
 }
 
 static int check_results(struct admin *a, const struct kp_alter_replica_log_dirs_response *r)

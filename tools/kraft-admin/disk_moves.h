@@ -42,6 +42,9 @@ struct disk_replica *disks_replica(const struct disks *d, const char *topic, par
 // Sets the replica's target and counts its bytes there. Refuses if they do not fit.
 int disks_assign(struct admin *a, struct disk_replica *replica, struct disk *target);
 
+// Refuses if a replica that is to move has cutoff files with committed records, which the move would delete.
+int disks_check_cutoffs(struct admin *a, const struct disks *d);
+
 // Asks the broker to move every replica that has a target.
 int disks_start(struct admin *a, const struct disks *d);
 // Starts the moves unless --dry-run is given, waits for them with --wait, and prints them.

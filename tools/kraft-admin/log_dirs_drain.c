@@ -108,7 +108,7 @@ static int plan(struct admin *a, struct disks *d, const char *path, struct disk 
         target->free_bytes--; // spreads empty replicas too
     }
     turn_back(d, *source);
-    return status;
+    return status ? status : disks_check_cutoffs(a, d);
 }
 
 static void warn_of_metadata(struct admin *a, const struct disks *d, const struct disk *disk)
@@ -132,6 +132,19 @@ static void warn_of_metadata(struct admin *a, const struct disks *d, const struc
             disk->path);
 }
 
+// Success tells the operator that the disk can go. Without a cordon, it may have gained replicas meanwhile.
+static int check_empty(struct admin *a, broker_id broker, const char *path)
+{
+    struct disks d;
+    int status = disks_read(a, broker, &d);
+    const struct disk *disk = disks_find(&d, path);
+    for (int32_t i = 0; disk && status == ADMIN_OK && i < d.replicas_count; i++)
+        if (d.replicas[i].disk == disk || d.replicas[i].copy == disk)
+            status = admin_refused(a, "%s is not empty: %s-%d has arrived meanwhile. Run the command again.", path,
+                                   d.replicas[i].topic, d.replicas[i].partition);
+    return status;
+}
+
 static int drain(struct admin *a)
 {
     broker_id broker;
@@ -149,7 +162,9 @@ static int drain(struct admin *a)
         status = status ? status : disks_read(a, broker, &d); // replicas may have arrived meanwhile
         status = status ? status : plan(a, &d, path, &source);
     }
-    return status ? status : disks_run(a, &d);
+    status = status ? status : disks_run(a, &d);
+    bool waited = args_flag(&a->args, "wait") && !args_flag(&a->args, "dry-run");
+    return status == ADMIN_OK && waited ? check_empty(a, broker, path) : status;
 }
 
 static int undrain(struct admin *a)

@@ -86,6 +86,7 @@ static int move_to_directory(struct admin *a, const char *topic, partition_id in
         return admin_refused(a, "broker %d has no online replica of %s-%d", broker, topic, index);
     struct disk *target = disks_need(a, &d, path);
     status = target ? disks_assign(a, replica, target) : ADMIN_REFUSED;
+    status = status ? status : disks_check_cutoffs(a, &d);
     return status ? status : disks_run(a, &d);
 }
 
