@@ -150,6 +150,13 @@ def test_json_output_is_replayed_exactly(topic):
     assert copy.records() == records
 
 
+def test_a_copy_of_many_partitions_is_not_sent_as_one_request(cluster, tmp_path):
+    topic = create(cluster.single(extra={'socket.request.max.bytes': 18000000}), 'wide', 48)
+    (tmp_path / 'input').write_text(''.join(json.dumps({'partition': p, 'value': 'x' * 400000}) + '\n' for p in range(48)))
+    topic.run('produce', '-f', 'json', '--file', tmp_path / 'input', '--timeout', '10')
+    assert [row['end_offset'] for row in json.loads(topic.run('topic offsets', '-o', 'json').stdout)] == [1] * 48
+
+
 def test_json_input_becomes_the_bytes_that_it_names(topic):
     topic.put([{'partition': 0, 'key': {'base64': '/wD+'}, 'value': 'é'}])
     with wire.Client(topic.node.port) as client:

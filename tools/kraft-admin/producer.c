@@ -17,6 +17,7 @@
 
 #define PRODUCE_VERSION_MAX 12 // the last version that names topics
 #define LEADERS_MAX 64         // contacted in one round
+#define GATHERED_BYTES_MAX ((size_t)16 << 20) // in all lanes, unless batch_bytes is more; bounds a request
 
 struct lane {
     struct builder gathered; // all records of this flush
@@ -51,6 +52,15 @@ static void set_leaders(struct producer *p, const struct kp_metadata_response *m
 
 static void lane_clear(struct producer *p, struct lane *l)
 {
+    if (l->gathered.cap > GATHERED_BYTES_MAX / (size_t)p->lanes_count) { // too much to keep in every lane
+        builder_fini(&l->gathered);
+        builder_fini(&l->part);
+        builder_init(&l->gathered, &p->opts);
+        builder_init(&l->part, &p->opts);
+        mem_free(l->lines);
+        l->lines = NULL;
+        l->lines_room = 0;
+    }
     builder_reset(&l->gathered, &p->opts);
     l->batch = l->whole = SLICE_NULL;
     l->done = 0;
@@ -284,6 +294,7 @@ int producer_flush(struct producer *p)
     int64_t failing_since = 0;
     if (p->status)
         return p->status;
+    p->gathered_bytes = 0;
     for (struct lane *l = p->lanes; l < p->lanes + p->lanes_count; l++) {
         if (l->gathered.count > 0)
             seal(p, l, &l->gathered);
@@ -330,7 +341,8 @@ int producer_add(struct producer *p, const struct producer_record *r, int64_t po
     if (lane >= p->lanes_count || bytes_of(r) > RECORD_BYTES_MAX)
         return refuse_record(p, r, position);
     struct lane *l = &p->lanes[lane];
-    if (!has_room(p, &l->gathered, r)) {
+    size_t limit = p->batch_bytes > GATHERED_BYTES_MAX ? p->batch_bytes : GATHERED_BYTES_MAX;
+    if (!has_room(p, &l->gathered, r) || p->gathered_bytes + bytes_of(r) > limit) {
         if (producer_flush(p))
             return p->status;
         p->turn = (p->turn + 1) % p->lanes_count;
@@ -341,6 +353,7 @@ int producer_add(struct producer *p, const struct producer_record *r, int64_t po
         l->lines = mem_realloc(l->lines, l->lines_room * sizeof *l->lines);
     }
     l->lines[l->gathered.count] = position;
+    p->gathered_bytes += bytes_of(r);
     append(&l->gathered, r);
     return ADMIN_OK;
 }

@@ -29,6 +29,7 @@ struct producer {
     struct lane *lanes;     // one per partition
     int32_t lanes_count;    // partitions
     int32_t turn;           // the partition for records without a key
+    size_t gathered_bytes;  // in all lanes, since the last flush
     int status;             // ADMIN_OK until a record fails for good
     int64_t records, bytes; // acknowledged so far
 };
