@@ -83,13 +83,20 @@ static void print_value(const char *value)
     }
 }
 
+// Kafka marks its dynamic-only keys, such as the throttle rates, as internal too. Users need those.
+static bool is_listed(const struct config_key *k)
+{
+    bool settable = k->kind == CONFIG_KIND_BROKER && k->dynamic != CONFIG_READ_ONLY;
+    return (k->flags & CONFIG_OBEYED) && (settable || !(k->flags & CONFIG_INTERNAL));
+}
+
 static void print_obeyed(enum config_kind kind, const char *title)
 {
     bool broker = kind == CONFIG_KIND_BROKER;
     printf("\n## %s\n\n| key | type | default | allowed | %s | meaning |\n|---|---|---|---|---|---|\n", title,
            broker ? "update mode" : "default from");
     for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
-        if (!(k->flags & CONFIG_OBEYED) || (k->flags & CONFIG_INTERNAL)) {
+        if (!is_listed(k)) {
             continue;
         }
         printf("| `%s` | %s | ", k->name, types[k->type]);
@@ -128,6 +135,7 @@ int main(void)
     fputs(intro, stdout);
     print_obeyed(CONFIG_KIND_BROKER, "Node keys");
     print_obeyed(CONFIG_KIND_TOPIC, "Topic keys");
+    print_obeyed(CONFIG_KIND_GROUP, "Group keys");
     fputs("\n## Accepted keys without effect\n\nKraft validates, stores and describes these keys but does "
           "not act on them. At startup a node logs which of them it was given.\n",
           stdout);
