@@ -221,6 +221,7 @@ def test_several_topics_are_all_handled(topic):
 
 def test_the_last_of_two_values_counts_with_a_warning(topic):
     for line in (f'topics offsets --topic absent --topic {topic.name}', f'topics alter --topic absent --topic {topic.name} --partitions 4',
+                 f'topics describe --topic absent --topic {topic.name}',
                  'configs describe --broker 9 --broker 1', 'configs describe --broker-logger 9 --broker-logger 1',
                  'configs describe --group a --group b', 'quotas list --user a --user b', 'log-dirs --broker 9 --broker 1'):
         assert topic.admin(*line.split()).stderr.count('takes one value; using only the last') == 1, line

@@ -30,6 +30,7 @@ struct args_command {
     // "[GROUP]", "TOPIC...". Only one with dots takes several values. May be NULL.
     const char *positional;
     bool refuses_repeats; // two values for an option that takes one are an error; otherwise the last counts
+    bool operands_repeat; // dots in `positional` apply only to operands; of the options, the last counts
     unsigned flags;       // for the program's own use
 };
 

@@ -88,6 +88,8 @@ bool operands_assign(struct args *a)
         MUST(o && o->value);
         at += len;
         bool repeats = at[strspn(at, "]")] == '.';
+        if (repeats && a->command->operands_repeat)
+            keep_last(a, o);
         while (a->words_count > 0 && (repeats || !first_value(a, o)))
             if (!take_word(a, o))
                 return false;

@@ -331,7 +331,7 @@ static const struct args_option create_options[] = {
     {0},
 };
 static const struct args_option describe_options[] = {
-    {"topic", "NAME", "the topic; repeatable (default: all)"},
+    {"topic", "NAME", "the topic; name several as operands (default: all)"},
     {"unhealthy", NULL, "show only offline and under-replicated partitions"},
     {0},
 };
@@ -370,6 +370,7 @@ const struct admin_verb topics_verbs[] = {
      topics_create},
     {{.name = "topics describe",
       .positional = "[TOPIC]...",
+      .operands_repeat = true,
       .purpose = "show partitions, replicas and config overrides",
       .options = describe_options,
       .example = "kraft-admin topics describe orders"},
