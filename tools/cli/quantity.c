@@ -65,7 +65,8 @@ bool quantity_duration_any_case(const char *text, int64_t *ms)
 
 bool quantity_duration(const char *text, int64_t *ms)
 {
-    return (toupper((unsigned char)*text) == 'P' || !strchr(text, 'M')) && quantity_duration_any_case(text, ms);
+    return (toupper((unsigned char)*text) == 'P' || !strchr(text, 'M')) &&
+           quantity_duration_any_case(text, ms);
 }
 
 bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes)

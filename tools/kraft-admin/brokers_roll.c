@@ -42,7 +42,7 @@ struct roll {
     int32_t done;                 // how many are restarted; the index of the current one
     int64_t step_ms;              // --step-timeout
     struct kclient_conn *witness; // to the current node's old process; NULL if it cannot be reached
-    broker_epoch epoch; // of that process; -1 if it is no broker or the controller does not tell
+    broker_epoch epoch;           // of that process; -1 if it is no broker or the controller does not tell
     json_t *behind;               // table of the partitions whose ISR it was not in before
     json_t *verdict;              // the last one of can-restart
 };

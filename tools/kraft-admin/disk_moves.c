@@ -157,10 +157,11 @@ int disks_check_cutoffs(struct admin *a, const struct disks *d)
             const struct disk_replica *r = owner_of(a, d, field_text(item, "name"));
             if (r && r->disk == &d->items[i] && r->target && r->target != r->disk &&
                 strcmp(field_text(item, "reason"), "committed") == 0)
-                status = admin_refused(a,
-                                       "the move would delete %s/%s, which holds committed records. Replay or copy "
-                                       "such files, then delete them with 'kraft-admin log-dirs remove'.",
-                                       r->disk->path, field_text(item, "name"));
+                status = admin_refused(
+                    a,
+                    "the move would delete %s/%s, which holds committed records. Replay or copy "
+                    "such files, then delete them with 'kraft-admin log-dirs remove'.",
+                    r->disk->path, field_text(item, "name"));
         }
     }
     json_decref(rows);

@@ -140,8 +140,8 @@ static int check_empty(struct admin *a, broker_id broker, const char *path)
     const struct disk *disk = disks_find(&d, path);
     for (int32_t i = 0; disk && status == ADMIN_OK && i < d.replicas_count; i++)
         if (d.replicas[i].disk == disk || d.replicas[i].copy == disk)
-            status = admin_refused(a, "%s is not empty: %s-%d has arrived meanwhile. Run the command again.", path,
-                                   d.replicas[i].topic, d.replicas[i].partition);
+            status = admin_refused(a, "%s is not empty: %s-%d has arrived meanwhile. Run the command again.",
+                                   path, d.replicas[i].topic, d.replicas[i].partition);
     return status;
 }
 

@@ -213,9 +213,8 @@ const struct admin_verb partitions_verbs[] = {
       .positional = "TOPIC",
       .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
-      .example =
-          "kraft-admin topics trim orders --all-partitions --before 7d\n"
-          "kraft-admin topics trim orders -p 0 --before 120000"},
+      .example = "kraft-admin topics trim orders --all-partitions --before 7d\n"
+                 "kraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
       .purpose = "show the brokers' log directories and what is set aside in them",

@@ -15,8 +15,8 @@
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 
-#define PRODUCE_VERSION_MAX 12 // the last version that names topics
-#define LEADERS_MAX 64         // contacted in one round
+#define PRODUCE_VERSION_MAX 12                // the last version that names topics
+#define LEADERS_MAX 64                        // contacted in one round
 #define GATHERED_BYTES_MAX ((size_t)16 << 20) // in all lanes, unless batch_bytes is more; bounds a request
 
 struct lane {

@@ -126,8 +126,8 @@ static void quantities_are_exact_or_refused(void **state)
     assert_true(quantity_duration("P1DT2M", &value) && value == 86520000);
     assert_true(quantity_duration_any_case("1H30M", &value) && value == 5400000);
     assert_true(quantity_bytes("1.5TiB/s", "/s", &value) && value == INT64_C(3) << 39);
-    static const char *const durations[] = {"",   "7",   "d",      "-1d",   "7dd",
-                                            "1y", "P1M", "0x1p1s", "1e30d", "0.1ms", "6M"};
+    static const char *const durations[] = {"",    "7",      "d",     "-1d",   "7dd", "1y",
+                                            "P1M", "0x1p1s", "1e30d", "0.1ms", "6M"};
     for (size_t i = 0; i < sizeof durations / sizeof *durations; i++)
         assert_false(quantity_duration(durations[i], &value));
     static const char *const sizes[] = {"", "MB", "-1", "1XB", "1MB/s", "0.5", "9999999TB"};
