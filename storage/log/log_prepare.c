@@ -326,6 +326,19 @@ static void end_roll(struct roll *r, struct segment *old)
     plog__store(&r->log->end, r->base);
 }
 
+// Without a `checksums` file, a load would take the loss of the first segment for retention.
+static int list_first_segment(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    if (log->loaded->checksums.written != CHECKSUM_UNKNOWN)
+        return 0;
+    if (lock)
+        plog_hold_appends(log, true);
+    int rc = plog__checksums_write_unlocking(log, lock, msg);
+    if (lock)
+        plog_hold_appends(log, false);
+    return rc;
+}
+
 int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct mutex *lock,
                struct errmsg *msg)
 {
@@ -336,6 +349,8 @@ int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct m
     struct roll r = {.log = log, .base = base};
     plog__place(log, dir, &r.at);
     int rc = sync_recovered_names(log, lock, msg);
+    if (rc == 0)
+        rc = list_first_segment(log, lock, msg);
     if (rc == 0)
         rc = begin_roll(&r, old, msg);
     if (rc)

@@ -313,6 +313,19 @@ static void a_first_segment_that_was_rolled_since_the_last_flush_is_missed(void 
     replica_fini(&r);
 }
 
+static void the_first_segment_of_a_log_that_was_never_flushed_is_missed(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, false);
+    go_down(&r, KILLED);
+    remove_segment(&r, 0);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_start_offset(r.locks.log), 0);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
 static void a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch(void **state)
 {
     for (enum restart how = STOPPED; how <= KILLED; how++) {
@@ -791,6 +804,7 @@ int main(void)
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
         cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
+        cmocka_unit_test(the_first_segment_of_a_log_that_was_never_flushed_is_missed),
         cmocka_unit_test(a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch),
         cmocka_unit_test(a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies),
         cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),

@@ -472,7 +472,7 @@ static void an_append_that_fails_behind_a_roll_keeps_the_producers(void **state)
     struct slice run[2] = {batch_make(&(struct batch_spec){.base = 2, .value_bytes = 200}),
                            batch_make(&(struct batch_spec){.base = 3, .value_bytes = 400})};
     struct plog_append_result r;
-    vfs_faulty_fail(s.disk, VFS_CALL_CREATE, 1, ERR_NOSPACE, false, false); // of the new segment
+    vfs_faulty_fail(s.disk, VFS_CALL_CREATE, 2, ERR_NOSPACE, false, false); // the segment, after `checksums`
     assert_int_equal(plog_append(log, run, 2, 0, s.now, &r, &msg), ERR_NOSPACE);
     batch_free(run[0]);
     batch_free(run[1]);
