@@ -119,14 +119,14 @@ static const struct table *fill(const struct table_type *type, struct table *ask
     return kept;
 }
 
-static bool is_complete(const struct view *v, enum view_source source)
+static bool is_complete(const struct table *t, enum view_source source)
 {
-    const struct round *round = v->round;
+    const struct round *round = t->view->round;
     for (const struct report *r = round->reports; r < round->reports + round->reports_count; r++)
         if ((source == SOURCE_GROUPS && r->stats.groups_left_out_count > 0) ||
             (source == SOURCE_TRANSACTIONS && r->stats.transactions_left_out > 0))
             return false;
-    return v->complete[source];
+    return t->view->complete[source] && !t->lacks_rows;
 }
 
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call)
@@ -156,6 +156,6 @@ void table_serve(const struct table_type *type, struct view *v, struct http_call
     arena_fini(&arena);
     reply_json(call, 200,
                json_pack("{s:I, s:b, s:I, s:o}", "total", (json_int_t)count, "complete",
-                         is_complete(v, type->source), "collected", (json_int_t)v->round->time, "rows",
+                         is_complete(t, type->source), "collected", (json_int_t)v->round->time, "rows",
                          rows));
 }

@@ -43,6 +43,7 @@ struct table {
     struct slice topic, group; // filters from the query; null: none
     struct table_row *last;    // the rows, linked backwards
     size_t count, columns;
+    bool lacks_rows; // a report has left out some that belong here
 };
 
 struct table_type {

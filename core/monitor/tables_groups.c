@@ -39,6 +39,7 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(g->coordinator),
                          cell_number(topics > 0 ? lag : UNKNOWN),
                          cell_number(lag >= 0 ? lag_ms : UNKNOWN)};
+    t->lacks_rows |= g->stats->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
 }
@@ -76,6 +77,7 @@ static struct slice assignment_text(struct table *t, const member_stats *m, int6
 
 static void add_members(struct table *t, const struct group_lag *g)
 {
+    t->lacks_rows |= g->stats->members_count < g->stats->size;
     for (int32_t i = 0; i < g->stats->members_count; i++) {
         const member_stats *m = &g->stats->members[i];
         int64_t partitions = 0;
@@ -117,6 +119,7 @@ static void add_offsets(struct table *t, const struct group_lag *g)
     static const member_stats nobody;
     struct hmap owners;
     map_owners(g->stats, &owners);
+    t->lacks_rows |= g->stats->partial;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
         m = m ? m : &nobody;

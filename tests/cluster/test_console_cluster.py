@@ -5,6 +5,7 @@ import struct
 
 import group_wire
 import monitoring
+import replicated
 import viewing
 import wire
 from monitoring import get, rows, until
@@ -55,3 +56,22 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
     assert [(row['end_offset'], row['error']) for row in viewer.ask('positions', topic='spread')['partitions']] == [
         (1, None), *((None, f'Broker {i} does not answer (connection refused).') for i in (2, 3))]
     assert viewer.values('spread') == ['0'] and viewer.refusal('records', topic='spread', partition=1) == 'unavailable'
+
+
+def test_lists_are_incomplete_when_a_coordinator_leaves_out_their_rows(cluster):
+    node = monitoring.single(cluster, {'offsets.topic.num.partitions': 1, 'kraft.metrics.group.offsets.max': 1})
+    replicated.Brokers([node]).create_topic('read', [[1]] * 2)
+    monitoring.commit([node], 'small', 'read', 0)
+    monitoring.commit([node], 'large', 'read', 0, partitions=2)
+    with group_wire.Member(node.port, 'small') as first, group_wire.Member(node.port, 'large') as second:
+        first.join_alone(session_ms=600000)
+        second.join_alone(session_ms=600000)
+    until('both groups', lambda: [row['members'] for row in rows(node, 'groups')] == [1, 1])
+
+    def listed(table, **query):
+        answer = get(node, f'/api/v1/{table}', **query)
+        return answer['total'], answer['complete']
+
+    assert listed('groups') == (2, True) and listed('offsets', group='small') == (1, True)
+    assert listed('groups', topic='read') == listed('offsets') == listed('members') == (1, False)
+    assert listed('offsets', group='large') == (0, False)

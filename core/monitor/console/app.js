@@ -78,7 +78,7 @@ function configValue(value, {name}) {
 const offsetLink = (at, {topic, partition}) =>
   el('a', {href: hashOf({topic, tab: 'records', partition, from: 'offset', at}), title: 'Show the records from here'}, count(at));
 const NUMERIC = [count, bytes, rate, duration, offsetLink];
-const PARTIAL_GROUPS = 'Groups may be missing: a coordinator has not reported, or has too many to list.';
+const unlisted = rows => `${rows} may be missing: a coordinator has not reported, or has too many to list.`;
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
@@ -110,18 +110,18 @@ const TABLES = {
       ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
   },
   groups: {
-    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true, partial: PARTIAL_GROUPS,
+    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true, partial: unlisted('Groups'),
     columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
       ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'trend', trend]],
   },
   members: {
-    title: 'Members', empty: 'No members are listed.', searchable: true, partial: PARTIAL_GROUPS,
+    title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
     command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
     columns: [['Client', 'client_id', text], ['Host', 'host', text], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
       ['Assignment', 'assignment', text]],
   },
   offsets: {
-    title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: PARTIAL_GROUPS,
+    title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
       ['Owner', 'client_id', (client, row) => el('span', {class: 'name', title: row.member_id}, client)], ['Host', 'host', text]],
   },
@@ -133,7 +133,7 @@ const TABLES = {
   },
   transactions: {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
-    partial: 'Transactions may be missing: a coordinator has not reported, or has too many to list.',
+    partial: unlisted('Transactions'),
     columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
       ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
       ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
