@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 console_page = custom_target('console_page',
   input: ['../../tools/generate/embed_console.py', 'console/index.html', 'console/style.css', 'console/page.js', 'console/viewer.js',
-    'console/contents.js', 'console/scan.js', 'console/records.js', 'console/app.js'],
+    'console/contents.js', 'console/scan.js', 'console/records.js', 'console/tables.js', 'console/app.js'],
   output: 'console_page.c',
   command: [python, '@INPUT@', '@OUTPUT@'])
 build_info = vcs_tag(command: ['git', 'rev-parse', '--short', 'HEAD'], fallback: 'unknown',
@@ -42,6 +42,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'view.c',
     'viewer.c',
     'viewer_login.c',
+    'viewer_session.c',
   ),
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,

@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides who a viewer is, keeps the sessions, and checks and audits what viewers read.
+// Decides how viewers are admitted, and checks and audits what they read.
 #include "core/monitor/viewer.h"
 
 #include "core/base/hash.h"
-#include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/listener_config.h"
 #include "core/monitor/reply.h"
 #include "core/security/audit.h"
 #include "core/security/authorize.h"
-#include "core/security/scan.h"
 #include "core/server/request/login.h"
 
-#define SESSION_MS (8 * 3600 * 1000LL)
-#define IDLE_US (30 * 60 * SECOND_US)
-#define USER_SESSIONS_MAX 8              // so that one user cannot push out the others
 #define AUDIT_PERIOD_US (60 * SECOND_US) // a page that follows a topic reads it every second
 
 enum viewer_access { ADMIT_ANONYMOUS, ADMIT_BY_LOGIN, NOT_READY, NO_SASL_LISTENER, NOT_ENCRYPTED };
@@ -26,28 +21,6 @@ static const char *const obstacles[] = {
     [NOT_ENCRYPTED] = "Logins are off because this connection is not encrypted. Set kraft.http.tls=true, or "
                       "kraft.http.login.plaintext=true behind a proxy that ends TLS.",
 };
-
-struct viewers *viewers_of(struct monitor *m)
-{
-    if (!m->viewers) {
-        m->viewers = mem_zalloc(sizeof *m->viewers);
-        m->viewers->seed = node_random_u64(m->opts.node);
-    }
-    return m->viewers;
-}
-
-static void end_session(struct viewer_session *s)
-{
-    mem_free((void *)(uintptr_t)s->user.data);
-    *s = (struct viewer_session){0};
-}
-
-void viewers_free(struct viewers *v)
-{
-    for (size_t i = 0; v && i < VIEWER_SESSIONS_MAX; i++)
-        end_session(&v->sessions[i]);
-    mem_free(v);
-}
 
 static bool is_sasl_for_brokers(const struct server_config *c, const struct config_endpoint *e)
 {
@@ -125,55 +98,8 @@ bool viewer_may_log_in(struct monitor *m, struct http_call *call)
     return access == ADMIT_BY_LOGIN;
 }
 
-static struct slice stored_key(const struct image *image, const struct viewer_session *s)
-{
-    const struct image_scram *credential =
-        sasl_is_scram(s->mechanism) ? image_scram(image_visible(image), (int8_t)s->mechanism, s->user) : NULL;
-    return credential && credential->stored_key.len <= sizeof s->stored_key ? credential->stored_key
-                                                                            : SLICE_NULL;
-}
-
-static bool is_over(const struct monitor *m, const struct viewer_session *s)
-{
-    struct slice key = stored_key(m->image, s);
-    if (sasl_is_scram(s->mechanism) && (key.len == 0 || !slice_equal(key, slice_of(s->stored_key, key.len))))
-        return true;
-    return monitor_now(m) >= s->end || monitor_now(m) >= s->used + IDLE_US;
-}
-
-static struct viewer_session *session_of(struct monitor *m, const struct http_call *call)
-{
-    struct slice id = slice_str(call->viewer);
-    if (!m->viewers || !scan_prefix(&id, "Session "))
-        return NULL;
-    for (size_t i = 0; i < VIEWER_SESSIONS_MAX; i++) {
-        struct viewer_session *s = &m->viewers->sessions[i];
-        if (slice_is_null(s->user) || !scram_equal(slice_str(s->id), id))
-            continue;
-        if (!is_over(m, s))
-            return s;
-        end_session(s);
-    }
-    return NULL;
-}
-
-// A free slot or the least recently used one; for a user with many sessions, one of those.
-static struct viewer_session *vacate_session(struct viewers *v, struct slice user)
-{
-    struct viewer_session *oldest = v->sessions, *own = NULL;
-    unsigned owned = 0;
-    for (struct viewer_session *s = v->sessions; s < v->sessions + VIEWER_SESSIONS_MAX; s++) {
-        oldest = s->used < oldest->used ? s : oldest;
-        if (slice_equal(s->user, user) && (owned++ == 0 || s->used < own->used))
-            own = s;
-    }
-    struct viewer_session *slot = owned >= USER_SESSIONS_MAX ? own : oldest;
-    end_session(slot);
-    return slot;
-}
-
-static struct request_context context_of(const struct monitor *m, const struct http_call *call,
-                                         const struct viewer_session *s)
+struct request_context viewer_context(const struct monitor *m, const struct http_call *call,
+                                      const struct viewer_session *s)
 {
     struct request_context ctx = {.principal_type = SLICE_LIT("User"),
                                   .principal_name = s ? s->user : SLICE_LIT("ANONYMOUS"),
@@ -185,50 +111,10 @@ static struct request_context context_of(const struct monitor *m, const struct h
     return ctx;
 }
 
-void viewer_begin_session(struct monitor *m, struct http_call *call, const struct sasl_server *login,
-                          const struct image *image)
-{
-    int64_t lifetime_ms = SESSION_MS, reauth_ms = login->policy->session_ms[login->mechanism];
-    int64_t credential_ms = login->expires - node_wall(m->opts.node);
-    if (reauth_ms > 0 && reauth_ms < lifetime_ms)
-        lifetime_ms = reauth_ms;
-    if (login->expires > 0 && credential_ms < lifetime_ms)
-        lifetime_ms = credential_ms > 0 ? credential_ms : 0;
-    struct viewer_session *s = vacate_session(viewers_of(m), login->user);
-    *s =
-        (struct viewer_session){.user = slice_of(mem_dup(login->user.data, login->user.len), login->user.len),
-                                .mechanism = login->mechanism,
-                                .used = monitor_now(m),
-                                .end = monitor_now(m) + (mono_us)lifetime_ms * 1000};
-    uint8_t random[VIEWER_ID_BYTES];
-    node_random(m->opts.node, random, sizeof random);
-    (void)base64_encode(BASE64_URL, slice_of(random, sizeof random), s->id);
-    struct slice key = stored_key(image, s);
-    if (key.len > 0)
-        memcpy(s->stored_key, key.data, key.len);
-    struct request_context ctx = context_of(m, call, s);
-    audit_change(m->server->log, &ctx, "console login", "mechanism=%s", sasl_mechanism_name(s->mechanism));
-    reply_json(call, 200,
-               json_pack("{s:s, s:o, s:I}", "session", s->id, "user", reply_string(s->user), "lifetime_ms",
-                         (json_int_t)lifetime_ms));
-}
-
-void viewer_log_out(struct monitor *m, struct http_call *call)
-{
-    struct viewer_session *s = session_of(m, call);
-    if (s) {
-        struct request_context ctx = context_of(m, call, s);
-        audit_change(m->server->log, &ctx, "console logout", "mechanism=%s",
-                     sasl_mechanism_name(s->mechanism));
-        end_session(s);
-    }
-    reply_json(call, 200, json_object());
-}
-
 void viewer_describe(struct monitor *m, struct http_call *call)
 {
     enum viewer_access access = access_of(m);
-    const struct viewer_session *s = access == ADMIT_BY_LOGIN ? session_of(m, call) : NULL;
+    const struct viewer_session *s = access == ADMIT_BY_LOGIN ? viewer_session_of(m, call) : NULL;
     bool password = false, token = false;
     for (uint32_t i = 0; access == ADMIT_BY_LOGIN && i < m->config->listeners_count; i++) {
         const struct sasl_policy *policy = viewer_policy(m, i);
@@ -261,7 +147,7 @@ static bool identify(struct monitor *m, struct http_call *call, struct request_c
     enum viewer_access access = access_of(m);
     if (refuse_obstacles(call, access))
         return false;
-    struct viewer_session *s = access == ADMIT_BY_LOGIN ? session_of(m, call) : NULL;
+    struct viewer_session *s = access == ADMIT_BY_LOGIN ? viewer_session_of(m, call) : NULL;
     if (access == ADMIT_BY_LOGIN && !s) { // 401 would make the browser ask for the console's token
         reply_error(call, 403, "login_required",
                     "Log in as a SASL user of this cluster. That user's rights then apply.");
@@ -269,7 +155,7 @@ static bool identify(struct monitor *m, struct http_call *call, struct request_c
     }
     if (s)
         s->used = monitor_now(m);
-    *ctx = context_of(m, call, s);
+    *ctx = viewer_context(m, call, s);
     return true;
 }
 

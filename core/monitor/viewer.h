@@ -13,6 +13,7 @@
 
 #include "core/base/base64.h"
 #include "core/monitor/monitor_priv.h"
+#include "core/security/context.h"
 #include "core/security/sasl_server.h"
 
 #define VIEWER_SESSIONS_MAX 128
@@ -47,8 +48,13 @@ bool viewer_may_list_acls(struct monitor *m, struct http_call *call);
 route_handler viewer_describe, viewer_log_in, viewer_log_out;
 void viewers_free(struct viewers *v); // NULL is allowed
 
-// For viewer_login.c.
+// Shared by viewer.c, viewer_login.c and viewer_session.c.
 struct viewers *viewers_of(struct monitor *m);
+struct viewer_session *viewer_session_of(struct monitor *m,
+                                         const struct http_call *call); // NULL: none or over
+// For authorization and audit lines. Without a session, the principal is User:ANONYMOUS.
+struct request_context viewer_context(const struct monitor *m, const struct http_call *call,
+                                      const struct viewer_session *s);
 // The policy of the listener with this index if viewers log in by it, else NULL.
 const struct sasl_policy *viewer_policy(const struct monitor *m, uint32_t listener);
 bool viewer_may_log_in(struct monitor *m, struct http_call *call); // false: refused and answered

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+// The console's tables: their columns, how values look in them, and the card that loads and draws one.
+
+const PAGE_ROWS = 50, OVERVIEW_ROWS = 8;
+const TREND_POINTS = 30, TREND_POINTS_MIN = 3, TREND_GAP_MS = 15000;
+
+const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
+
+const TONES = {
+  good: ['up', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit'],
+  warning: ['under-replicated', 'unreachable', 'low', 'behind', 'CompleteAbort'],
+  critical: ['down', 'offline', 'under min ISR', 'full', 'no answer', 'deny'],
+  idle: ['Empty', 'drained', 'observer', 'follower'],
+};
+const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Ongoing: 'open',
+  PrepareCommit: 'committing', PrepareAbort: 'aborting', CompleteCommit: 'committed', CompleteAbort: 'aborted'}));
+const tone = name => Object.keys(TONES).find(key => TONES[key].includes(name)) ?? 'busy';
+const state = name => name === 'healthy' && !overview.quorum ? span('state idle', 'was healthy')
+  : span(`state ${tone(name)}`, STATE_WORDS.get(name) ?? name[0].toLowerCase() + name.slice(1));
+const text = value => el('span', {class: 'name', title: value}, value);
+const link = kind => name => el('a', {class: 'name', title: name, href: `#${new URLSearchParams({[kind]: name})}`}, name || '(empty)');
+const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
+const word = name => name.toLowerCase().replaceAll('_', ' ');
+const command = line => el('code', {class: 'command'}, line);
+const shellWord = word => /^[\w.-]+$/.test(word) ? word : /[\p{C}\\]/u.test(word) ? 'NAME' : `'${word.replaceAll("'", "'\\''")}'`;
+
+function bar(part, whole, className) {
+  const percent = whole ? Math.min(100, Math.round(100 * part / whole)) : 100, filled = el('i');
+  filled.style.width = `${percent}%`;
+  return span(className, span('bar', filled), `${percent}%`);
+}
+
+// `points` are [x from 0 to 100, value]. The vertical axis starts at zero.
+function curve(points) {
+  const top = Math.max(1, ...points.map(point => point[1]));
+  const at = (x, value) => `${x.toFixed(2)} ${(94 - 88 * value / top).toFixed(1)}`;
+  const segment = ([x0, from], [x1, to]) => `C${at(x0 + (x1 - x0) / 3, from)} ${at(x1 - (x1 - x0) / 3, to)} ${at(x1, to)}`;
+  const line = points.map((point, i) => i ? segment(points[i - 1], point) : at(...point)).join('');
+  const paths = points.length < 2 ? [] : [
+    svg('path', {class: 'area', d: `M${points[0][0]} 100L${line}V100Z`}), svg('path', {class: 'line', d: `M${line}`})];
+  return svg('svg', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': true}, ...paths);
+}
+const trend = values => curve(values.map((value, i) => [100 * i / (values.length - 1), value]));
+
+// The lag of each group as seen by this page: one sample for each round in which the node has collected it.
+const lagHistory = new Map();
+
+function addTrends(rows, time, {topic = ''}) {
+  for (const [key, samples] of lagHistory) if (time - samples.at(-1).time > TREND_GAP_MS) lagHistory.delete(key);
+  for (const row of rows) {
+    const key = `${topic} ${row.group}`, samples = lagHistory.get(key) ?? [];
+    if (row.lag !== null && samples.at(-1)?.time !== time) lagHistory.set(key, [...samples, {time, lag: row.lag}].slice(-TREND_POINTS));
+    row.trend = row.lag !== null && lagHistory.get(key).length >= TREND_POINTS_MIN ? lagHistory.get(key).map(sample => sample.lag) : null;
+  }
+}
+
+function restart(advice, {restart_offline: offline, restart_under_min_isr: refusing}) {
+  if (advice !== 'safe') return advice === 'start' ? span('state critical', 'start it') : span('state busy', 'wait');
+  if (offline) return span('state warning', `${plural(offline, 'partition goes', 'partitions go')} offline`);
+  return refusing ? span('state warning', `${plural(refusing, 'partition refuses', 'partitions refuse')} acks=all`) : span('soft', 'safe');
+}
+
+function voterRole(role, {caught_up: caughtUp, answers, error}) {
+  if (role !== 'voter') return state(caughtUp ? role : 'behind');
+  return el('span', {title: error ?? ''}, state(answers ? 'answers' : 'no answer'));
+}
+
+function configValue(value, {name}) {
+  const number = /^-?\d+$/.test(value) ? Number(value) : NaN, isTime = name.endsWith('.ms');
+  let meaning = '';
+  if (number >= 2 ** 62 || (number === -1 && name.startsWith('retention.'))) meaning = 'no limit';
+  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : bytes(number);
+  return span('', span('name mono', value), span('soft aside', meaning));
+}
+
+// ---- tables. A column is [label, field, format, shown in the overview].
+
+const offsetLink = (at, {topic, partition}) =>
+  el('a', {href: hashOf({topic, tab: 'records', partition, from: 'offset', at}), title: 'Show the records from here'}, count(at));
+const NUMERIC = [count, bytes, rate, duration, offsetLink];
+const unlisted = rows => `${rows} may be missing: a coordinator has not reported, or has too many to list.`;
+const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
+const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
+const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
+
+const TABLES = {
+  brokers: {
+    title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
+    columns: [['ID', 'id', String], STATE, ['Address', 'address', text], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
+      ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
+      ['Restart', 'restart', restart],
+      ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
+      ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent => `${percent}%`, false]],
+  },
+  quorum: {
+    title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
+    note: ({quorum}) => quorum ? `epoch ${quorum.epoch}` : 'no leader',
+    columns: [['ID', 'id', String], ['Role', 'role', voterRole],
+      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false]],
+  },
+  topics: {
+    title: 'Topics', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
+    columns: [TOPIC, STATE, ['Partitions', 'partitions', count], ['Replicas', 'replication_factor', count], ['Records', 'records', count],
+      SIZE, ...TRAFFIC, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
+  },
+  partitions: {
+    title: 'Partitions', empty: 'There are none to show.', searchable: true, note: (_, {topic}) => !topic && 'unhealthy only',
+    command: ({topic}) => topic ? `topics describe --topic ${shellWord(topic)}` : 'partitions explain --topic NAME --partition N',
+    columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', String], ['Replicas', 'replicas', chips],
+      ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
+  },
+  groups: {
+    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true, partial: unlisted('Groups'),
+    columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
+      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'trend', trend]],
+  },
+  members: {
+    title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
+    command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
+    columns: [['Client', 'client_id', text], ['Host', 'host', text], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
+      ['Assignment', 'assignment', text]],
+  },
+  offsets: {
+    title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
+    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
+      ['Owner', 'client_id', (client, row) => el('span', {class: 'name', title: row.member_id}, client)], ['Host', 'host', text]],
+  },
+  configs: {
+    title: 'Config', empty: 'There is no such topic.', searchable: true,
+    command: ({topic = 'NAME'}) => `configs alter --topic ${shellWord(topic)} --set KEY=VALUE`,
+    columns: [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description}, name)], ['Value', 'value', configValue],
+      ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]],
+  },
+  transactions: {
+    title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
+    partial: unlisted('Transactions'),
+    columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
+      ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
+      ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
+  },
+  acls: {
+    title: 'ACLs', empty: 'There are no ACLs.', searchable: true, command: () => 'acls list',
+    columns: [['Principal', 'principal', text], ['Permission', 'permission', name => state(word(name))], ['Operation', 'operation', word],
+      ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text]],
+  },
+  moves: {
+    title: 'Moves', empty: 'No replica is moving.', command: () => 'rebalance --status',
+    note: ({plan}) => plan && `plan ${plan.state}, ${plan.moves_done} of ${plan.moves} done${plan.throttle ? `, limit ${rate(plan.throttle)}` : ''}`,
+    columns: [TOPIC, PARTITION, ['Between', 'kind', kind => `${kind}s`], ['From', 'from', chips], ['To', 'to', chips], SIZE,
+      ['Copied', 'copied', (copied, row) => bar(copied, row.size, 'busy')]],
+  },
+  disks: {
+    title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
+    command: () => 'log-dirs',
+    columns: [['Broker', 'broker', String], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Free', 'free', bytes],
+      ['Used', 'capacity', (capacity, row) => bar(capacity - row.free, capacity, tone(row.state))]],
+  },
+};
+
+const alignment = format => NUMERIC.includes(format) ? 'number' : '';
+
+class Card {
+  // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
+  constructor(name, filter, brief, shared) {
+    Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false});
+    const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
+    this.query = {offset: 0, limit: brief ? OVERVIEW_ROWS : PAGE_ROWS, sort, search: shared?.get('search') ?? ''};
+    this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
+    this.note = span('soft');
+    this.headers = this.columns.map(column => this.header(column));
+    this.body = el('tbody');
+    this.table = el('div', {class: 'scroll', hidden: ''}, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
+    this.empty = el('p', {class: 'empty', hidden: ''});
+    this.partial = el('p', {class: 'notice warning', hidden: ''}, this.type.partial ?? '');
+    this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));
+    const head = el('div', {class: 'head'}, el('h2', {}, this.type.title), this.note);
+    if (this.type.searchable) head.append(this.searchBox());
+    this.node = el('section', {class: 'card', id: `table-${name}`}, head, this.partial, this.table, this.empty, this.pager);
+    if (!brief && this.type.command) this.node.append(el('div', {class: 'foot'}, command(`kraft-admin ${this.type.command(filter)}`)));
+  }
+
+  header([label, field, format]) {
+    const button = el('button', {}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
+    button.onclick = () => this.change({sort: orders[(orders.indexOf(this.query.sort) + 1) % orders.length]});
+    return el('th', {class: alignment(format)}, format === trend ? label : button);
+  }
+
+  turner(label, direction) {
+    const button = el('button', {}, label);
+    button.onclick = () => this.change({offset: Math.max(0, this.query.offset + direction * this.query.limit)});
+    return button;
+  }
+
+  searchBox() {
+    const input = el('input', {type: 'search', placeholder: 'Search', maxlength: 250, value: this.query.search, 'aria-label': `Search ${this.type.title}`});
+    input.oninput = () => this.change({search: input.value});
+    return input;
+  }
+
+  change(query) {
+    Object.assign(this.query, {offset: 0}, query);
+    const {search, sort} = this.query;
+    if (this.shared) history.replaceState(null, '', `#${this.name}${search || sort ? `&${new URLSearchParams({search, sort})}` : ''}`);
+    this.load().catch(showFailure);
+  }
+
+  async load() {
+    if (this.refused) return;
+    const asked = ++this.asked, answer = await get(this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
+    if (asked !== this.asked || !answer) return;
+    const {total, rows, complete, collected} = answer;
+    if (!rows.length && this.query.offset) return this.change({});
+    if (this.name === 'groups') addTrends(rows, collected, this.filter);
+    this.draw(total, rows, complete);
+  }
+
+  // Asking again would not help, and each denial is logged.
+  refuse(error) {
+    if (!viewer.isObstacle(error)) throw error;
+    this.refused = true;
+    this.node.replaceChildren(el('div', {class: 'head'}, el('h2', {}, this.type.title)), viewer.obstacle(error, this.type.title));
+  }
+
+  draw(total, rows, complete) {
+    const {offset, limit, sort, search} = this.query, [range, previous, next] = this.pager.children;
+    const cell = (row, [label, field, format]) =>
+      el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? span('soft unknown', '–') : format(row[field], row));
+    patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map(column => cell(row, column)))));
+    this.columns.forEach(([, field], i) =>
+      this.headers[i].setAttribute('aria-sort', {[field]: 'ascending', [`-${field}`]: 'descending'}[sort] ?? 'none'));
+    this.note.textContent = this.type.note?.(overview, this.filter) || (total && complete ? count(total) : '');
+    this.empty.textContent = search ? 'Nothing matches.' : this.type.empty;
+    this.empty.hidden = total > 0 || (!complete && !search);
+    this.partial.hidden = complete;
+    this.table.hidden = total === 0;
+    this.pager.hidden = total <= limit;
+    range.textContent = `${count(offset + 1)}–${count(offset + rows.length)} of ${count(total)}`;
+    previous.disabled = offset === 0;
+    next.disabled = offset + limit >= total;
+  }
+}
