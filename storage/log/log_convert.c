@@ -29,7 +29,7 @@ struct conversion {
     struct txn_index aborted; // of the old segment
     struct legacy_converter converter;
     log_offset next;    // behind the last batch
-    leader_epoch epoch; // of that batch
+    leader_epoch epoch; // for old messages
     log_offset *pieces; // their base offsets; the last one is being written
     unsigned count;
     struct vfs_file *file;     // of the last piece; NULL once it is finished
@@ -186,7 +186,8 @@ static int write_batch(struct conversion *c, struct slice batch, struct errmsg *
 // ---- reading the old segment
 // The entry at the scan's position as a verified batch; *size is its length in the file.
 //
-// Old messages take the epoch of the batch in front of them, because a log's epochs must never fall.
+// Old messages take the last epoch in front of them, because a log's epochs must never fall. Without one they
+// take 0: a Kafka follower refuses a batch that has no epoch.
 static int read_batch(struct conversion *c, struct batch_scan *scan, struct slice *batch, size_t *size,
                       struct errmsg *msg)
 {
@@ -229,7 +230,8 @@ static int copy_batches(struct conversion *c, struct batch_scan *scan, struct er
         if (rc)
             return rc;
         c->next = batch_next_offset(batch.data);
-        c->epoch = batch_leader_epoch(batch.data);
+        if (batch_leader_epoch(batch.data) >= 0)
+            c->epoch = batch_leader_epoch(batch.data);
         batch_scan_skip(scan, size);
         if (c->o->progress)
             c->o->progress(c->o->data, size);

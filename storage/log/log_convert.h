@@ -27,7 +27,7 @@ struct convert_options {
 struct convert_segment {
     log_offset base;    // its name
     log_offset end;     // base offset of the next one; INT64_MAX for the last
-    leader_epoch epoch; // of the last batch in front of it; -1 none
+    leader_epoch epoch; // of the last batch in front of it that has one, or 0
     bool first;         // of the log
 };
 

@@ -83,7 +83,7 @@ static int read_entry(struct batch_scan *scan, const struct convert_segment *s, 
     int rc = batch_scan_header(scan, &b, &size);
     if (rc == 0) {
         note_offsets(c, s, batch_base_offset(b), batch_last_offset_delta(b));
-        *epoch = batch_leader_epoch(b);
+        *epoch = batch_leader_epoch(b) >= 0 ? batch_leader_epoch(b) : *epoch;
     } else if ((rc == ERR_CORRUPT || rc == ERR_AGAIN) && (rc = batch_scan_legacy(scan, &b, &size)) == 0) {
         bool valid = legacy_message_is_valid(b, size);
         c->damaged |= !valid;
@@ -106,7 +106,7 @@ static void report(const struct convert_options *o, uint64_t *reported, uint64_t
     *reported = pos;
 }
 
-// *epoch ends as that of the last batch.
+// *epoch ends as that of the last batch that has one.
 static int read_segment(const struct convert_options *o, const char *path, const struct convert_segment *s,
                         struct contents *c, leader_epoch *epoch)
 {
@@ -155,7 +155,7 @@ int log_convert_survey(const struct convert_options *o, const char *dir, struct 
     if (l.count > 0)
         qsort(l.bases, l.count, sizeof *l.bases, compare_offsets);
     out->unfinished = l.unfinished;
-    leader_epoch epoch = -1;
+    leader_epoch epoch = 0;
     for (unsigned i = 0; rc == 0 && i < l.count; i++) {
         bool last = i + 1 == l.count;
         struct convert_segment s = {l.bases[i], last ? INT64_MAX : l.bases[i + 1], epoch, i == 0};

@@ -77,7 +77,7 @@ static bool is_surprising(struct partition *p, const struct partition_read_args 
 {
     log_offset base = batch_base_offset(header);
     leader_epoch expected = plog_epoch_of(p->log, base > args->offset ? base : args->offset);
-    leader_epoch epoch = batch_leader_epoch(header); // -1 in a batch that was converted from v0 or v1
+    leader_epoch epoch = batch_leader_epoch(header); // -1 if Kafka converted the batch from v0 or v1
     return (expected >= 0 && epoch != expected && epoch != -1) ||
            (base > args->offset && batch_size(header) == range_bytes);
 }

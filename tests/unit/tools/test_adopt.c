@@ -284,6 +284,23 @@ static void the_result_is_durable_and_has_the_same_records(void **state)
     }
 }
 
+// A Kafka follower stops copying a partition at a batch without a leader epoch.
+static void old_messages_get_a_leader_epoch_that_does_not_fall(void **state)
+{
+    struct world *w = *state;
+    struct strbuf s = {0};
+    add_batch(&s, (struct batch_spec){.base = NEXT_SEGMENT + 6, .epoch = -1});
+    add_old(&s, 1, CODEC_NONE, NEXT_SEGMENT + 7, NEXT_SEGMENT + 7);
+    put_segment(w, NEXT_SEGMENT + 6, &s);
+    assert_int_equal(adopt(w, false), 0);
+    struct slice first = peek(w, (struct layout_name){LAYOUT_LOG, LAYOUT_PLAIN, 10});
+    assert_int_equal(batch_leader_epoch(first.data), 0);
+    struct slice later = peek(w, (struct layout_name){LAYOUT_LOG, LAYOUT_PLAIN, NEXT_SEGMENT});
+    assert_int_equal(batch_leader_epoch(later.data), 3);
+    struct slice last = peek(w, (struct layout_name){LAYOUT_LOG, LAYOUT_PLAIN, NEXT_SEGMENT + 6});
+    assert_int_equal(batch_leader_epoch(last.data + batch_size(last.data)), 4);
+}
+
 // Kraft may start only if nothing is left to convert.
 static void assert_usable_after(struct world *w)
 {
@@ -419,6 +436,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_result_is_durable_and_has_the_same_records, setup, teardown),
+        cmocka_unit_test_setup_teardown(old_messages_get_a_leader_epoch_that_does_not_fall, setup, teardown),
         cmocka_unit_test_setup_teardown(a_crash_at_any_call_leaves_the_log_usable, setup, teardown),
         cmocka_unit_test_setup_teardown(one_failed_call_of_any_kind_loses_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_dry_run_and_a_refusal_change_nothing, setup, teardown),
