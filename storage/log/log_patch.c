@@ -195,9 +195,10 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
         (base < hole->to && (batch_next_offset(b) > hole->to || batch_next_offset(b) <= p->next)))
         return err_set(msg, ERR_MALFORMED, "a batch at offset %lld does not fit at offset %lld",
                        (long long)base, (long long)p->next);
-    if (base < hole->to && (batch_leader_epoch(b) < p->epoch || batch_leader_epoch(b) > p->epoch_to))
+    leader_epoch epoch = batch_leader_epoch(b);
+    if (base < hole->to && epoch != -1 && (epoch < p->epoch || epoch > p->epoch_to))
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld has leader epoch %d, which does not fit",
-                       (long long)base, batch_leader_epoch(b));
+                       (long long)base, epoch);
     uint64_t kept = p->separate ? 0 : p->size - (hole->end - hole->pos);
     if (base < hole->to &&
         (kept + p->written + batch_size(b) > INT32_MAX || batch_last_offset(b) - p->base > INT32_MAX))
@@ -220,12 +221,13 @@ static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
 static void accept_batch(struct plog_patch *p, const uint8_t *b)
 {
     p->next = is_whole_hole(p, b) ? p->holes[p->hole].to : batch_next_offset(b);
-    p->epoch = batch_leader_epoch(b);
     p->written += batch_size(b);
     p->has_producers = p->has_producers || batch_has_producer(b);
     p->has_transactions = p->has_transactions || batch_is_transactional(b);
-    if (p->epoch >= 0)
-        (void)epoch_cache_observe(&p->epochs, p->epoch, batch_base_offset(b));
+    if (batch_leader_epoch(b) < 0)
+        return;
+    p->epoch = batch_leader_epoch(b);
+    (void)epoch_cache_observe(&p->epochs, p->epoch, batch_base_offset(b));
 }
 
 int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *msg)

@@ -69,12 +69,13 @@ static bool offsets_fit(struct segment_walk *w, const uint8_t *b, const uint8_t 
     return false;
 }
 
-// A raised epoch is above the next batch's. A lowered one is caught by the batch in front of it.
+// A raised epoch is above the next batch's. A lowered one is caught by the batch in front of it. A batch
+// that Kafka has converted from v0 or v1 has the epoch -1, and fits anywhere.
 static bool epoch_fits(const struct segment_walk *w, const uint8_t *b, const uint8_t *following)
 {
     leader_epoch epoch = batch_leader_epoch(b);
     if (epoch <= w->epoch)
-        return epoch == w->epoch;
+        return epoch == w->epoch || epoch == -1;
     bool is_last = w->scan.pos + batch_size(b) == w->scan.end;
     leader_epoch behind = following ? batch_leader_epoch(following) : is_last ? w->epoch_behind : -1;
     leader_epoch known = w->epochs ? epoch_cache_at(w->epochs, batch_last_offset(b)) : -1;
@@ -87,7 +88,7 @@ static bool epoch_fits(const struct segment_walk *w, const uint8_t *b, const uin
 
 static bool was_truncated(const struct segment_walk *w, const uint8_t *b)
 {
-    return w->history && batch_base_offset(b) < w->history_below &&
+    return w->history && batch_base_offset(b) < w->history_below && batch_leader_epoch(b) != -1 &&
            batch_leader_epoch(b) < epoch_cache_at(w->history, batch_base_offset(b));
 }
 
@@ -134,7 +135,8 @@ void segment_walk_accept(struct segment_walk *w, const uint8_t *batch)
     w->sparse = w->sparse || batch_base_offset(batch) > w->next ||
                 batch_count(batch) <= batch_last_offset_delta(batch);
     w->next = batch_next_offset(batch);
-    w->epoch = batch_leader_epoch(batch);
+    if (batch_leader_epoch(batch) != -1)
+        w->epoch = batch_leader_epoch(batch);
     batch_scan_skip(&w->scan, batch_size(batch));
 }
 

@@ -221,6 +221,33 @@ static void a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched(void *
             flip_and_repair(batches[i], byte, (enum restart)((i + byte) % RESTARTS));
 }
 
+// Kafka writes them when it converts v0 or v1 messages, and a follower copies them.
+static void batches_without_a_leader_epoch_are_not_damage(void **state)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS, .epoch = i % 3 == 1 ? -1 : 2 + i / 11};
+    for (int flushed = 0; flushed < 2; flushed++) {
+        struct replica r;
+        replica_init(&r, specs, flushed);
+        go_down(&r, KILLED);
+        come_up(&r, KILLED);
+        (void)check_all(&r, UINT64_MAX);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(plog_end_offset(r.locks.log), END);
+
+        flip(&r, 10, 70, 1);
+        (void)check_all(&r, UINT64_MAX);
+        go_down(&r, STOPPED);
+        come_up(&r, STOPPED);
+        assert_int_equal(plog_load(r.locks.log, NULL), 0);
+        assert_int_equal(only_damage(&r).to, 11 * RECORDS);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
 static void digests_do_not_depend_on_the_steps(void **state)
 {
     struct replica r;
@@ -799,6 +826,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched),
+        cmocka_unit_test(batches_without_a_leader_epoch_are_not_damage),
         cmocka_unit_test(digests_do_not_depend_on_the_steps),
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
