@@ -249,6 +249,8 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
         int rc = write_run(log, s, batches + at, n, msg);
         if (rc)
             return rc;
+        if (s->size == 0) // records without timestamps are as old as their segment
+            s->created = now;
         note_run(log, s, batches + at, n);
         at += n;
     }

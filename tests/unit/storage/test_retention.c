@@ -103,6 +103,24 @@ static void time_retention_rolls_an_active_segment_that_is_over_time(void **stat
 
 // Nothing can be written, so all of the log is over time in the end, and the active segment cannot be rolled:
 // the others go all the same, or the disk would be full for ever.
+static void records_without_timestamps_do_not_take_the_age_of_an_empty_segment(void **state)
+{
+    for (int restarted = 0; restarted < 2; restarted++) {
+        struct store s;
+        store_init(&s, 1);
+        s.config.retention_ms = HOUR;
+        struct partition_log *log = store_create(&s, "t");
+        assert_int_equal(restarted ? plog_truncate_fully(log, 7, NULL) : plog_materialize(log, s.now, NULL), 0);
+        s.now += 2 * HOUR;
+        store_append_ok(&s, log, &(struct batch_spec){.base = plog_end_offset(log), .time = -1});
+        assert_int_equal(retain(&s, log, plog_end_offset(log)), 0);
+        s.now += 2 * HOUR;
+        assert_int_equal(retain(&s, log, plog_end_offset(log)), 1);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
 static void a_full_disk_does_not_keep_retention_from_making_room(void **state)
 {
     struct store s;
@@ -475,6 +493,7 @@ int main(void)
         cmocka_unit_test(an_idle_log_that_rested_as_a_follower_expires_once_it_leads),
         cmocka_unit_test(a_time_index_that_could_not_be_made_does_not_make_a_segment_old),
         cmocka_unit_test(time_retention_rolls_an_active_segment_that_is_over_time),
+        cmocka_unit_test(records_without_timestamps_do_not_take_the_age_of_an_empty_segment),
         cmocka_unit_test(a_full_disk_does_not_keep_retention_from_making_room),
         cmocka_unit_test(retention_gives_up_the_reserve_where_there_is_only_an_active_segment),
         cmocka_unit_test(size_retention_takes_the_oldest_and_never_the_active_segment),
