@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
+#include "core/record/legacy_message.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
 
@@ -70,6 +71,9 @@ static struct follower_action on_records(const struct follower_position *at,
         next = batch_next_offset(it.batch);
         epoch = stamp > epoch ? stamp : epoch;
     }
+    if (seen < r->records.len && legacy_message_is_valid(r->records.data + seen, r->records.len - seen))
+        return pause_with(FOLLOWER_REJECT, why,
+                          "the leader has messages in the format v0 or v1; run kraft-format adopt on it");
     if (it.err != 0 && it.err != ERR_AGAIN)
         return pause_with(FOLLOWER_RETRY, why, "a fetched batch has an invalid header");
     if (seen == 0 && r->records.len > 0)

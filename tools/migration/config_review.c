@@ -36,7 +36,8 @@ static const struct finding_kind tiered_topic = {
     "remote.log.delete.on.disable=true, or delete the topic."};
 static const struct finding_kind old_format = {
     FINDING_WARNING, "old-message-format",
-    "Remove the key under Kafka. kraft-format adopt converts the messages that were written."};
+    "Remove the key under Kafka. kraft-format adopt converts the messages that were written. Add no replicas "
+    "until every broker has moved: Kraft cannot copy such messages from Kafka."};
 static const struct finding_kind removed_key = {FINDING_WARNING, "removed-key", NULL};
 static const struct finding_kind ignored_key = {FINDING_NOTE, "ignored-key", NULL};
 static const struct finding_kind changed_default = {FINDING_WARNING, "changed-default",

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
 #include "core/replica/follower.h"
+#include "tests/unit/core/record/legacy_fixture.h"
 
 static const struct follower_position at = {.epoch = 5, .last_epoch = 4, .log_start = 2, .log_end = 10};
 
@@ -87,6 +88,19 @@ static void records_without_progress_make_the_follower_wait(void **state)
     batch_set_leader_epoch(all.bytes[0], 5);
     all.len--;
     assert_int_equal(decide(&at, &all).step, FOLLOWER_RETRY);
+}
+
+static void old_messages_are_rejected_with_the_remedy(void **state)
+{
+    for (int magic = 0; magic < 2; magic++) {
+        struct strbuf records = {0};
+        struct errmsg why = {""};
+        legacy_add(&records, (struct legacy_spec){.magic = magic, .offset = 10, .value = SLICE_LIT("old")});
+        struct follower_response response = {.diverging_epoch = -1, .records = strbuf_slice(&records)};
+        assert_int_equal(follower_on_fetch(&at, &response, &why).step, FOLLOWER_REJECT);
+        assert_non_null(strstr(why.text, "kraft-format adopt"));
+        strbuf_fini(&records);
+    }
 }
 
 static void a_batch_of_a_later_epoch_ends_the_response(void **state)
@@ -208,6 +222,7 @@ int main(void)
         cmocka_unit_test(a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first),
         cmocka_unit_test(no_flipped_bit_in_a_later_batch_is_appended),
         cmocka_unit_test(records_without_progress_make_the_follower_wait),
+        cmocka_unit_test(old_messages_are_rejected_with_the_remedy),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
         cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
