@@ -7,6 +7,8 @@ import struct
 import subprocess
 from pathlib import Path
 
+import pytest
+
 import group_wire
 import legacy
 import messages
@@ -121,6 +123,22 @@ def test_a_wide_segment_is_never_cut_after_a_crash(cluster):
     node.start()
     assert brokers.produce('wide', wire.batch([b'c'])) == FAR + 2
     assert [(offset, value) for offset, _, _, value in consume(node, 'wide')] == [(0, b'a'), (FAR + 1, b'b'), (FAR + 2, b'c')]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason='only root can give files to another user')
+@pytest.mark.parametrize('formatted_by_root', [False, True])
+def test_root_does_not_convert_the_files_of_another_user(cluster, formatted_by_root):
+    node = cluster.single()
+    node.stop()
+    Path(node.data, 'old-0').mkdir()
+    legacy.put_log(Path(node.data, 'old-0'), {0: legacy.message(1, 0, legacy.TIME, None, b'v')})
+    for path in Path(node.data).rglob('*'):
+        if not (formatted_by_root and path.name == 'meta.properties'):
+            os.chown(path, 1001, 1001)
+    before = contents(node.data)
+    assert '1 partition must be converted' in legacy.adopt(node.config, '--dry-run')
+    assert 'belong to user 1001' in legacy.adopt(node.config, status=1)
+    assert contents(node.data) == before
 
 
 def test_every_setting_in_the_way_is_named(cluster):

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "storage/format/checkpoint.h"
+#include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/command.h"
 #include "tools/migration/config_review.h"
@@ -71,18 +73,27 @@ static int inherit(const char *segment, const char *path)
     return utimensat(AT_FDCWD, path, times, 0) == 0 ? 0 : err_from_errno(errno);
 }
 
+// Root may have formatted the directory, but the checkpoint belongs to whoever ran the node last.
+static uid_t owner_of(const char *dir, struct arena *arena)
+{
+    static const char *const names[] = {CHECKPOINT_RECOVERY_POINT, META_PROPERTIES_NAME};
+    struct stat st;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (stat(arena_printf(arena, "%s/%s", dir, names[i]), &st) == 0)
+            return st.st_uid;
+    return 0;
+}
+
 // Returns false if files that root creates would be of no use to the node.
 static bool check_user(const struct server_config *c, struct findings *f)
 {
     bool usable = true;
     for (uint32_t i = 0; geteuid() == 0 && i <= c->log_dirs_count; i++) {
         const char *dir = i < c->log_dirs_count ? c->log_dirs[i] : c->metadata_log_dir;
-        struct stat st;
-        if (stat(arena_printf(&f->arena, "%s/meta.properties", dir), &st) == 0 && st.st_uid != 0) {
-            findings_add(f, &wrong_user, dir, "The files belong to user %u, not to root",
-                         (unsigned)st.st_uid);
-            usable = false;
-        }
+        uid_t owner = owner_of(dir, &f->arena);
+        if (owner != 0)
+            findings_add(f, &wrong_user, dir, "The files belong to user %u, not to root", (unsigned)owner);
+        usable = usable && owner == 0;
     }
     return usable;
 }
