@@ -59,6 +59,11 @@ int checkpoint_parse(struct slice text, int (*each)(void *, const struct checkpo
     return rc ? rc : walk(text, each, data, msg);
 }
 
+bool checkpoint_is_valid(struct slice text)
+{
+    return walk(text, NULL, NULL, NULL) == 0;
+}
+
 bool checkpoint_lacks_checksum(struct slice text)
 {
     struct slice version, count, first;

@@ -31,6 +31,7 @@ struct checkpoint_entry {
 // or checksum, or a line that cannot be read; no entry was given then.
 int checkpoint_parse(struct slice text, int (*each)(void *data, const struct checkpoint_entry *e), void *data,
                      struct errmsg *msg);
+bool checkpoint_is_valid(struct slice text); // checkpoint_parse would accept it
 // Whether a valid text has entries but no checksum, and so was written by other software.
 bool checkpoint_lacks_checksum(struct slice text);
 

@@ -1,22 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds the segments of a log that must be converted.
-#include <stdlib.h>
-
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/legacy_message.h"
 #include "storage/format/batch_scan.h"
 #include "storage/layout.h"
 #include "storage/log/log_convert.h"
+#include "storage/log/segment_list.h"
 
 #define MESSAGE_GROWTH_BYTES 56 // a batch header and a record's lengths, less the fields of a v0 message
 #define PROGRESS_STEP_BYTES (4U << 20)
-
-struct listing {
-    log_offset *bases; // of the segments
-    unsigned count, cap;
-    bool unfinished; // there are .cleaned or .swap files
-};
 
 // What one segment holds.
 struct contents {
@@ -28,41 +21,18 @@ struct contents {
     bool damaged;          // some bytes are no batch or message, or are out of order
 };
 
-static int list_cb(void *data, const char *name, bool is_dir)
-{
-    struct listing *l = data;
-    struct layout_name file = layout_parse(name);
-    if (is_dir || file.kind == LAYOUT_OTHER)
-        return 0;
-    l->unfinished |= file.state == LAYOUT_CLEANED || file.state == LAYOUT_SWAP;
-    if (file.kind != LAYOUT_LOG || file.state != LAYOUT_PLAIN)
-        return 0;
-    if (l->count == l->cap) {
-        l->cap = l->cap ? 2 * l->cap : 16;
-        l->bases = mem_realloc(l->bases, l->cap * sizeof *l->bases);
-    }
-    l->bases[l->count++] = file.offset;
-    return 0;
-}
-
-static int compare_offsets(const void *a, const void *b)
-{
-    log_offset x = *(const log_offset *)a, y = *(const log_offset *)b;
-    return (x > y) - (x < y);
-}
-
 uint64_t log_convert_size(struct vfs *fs, const char *dir)
 {
-    struct listing l = {0};
+    struct segment_list l;
     uint64_t bytes = 0;
-    (void)fs->ops->list(fs, dir, list_cb, &l);
+    (void)segment_list_read(fs, dir, &l);
     for (unsigned i = 0; i < l.count; i++) {
         char path[LAYOUT_PATH_BYTES];
         struct vfs_stat st;
         if (layout_path(path, dir, l.bases[i], LAYOUT_LOG, LAYOUT_PLAIN) && fs->ops->stat(fs, path, &st) == 0)
             bytes += st.size;
     }
-    mem_free(l.bases);
+    segment_list_fini(&l);
     return bytes;
 }
 
@@ -148,12 +118,10 @@ int log_convert_survey(const struct convert_options *o, const char *dir, struct 
                        struct errmsg *msg)
 {
     *out = (struct convert_survey){.damaged = -1};
-    struct listing l = {0};
-    int rc = o->fs->ops->list(o->fs, dir, list_cb, &l);
+    struct segment_list l;
+    int rc = segment_list_read(o->fs, dir, &l);
     if (rc)
         (void)err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
-    if (l.count > 0)
-        qsort(l.bases, l.count, sizeof *l.bases, compare_offsets);
     out->unfinished = l.unfinished;
     leader_epoch epoch = 0;
     for (unsigned i = 0; rc == 0 && i < l.count; i++) {
@@ -170,7 +138,7 @@ int log_convert_survey(const struct convert_options *o, const char *dir, struct 
         else if (c.damaged && !last)
             out->damaged = s.base;
     }
-    mem_free(l.bases);
+    segment_list_fini(&l);
     if (rc)
         log_convert_survey_fini(out);
     return rc;

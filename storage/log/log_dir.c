@@ -9,7 +9,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/format/clean_mark.h"
-#include "storage/log/log_foreign.h"
+#include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 
@@ -404,7 +404,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     if (rc == 0)
         rc = log_dir__read_checkpoints(d, &sums);
     if (rc == 0)
-        rc = log_foreign__hold(d, opts->tiering, msg);
+        rc = log_tiered__hold(d, opts->tiering, msg);
     if (rc == 0 && d->used_by_others)
         rc = log_dir__forget_checksums(d, msg);
     if (rc == 0)

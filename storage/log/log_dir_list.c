@@ -2,7 +2,7 @@
 // What lies in a log directory, and the retiring and removing of partition directories.
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "storage/log/log_foreign.h"
+#include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/text_scan.h"
@@ -70,7 +70,7 @@ static int list_one(void *data, const char *name, bool is_dir)
     (void)snprintf(e.name, sizeof(e.name), "%s", name);
     if (!log_dir_parse_name(name, e.topic, &e.partition, &e.kind))
         e.kind = LOG_DIR_FOREIGN;
-    else if (log_foreign_is_held(d, name))
+    else if (log_tiered_is_held(d, name))
         e.kind = LOG_DIR_HELD;
     if (e.kind == LOG_DIR_PARTITION) {
         char path[LAYOUT_PATH_BYTES];
@@ -94,7 +94,7 @@ static int list_known(void *data, const char *name, bool is_dir)
 {
     struct listing *l = data;
     const struct log_dir_saved *s = hmap_get(&l->d->saved, slice_str(name));
-    if (!is_dir || !s || !s->manifest || log_foreign_is_held(l->d, name))
+    if (!is_dir || !s || !s->manifest || log_tiered_is_held(l->d, name))
         return list_one(data, name, is_dir);
     struct log_dir_entry e = {.kind = LOG_DIR_PARTITION,
                               .partition = s->partition,

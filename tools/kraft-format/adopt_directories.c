@@ -4,11 +4,13 @@
 
 #include "core/base/mem.h"
 #include "raft/kafka_quorum.h"
+#include "storage/dir_file.h"
 #include "storage/format/clean_mark.h"
 #include "storage/format/manifest.h"
 #include "storage/format/meta_properties.h"
 #include "storage/layout.h"
 #include "storage/log/log_foreign.h"
+#include "storage/log/log_tiered.h"
 #include "storage/small_file.h"
 #include "tools/kraft-format/adopt.h"
 
@@ -65,13 +67,6 @@ static bool is_blocked(const struct adoption *a)
     return a->f->totals[FINDING_BLOCKER] > 0;
 }
 
-static bool exists(const struct adoption *a, const char *dir, const char *name)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    return layout_join(path, dir, name) && a->fs->ops->stat(a->fs, path, &st) == 0;
-}
-
 static void begin(const struct adoption *a, const char *purpose, uint64_t bytes)
 {
     if (a->o->begin)
@@ -106,7 +101,7 @@ static bool take_locks(struct adoption *a)
         const char *dir = a->dirs.dirs[i].path;
         char path[LAYOUT_PATH_BYTES];
         struct vfs_file *lock = NULL;
-        if (a->dirs.dirs[i].state != META_DIR_FORMATTED || (a->o->dry_run && !exists(a, dir, LOCK_NAME)))
+        if (a->dirs.dirs[i].state != META_DIR_FORMATTED || (a->o->dry_run && !dir_file_exists(a->fs, dir, LOCK_NAME)))
             continue;
         int rc = layout_join(path, dir, LOCK_NAME) ? a->fs->ops->lock(a->fs, path, &lock) : ERR_TOO_LARGE;
         if (rc == ERR_LOCKED)
@@ -170,7 +165,7 @@ static bool has_tiering(const struct adoption *a)
     bool tiering =
         slice_equal_str(config_values_get(&a->c->values, "remote.log.storage.system.enable"), "true");
     for (uint32_t i = 0; i < a->c->log_dirs_count; i++)
-        tiering = tiering || log_foreign_had_tiering(a->fs, a->c->log_dirs[i]);
+        tiering = tiering || log_tiered_was_enabled(a->fs, a->c->log_dirs[i]);
     return tiering;
 }
 
@@ -184,10 +179,10 @@ static int check_log_dir(struct adoption *a, unsigned i, struct errmsg *msg)
     a->listing = i;
     int rc = a->fs->ops->list(a->fs, dir, add_replica_cb, a);
     if (rc == 0 && has_tiering(a))
-        rc = log_foreign_list_tiered(a->fs, dir, note_tiered_cb, a->f);
+        rc = log_tiered_list(a->fs, dir, note_tiered_cb, a->f);
     if (rc)
         return err_set(msg, rc, "cannot read %s: %s", dir, err_text(rc));
-    if (!a->result->in_use && a->count > before && !exists(a, dir, CLEAN_MARK_NAME))
+    if (!a->result->in_use && a->count > before && !dir_file_exists(a->fs, dir, CLEAN_MARK_NAME))
         findings_add(a->f, &unclean, dir, "The node was not stopped cleanly");
     (void)fprintf(a->o->out, "%s: %u partition%s\n", dir, a->count - before,
                   a->count - before == 1 ? "" : "s");

@@ -10,7 +10,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_foreign.h"
+#include "storage/log/log_tiered.h"
 
 // One walk over a delta.
 struct applying {
@@ -262,7 +262,7 @@ static bool is_held(const struct replica_manager *m, const char *topic, partitio
     char key[300];
     (void)snprintf(key, sizeof key, "%s-%d", topic, index);
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (m->dirs[i].dir != NULL && log_foreign_is_held(m->dirs[i].dir, key)) {
+        if (m->dirs[i].dir != NULL && log_tiered_is_held(m->dirs[i].dir, key)) {
             return true;
         }
     }

@@ -6,7 +6,7 @@
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_recovery.h"
-#include "storage/log/log_foreign.h"
+#include "storage/log/log_tiered.h"
 
 #define FILES_THREADS 2 // of a directory: a roll may have to wait for a sync of its partition
 
@@ -43,7 +43,7 @@ static bool may_have_tiered_logs(const struct broker *b)
         (void)config_read_bool(config_values_get(s->config, "remote.log.storage.system.enable"), &tiering);
     }
     for (unsigned i = 0; i < s->log_dirs_count && !tiering; i++) {
-        tiering = log_foreign_had_tiering(b->vfs, s->log_dirs[i]);
+        tiering = log_tiered_was_enabled(b->vfs, s->log_dirs[i]);
     }
     return tiering;
 }

@@ -7,7 +7,6 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_foreign.h"
 #include "storage/log/log_future.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum
