@@ -14,23 +14,9 @@ import legacy
 import messages
 import replicated
 import wire
+from foreign import as_left_by_kafka, contents, refusal
 
 FAR = 2**31
-
-
-def contents(root):
-    return {path: path.read_bytes() for path in Path(root).rglob('*') if path.is_file()}
-
-
-def as_left_by_kafka(node, crashed=False):
-    for path in Path(node.data).glob('.k*' if crashed else '.kraft-*'):
-        path.unlink()
-
-
-def refusal(node):
-    node.start(wait=False)
-    assert node.process.wait(30) == 1
-    return node.log_tail(1)
 
 
 def consume(node, topic):
@@ -73,10 +59,10 @@ def test_old_messages_are_served_and_replicated_after_adopt(cluster):
     legacy.put_log(Path(node.data, '__consumer_offsets-0'), {0: old_group_records()})
     meta = Path(node.data, 'meta.properties')
     meta.write_text(meta.read_text().replace('version=1', 'version=0').replace('node.id', 'broker.id'))
-    as_left_by_kafka(node)
+    as_left_by_kafka(node.data)
 
     before = contents(node.data)
-    assert 'kraft-format adopt' in refusal(node)
+    assert 'kraft-format adopt' in refusal(node, node.data)
     assert '2 partitions must be converted' in legacy.adopt(node.config, '--dry-run')
     assert contents(node.data) == before
     assert 'Converted 1 partition.' in legacy.adopt(node.config, '--topic', 'old')
@@ -113,10 +99,10 @@ def test_a_wide_segment_is_never_cut_after_a_crash(cluster):
     checkpoint = Path(node.data, 'replication-offset-checkpoint')
     ours = checkpoint.read_text()
     checkpoint.write_text('0\n1\nwide 0 1\n')
-    assert re.search(r'2\^31.*kraft-format adopt', refusal(node))
+    assert re.search(r'2\^31.*kraft-format adopt', refusal(node, node.data))
     checkpoint.write_text(ours)
-    as_left_by_kafka(node, crashed=True)
-    assert re.search(r'2\^31.*kraft-format adopt', refusal(node))
+    as_left_by_kafka(node.data, crashed=True)
+    assert re.search(r'2\^31.*kraft-format adopt', refusal(node, node.data))
     assert (folder / f'{0:020}.log').read_bytes() == data
 
     assert 'not stopped cleanly' in legacy.adopt(node.config)

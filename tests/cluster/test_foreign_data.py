@@ -5,31 +5,19 @@ import re
 import shutil
 import struct
 import subprocess
-import zlib
 from pathlib import Path
 
 import pytest
 
 import kraft
+import legacy
 import replicated
 import wire
+from foreign import as_left_by_kafka, contents, refusal
 
 KAFKA_DIRS = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kafka-4.4-clean.tar.zst'
 SEGMENT_RECORDS = 3
 KAFKA_STORAGE_ERROR = 56
-
-
-def contents(root):
-    return {path: path.read_bytes() if path.is_file() else None for path in Path(root).rglob('*')}
-
-
-def refusal(node, root):
-    """Starts the node, which must exit without changing anything below `root`, and returns its last words."""
-    before = contents(root)
-    node.start(wait=False)
-    assert node.process.wait(30) == 1, node.log_tail()
-    assert contents(root) == before
-    return node.log_tail(1)
 
 
 def segment(folder, base):
@@ -53,14 +41,8 @@ def write_segments(node, topic, *configs):
     return Path(node.data, f'{topic}-0')
 
 
-def as_left_by_kafka(data, crashed=False):
-    for path in Path(data).glob('.k*' if crashed else '.kraft-*'):
-        path.unlink()
-
-
 def old_message(offset, magic):
-    body = bytes([magic, 0]) + bytes(8 * magic) + struct.pack('>ii', -1, 1) + b'v'
-    return struct.pack('>qiI', offset, 4 + len(body), zlib.crc32(body)) + body
+    return legacy.message(magic, offset, 0, None, b'v')
 
 
 def replace_batch(base, index, change):
