@@ -16,6 +16,7 @@ from fake_kafka import FakeKafka
 
 TOPIC, BROKER = 2, 4
 FROM_TOPIC, FROM_FILE, FROM_DEFAULT = 1, 4, 5
+ROLL_CALL = 20012  # an API that only Kraft serves
 READS = {'ApiVersions': 4, 'Metadata': 9, 'DescribeConfigs': 4, 'ListGroups': 5, 'DescribeLogDirs': 4, 'DescribeQuorum': 1,
          'ListPartitionReassignments': 0, 'DescribeCluster': 1}
 
@@ -24,7 +25,7 @@ class Imitation:
     """A healthy Kafka cluster. Tests change its attributes."""
 
     def __init__(self, brokers, voters):
-        self.brokers, self.voters, self.behind = brokers, voters, []
+        self.brokers, self.voters, self.behind, self.moved = brokers, voters, [], []
         self.servers = {node: FakeKafka() for node in {*brokers, *voters}}
         self.newest_level, self.features = 30, {'metadata.version': 30}
         self.settings, self.defaults, self.topic_settings = {node: {} for node in self.servers}, {}, {}
@@ -68,8 +69,10 @@ class Imitation:
             'ListPartitionReassignments': {'topics': self.reassignments}}
 
     def run(self, *options):
-        for server in self.servers.values():
+        for node, server in self.servers.items():
             server.answers = self.answers()
+            if node in self.moved:
+                server.answers['ApiVersions']['apiKeys'].append({'apiKey': ROLL_CALL})
         done = kraft.admin(self.servers[self.brokers[0]].address, 'migrate', 'check', *options, check=False)
         assert all(server.asked <= set(READS) for server in self.servers.values())
         return done
@@ -129,6 +132,17 @@ def test_everything_in_the_way_is_named_at_once(imitate):
     assert set(found(report, 'warning')) == {'old-clients', 'even-voters', 'metrics-plugin', 'tiered-storage', 'old-message-format', 'changed-default',
                                              'topic-config', 'removed-key', 'one-replica', 'no-spare-replica'}
     assert found(report, 'note')['controller-config'] == ['node 2']
+
+
+@pytest.mark.parametrize(('moved', 'uncounted', 'left'), [([2], 2, '(3, 1)'), ([1, 2], 3, '(3)')])
+def test_a_move_that_is_under_way_is_not_blocked_by_its_mixed_quorum(imitate, moved, uncounted, left):
+    cluster = imitate([1, 2, 3], [1, 2, 3])
+    cluster.moved, cluster.behind = moved, [uncounted]
+    report = cluster.report()
+    assert report['ready'] and found(report, 'warning') == {'mixed-quorum': [f'node {uncounted}']}
+    assert left in ' '.join(report['steps'])
+    cluster.behind = [2, 3]
+    assert found(cluster.report(), 'blocker') == {'voter-behind': [f'node {5 - uncounted}']}
 
 
 def test_a_cluster_on_zookeeper_is_sent_to_kafkas_migration(imitate):

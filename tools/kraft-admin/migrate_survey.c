@@ -36,8 +36,12 @@ static const struct finding_kind feature = {
 static const struct finding_kind old_clients = {
     FINDING_WARNING, "old-clients",
     "Kafka 3.7 and later count their requests in the metric DeprecatedRequestsPerSec; it should be 0."};
-static const struct finding_kind voter_behind = {FINDING_BLOCKER, "voter-behind",
-                                                 "The move needs every voter. Start it or let it catch up."};
+static const struct finding_kind voter_behind = {
+    FINDING_BLOCKER, "voter-behind",
+    "The move needs every voter. Start it or let it catch up. If separate controllers are being moved, name "
+    "them all with --controller."};
+static const struct finding_kind mixed_quorum = {
+    FINDING_WARNING, "mixed-quorum", "Finish the move: until then the quorum tolerates fewer failures, or none."};
 static const struct finding_kind even_voters = {
     FINDING_WARNING, "even-voters",
     "Halfway through, neither kind of controller has a majority. Leaders and ISRs cannot change until you "
@@ -331,6 +335,12 @@ static void check_controller(struct survey *s, const char *address)
 }
 
 // ---- the cluster
+// Kafka's and Kraft's voters do not count each other, so a running one of the other kind seems to lag.
+static bool is_of_other_kind(const struct migrate_node *voter, const struct migrate_node *leader)
+{
+    return leader && (voter->kraft ? leader->config_read : voter->config_read && leader->kraft);
+}
+
 static void check_quorum(struct survey *s)
 {
     struct quorum_health health;
@@ -342,12 +352,16 @@ static void check_quorum(struct survey *s)
         return;
     }
     s->c->leader = health.leader;
+    const struct migrate_node *leader = health.leader >= 0 ? obtain_node(s, health.leader) : NULL;
     for (int32_t i = 0; i < health.voters.count; i++) {
         struct migrate_node *n = obtain_node(s, health.voters.ids[i]);
         if (!n)
             return;
         n->voter = true;
-        if (!broker_list_has(health.caught_up, n->id))
+        if (is_of_other_kind(n, leader))
+            findings_add(s->f, &mixed_quorum, node_name(s, n->id), "Voters that run %s are not counted while %s leads the quorum",
+                         n->kraft ? "Kraft" : "Kafka", n->kraft ? "Kafka" : "Kraft");
+        else if (!broker_list_has(health.caught_up, n->id))
             findings_add(s->f, &voter_behind, node_name(s, n->id), "Voters are down or lag behind");
         if (!n->broker && !n->config_read && !n->kraft)
             findings_add(s->f, &unread_controller, node_name(s, n->id),
