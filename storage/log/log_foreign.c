@@ -23,10 +23,10 @@
 
 struct inspection {
     struct vfs *fs;
-    const char *dir;    // the log directory, or a partition's
-    enum log_origin origin; // of the log directory; if Kafka, a version is believed without a checksum
-    bool converting;    // old messages and wide segments pass
-    struct errmsg *msg; // takes the first finding
+    const char *dir;              // the log directory, or a partition's
+    enum log_origin origin;       // of the log directory; if Kafka, a version is believed without a checksum
+    bool converting;              // old messages and wide segments pass
+    struct errmsg *msg;           // takes the first finding
     struct segment_list segments; // of a partition
 };
 
@@ -176,7 +176,8 @@ static uint64_t tail_position(const struct inspection *in, const struct segment_
 static int check_segment(const struct inspection *in, unsigned i)
 {
     bool last = i + 1 == in->segments.count;
-    struct segment_view s = {.base = in->segments.bases[i], .next_base = last ? INT64_MAX : in->segments.bases[i + 1]};
+    struct segment_view s = {.base = in->segments.bases[i],
+                             .next_base = last ? INT64_MAX : in->segments.bases[i + 1]};
     if (!layout_path(s.path, in->dir, s.base, LAYOUT_LOG, LAYOUT_PLAIN) ||
         in->fs->ops->open(in->fs, s.path, VFS_READ, &s.file, NULL) != 0)
         return 0;

@@ -50,10 +50,12 @@ static bool has_foreign_checkpoint(struct vfs *fs, const char *dir)
 // the mark alone.
 enum log_origin log_origin_of(struct vfs *fs, const char *dir)
 {
-    bool manifest = dir_file_exists(fs, dir, MANIFEST_NAME), clean = dir_file_exists(fs, dir, CLEAN_MARK_NAME);
+    bool manifest = dir_file_exists(fs, dir, MANIFEST_NAME),
+         clean = dir_file_exists(fs, dir, CLEAN_MARK_NAME);
     if (manifest && manifest_is_current(fs, dir))
         return ORIGIN_KRAFT;
-    if (!manifest && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) && !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
+    if (!manifest && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) &&
+        !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
         return clean ? ORIGIN_KAFKA : ORIGIN_OTHER;
     if (has_foreign_checkpoint(fs, dir))
         return ORIGIN_OTHER;

@@ -81,8 +81,7 @@ static int list_tiered_cb(void *data, const char *name, bool is_dir)
     return rc;
 }
 
-int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, const char *name),
-                            void *data)
+int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, const char *name), void *data)
 {
     if (log_origin_of(fs, path) == ORIGIN_KRAFT)
         return 0;
@@ -103,9 +102,8 @@ static int hold_if_tiered(struct log_dir *d, const char *name)
 {
     const struct log_dir_saved *saved = hmap_get(&d->saved, slice_str(name));
     bool tiered = false;
-    int rc = log_tiered_is_held(d, name)
-                 ? 0
-                 : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
+    int rc =
+        log_tiered_is_held(d, name) ? 0 : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
     if (tiered) {
         struct log_dir_saved *held = log_dir__obtain(&d->held, name, (size_t)(strrchr(name, '-') - name),
                                                      (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));

@@ -12,8 +12,7 @@
 #define LOG_TIERED_LIST_NAME ".kraft-held"
 
 // Reads only. Calls `each` for the partitions that a start with `tiering` would hold.
-int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, const char *name),
-                            void *data);
+int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, const char *name), void *data);
 // Whether Kafka has run with tiered storage and this as its first log directory.
 bool log_tiered_was_enabled(struct vfs *fs, const char *path);
 // Whether the directory holds this partition ("TOPIC-N"). Any thread.

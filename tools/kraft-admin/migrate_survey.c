@@ -41,7 +41,8 @@ static const struct finding_kind voter_behind = {
     "The move needs every voter. Start it or let it catch up. If separate controllers are being moved, name "
     "them all with --controller."};
 static const struct finding_kind mixed_quorum = {
-    FINDING_WARNING, "mixed-quorum", "Finish the move: until then the quorum tolerates fewer failures, or none."};
+    FINDING_WARNING, "mixed-quorum",
+    "Finish the move: until then the quorum tolerates fewer failures, or none."};
 static const struct finding_kind even_voters = {
     FINDING_WARNING, "even-voters",
     "Halfway through, neither kind of controller has a majority. Leaders and ISRs cannot change until you "
@@ -359,7 +360,8 @@ static void check_quorum(struct survey *s)
             return;
         n->voter = true;
         if (is_of_other_kind(n, leader))
-            findings_add(s->f, &mixed_quorum, node_name(s, n->id), "Voters that run %s are not counted while %s leads the quorum",
+            findings_add(s->f, &mixed_quorum, node_name(s, n->id),
+                         "Voters that run %s are not counted while %s leads the quorum",
                          n->kraft ? "Kraft" : "Kafka", n->kraft ? "Kafka" : "Kraft");
         else if (!broker_list_has(health.caught_up, n->id))
             findings_add(s->f, &voter_behind, node_name(s, n->id), "Voters are down or lag behind");

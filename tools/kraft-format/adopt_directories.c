@@ -101,7 +101,8 @@ static bool take_locks(struct adoption *a)
         const char *dir = a->dirs.dirs[i].path;
         char path[LAYOUT_PATH_BYTES];
         struct vfs_file *lock = NULL;
-        if (a->dirs.dirs[i].state != META_DIR_FORMATTED || (a->o->dry_run && !dir_file_exists(a->fs, dir, LOCK_NAME)))
+        if (a->dirs.dirs[i].state != META_DIR_FORMATTED ||
+            (a->o->dry_run && !dir_file_exists(a->fs, dir, LOCK_NAME)))
             continue;
         int rc = layout_join(path, dir, LOCK_NAME) ? a->fs->ops->lock(a->fs, path, &lock) : ERR_TOO_LARGE;
         if (rc == ERR_LOCKED)

@@ -110,7 +110,8 @@ static void records_without_timestamps_do_not_take_the_age_of_an_empty_segment(v
         store_init(&s, 1);
         s.config.retention_ms = HOUR;
         struct partition_log *log = store_create(&s, "t");
-        assert_int_equal(restarted ? plog_truncate_fully(log, 7, NULL) : plog_materialize(log, s.now, NULL), 0);
+        assert_int_equal(restarted ? plog_truncate_fully(log, 7, NULL) : plog_materialize(log, s.now, NULL),
+                         0);
         s.now += 2 * HOUR;
         store_append_ok(&s, log, &(struct batch_spec){.base = plog_end_offset(log), .time = -1});
         assert_int_equal(retain(&s, log, plog_end_offset(log)), 0);
