@@ -34,9 +34,11 @@ parse() {
         elif [[ $1 == *=* ]]; then
             value=${1#*=}
         elif [[ $valued == *" $name "* || ($optional == *" $name "* && ${2:--} != -*) ]]; then
-            [ $# -gt 1 ] || { say "--$name needs a value"; exit 2; }
-            value=$2 && shift
+            value=${2:-}
+            [ $# = 1 ] || shift
         fi
+        # An unset variable in the caller's script must not turn one topic into all of them.
+        [[ -n $value || $valued != *" $name "* ]] || { say "--$name needs a value"; exit 2; }
         option[$name]=$value given+=("$name=$value")
         shift
     done

@@ -111,7 +111,7 @@ mounted_data_directories() { # where other images keep their data, if there is a
     for dir in /tmp/kraft-{combined,broker,controller}-logs /tmp/kafka-logs; do
         if is_mounted "$dir"; then echo "$dir"; fi
     done
-    if is_mounted /kafka; then echo /kafka/kafka-logs; fi
+    if is_mounted /kafka && has zookeeper.connect; then echo /kafka/kafka-logs; fi
     # The image's own anonymous volume hides "data" inside a volume mounted one level higher.
     if is_mounted /var/lib/kafka; then echo /var/lib/kafka/logs; fi
     if [ -n "$sample" ]; then echo /tmp/kraft-combined-logs; else echo /var/lib/kafka/data; fi
@@ -163,7 +163,8 @@ quorum_option() {
     elif [[ $servers != *,* ]] && is_this_container "${servers%:*}" && [[ $(get listeners), == *":${servers##*:},"* ]]; then
         echo --standalone
     else
-        warn "this controller joins the quorum at $servers. To start a new one, set KAFKA_CONTROLLER_QUORUM_VOTERS or KAFKA_INITIAL_CONTROLLERS."
+        warn "this controller joins the quorum at $servers. After a lost volume, run kraft-admin quorum replace." \
+            "Only if no cluster exists yet, set KAFKA_CONTROLLER_QUORUM_VOTERS or KAFKA_INITIAL_CONTROLLERS."
         echo --no-initial-controllers
     fi
 }

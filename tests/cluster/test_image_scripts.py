@@ -37,7 +37,9 @@ def test_topics(kafka):
     assert rows == [f'\tTopic: t.a\tPartition: {n}\tLeader: 1\tReplicas: 1\tIsr: 1' for n in range(3)]
     assert kafka('topics --describe --under-replicated-partitions') == ''
     assert kafka('topics --describe --topic t.a --at-min-isr-partitions').splitlines() == rows
+    assert 'needs a value' in kafka('topics --delete --topic', '', status=2)
     kafka('topics --delete --topic t.a')
+    assert kafka('topics --list --topic t.*') == 't-b\n'
     assert 'does not exist' in kafka('topics --describe --topic t.a', status=1)
     assert kafka('topics --delete --if-exists --topic t.a') == ''
     assert '--no-such' in kafka('topics --create --topic x --no-such', status=2)
@@ -52,6 +54,7 @@ def test_console_clients_groups_and_offsets(kafka):
     assert kafka('consumer-groups --list') == 'g\n'
     assert kafka('consumer-groups --describe --all-groups').splitlines()[2].split() == ['g', 'new', '0', '1', '2', '1', '-', '-', '-']
     kafka('consumer-groups --reset-offsets --group g --topic new --to-latest')
+    kafka('consumer-groups --reset-offsets --group g --topic new --to-latest --dry-run --execute', status=2)
     assert kafka('consumer-groups --reset-offsets --group g --topic new --shift-by -1 --execute').split()[-1] == '0'
     assert 'Empty' in kafka('consumer-groups --describe --group g --state')
     assert 'successful' in kafka('consumer-groups --delete --group g')

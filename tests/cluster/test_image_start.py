@@ -10,6 +10,7 @@ import certificates
 import hosts
 import image
 import kraft
+import legacy
 import quorum
 import sasl
 
@@ -171,3 +172,17 @@ def test_a_pod_advertises_a_port_of_its_own(cluster):
     image.start_like_a_container(node, HOSTNAME='kraft-2', NODE_ID_OFFSET='0', **image.variables(node, 'KAFKA_'),
                                  KAFKA_ADVERTISED_LISTENERS=f'PLAINTEXT://{node.host}:{{ordinal+{node.port - 2}}}')
     assert json.loads(kraft.admin(node.address, 'cluster', '--output', 'json').stdout)['nodes'][0]['port'] == node.port
+
+
+def test_one_variable_converts_messages_from_zookeeper_days(cluster):
+    node = cluster.add(1)
+    image.start_like_a_container(node, KRAFT_ADOPT='true', **image.variables(node, 'KAFKA_'))
+    kraft.admin(node.address, 'topics', 'create', '--topic', 'old', '--config', 'retention.ms=-1')
+    kraft.admin(node.address, 'produce', '--topic', 'old', input='replaced')
+    node.stop()
+    legacy.put_log(pathlib.Path(node.data, 'old-0'), {0: legacy.message_set(1, legacy.NONE, [(0, legacy.TIME, None, b'kept')])})
+    for mark in pathlib.Path(node.data).glob('.kraft-*'):
+        mark.unlink()
+    image.start_like_a_container(node, KRAFT_ADOPT='true', **image.variables(node, 'KAFKA_'))
+    assert kraft.admin(node.address, 'consume', '--topic', 'old', '--from-beginning', '--exit-eof').stdout == 'kept\n'
+    assert 'kraft.adopt' not in node.log_tail(200)

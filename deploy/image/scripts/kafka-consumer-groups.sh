@@ -54,6 +54,7 @@ for verb in list describe reset-offsets delete-offsets delete ''; do
     [ -n "$verb" ] || { say "give one of --list, --describe, --reset-offsets, --delete and --delete-offsets"; exit 2; }
     ! has "$verb" || break
 done
+! has execute || ! has dry-run || { say "--execute contradicts --dry-run"; exit 2; }
 [ "$verb" = list ] || has all-groups || need group
 connect
 if [ "$verb" = list ]; then list; exit; fi

@@ -65,7 +65,7 @@ change() { # change alter|delete
     local name
     need topic
     select_topics "$1"
-    pass partitions replication-factor config delete-config
+    pass partitions replication-factor replica-assignment config delete-config
     for name in "${names[@]}"; do show empty topics "$1" --topic="$name" "${arguments[@]}" </dev/null; done
 }
 
