@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The same facts of both file systems, and those of the faulty one alone.
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 #include <linux/magic.h>
@@ -80,6 +82,12 @@ static bool on_overlay(const struct world *w)
     return !w->faulty && statfs(w->root, &st) == 0 && st.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
+// qemu-user lacks the calls that tell what is cached, so nothing counts as cached there.
+static bool is_emulated(const struct world *w)
+{
+    return !w->faulty && syscall(SYS_preadv2, -1, NULL, 0, 0, 0, 0) < 0 && errno == ENOSYS;
+}
+
 static void bytes_that_were_written_are_read(void **state)
 {
     struct world w;
@@ -105,7 +113,7 @@ static void bytes_that_were_written_are_read(void **state)
         assert_int_equal(w.fs->ops->size(f, &size), 0);
         assert_int_equal(size, 4);
         assert_int_equal(w.fs->ops->sync(f), 0);
-        assert_int_equal(w.fs->ops->cached(f, 0, 4), on_overlay(&w) ? 0 : 1);
+        assert_int_equal(w.fs->ops->cached(f, 0, 4), on_overlay(&w) || is_emulated(&w) ? 0 : 1);
         assert_int_equal(w.fs->ops->readahead(f, 0, 4), 0);
         vfs_file_unref(f);
     }

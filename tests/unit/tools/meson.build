@@ -2,7 +2,7 @@
 test('tools/format', python, args: ['-B', files('test_format.py'), kraft_format], suite: 'quick')
 test('tools/args', executable('test_args', 'test_args.c', include_directories: root_inc, dependencies: [cli_dep, cmocka_dep]), suite: 'quick')
 test('tools/latency', executable('test_latency', 'test_latency.c', dependencies: [latency_dep, cmocka_dep]), suite: 'quick')
-test('docs/configuration', find_program('sh'), args: ['-c', '"$0" | diff - "$1"', config_manual,
+test('docs/configuration', find_program('sh'), args: ['-c', '$MESON_EXE_WRAPPER "$0" | diff - "$1"', config_manual,
   files('../../../docs/configuration.md')], suite: 'quick')
 # The directories of a node by seeds: the tool's own code, without the files that speak with the machine.
 format_model = executable('format_model', model_runner, files('format_model.c', '../../../tools/kraft-format/records.c', '../../../tools/kraft-format/run.c'),

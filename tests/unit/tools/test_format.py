@@ -5,14 +5,16 @@
 Usage: test_format.py KRAFT-FORMAT
 """
 
+import os
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-PROGRAM = sys.argv.pop(1)
+PROGRAM = [*shlex.split(os.environ.get("MESON_EXE_WRAPPER", "")), sys.argv.pop(1)]
 CHECKPOINT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
 
 
@@ -36,7 +38,7 @@ class Format(unittest.TestCase):
         self.file.write_text("".join(f"{k}={v}\n" for k, v in keys.items()))
 
     def run_it(self, *args):
-        return subprocess.run([PROGRAM, *map(str, args)], capture_output=True, text=True, timeout=60)
+        return subprocess.run([*PROGRAM, *map(str, args)], capture_output=True, text=True, timeout=60)
 
     def run_ok(self, *args):
         done = self.run_it(*args)
