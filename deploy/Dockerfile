@@ -34,5 +34,5 @@ VOLUME /var/lib/kafka/data
 EXPOSE 9092 9404
 # A container that runs only tools has no node to ask.
 HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s \
-    CMD if [ -e "$KRAFT_HEALTH_PROPERTIES" ]; then exec kraft-server --health; else ! grep -q docker/run /proc/1/cmdline; fi
+    CMD if [ -e "$KRAFT_HEALTH_PROPERTIES" ]; then exec kraft-server --health; else ! grep -qE 'docker/run|kraft-server' /proc/1/cmdline; fi
 CMD ["/etc/kafka/docker/run"]

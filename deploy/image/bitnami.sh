@@ -123,12 +123,12 @@ collect_bitnami_logins() {
     read -ra passwords <<<"${secrets//[,;$'\n']/ }"
     names=${names:-${secrets:+user}}
     read -ra users <<<"${names//[,;$'\n']/ }"
-    [ ${#users[@]} = ${#passwords[@]} ] ||
-        die "KAFKA_CLIENT_USERS has ${#users[@]} names, but KAFKA_CLIENT_PASSWORDS has ${#passwords[@]} passwords. This image has no default password."
     # A node also connects to listeners that it does not have: a broker to the controllers', and a controller to the brokers'.
     for listener in $({ listener_names && controller_listener && inter_broker_listener && items listener.security.protocol.map; } | cut -d: -f1 | sort -u); do
         [[ $(protocol_of "$listener") == SASL_* ]] || continue
         is_controller && ! is_broker || [[ -n $(listener_address "$listener") || $listener == "$(controller_listener)" ]] || continue
+        [ ${#users[@]} = ${#passwords[@]} ] ||
+            die "KAFKA_CLIENT_USERS has ${#users[@]} names, but KAFKA_CLIENT_PASSWORDS has ${#passwords[@]} passwords. This image has no default password."
         default sasl.enabled.mechanisms PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
         configure_listener_logins "$listener"
     done
@@ -150,17 +150,18 @@ write_bitnami_client_properties() {
             echo '# Written at each start.'
             entry security.protocol "$protocol"
             [[ $protocol != *SSL ]] || client_tls_properties "$listener"
-            [[ $protocol == SASL_* && ${#users[@]} -gt 0 ]] || exit 0
+            [[ $protocol == SASL_* && ${#passwords[@]} -gt 0 ]] || exit 0
             entry sasl.mechanism "$mechanism"
             entry sasl.jaas.config "$(jaas_module "$mechanism")$(jaas_option username "${users[0]}")$(jaas_option password "${passwords[0]}");"
         ) || warn "cannot write $file"
     done
 }
 
-# As in Bitnami's image they run before the node starts, so a script that needs the broker must wait in the background.
+# As in Bitnami's image they run once for a volume, before the node starts, so a script that needs the broker must wait in the background.
 run_init_scripts() {
-    local script
-    for script in /docker-entrypoint-initdb.d/*.sh; do
-        [ ! -f "$script" ] || bash "$script" || die "$script failed"
-    done
+    local scripts=("${BITNAMI_INIT_SCRIPTS:-/docker-entrypoint-initdb.d}"/*.sh) script mark
+    mark=$(data_directories | head -1)/.init-scripts-done
+    [[ -f ${scripts[0]} && ! -e $mark && ! -e /bitnami/kafka/.user_scripts_initialized ]] || return 0
+    for script in "${scripts[@]}"; do bash "$script" || die "$script failed"; done
+    : >"$mark"
 }

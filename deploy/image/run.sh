@@ -6,7 +6,7 @@
 # variables itself. Everything else goes into one properties file. `kraft-server --health` reads that file and the
 # environment saved beside it.
 #
-# Arguments are NAME=VALUE, and from Kafka's scripts --config=FILE, --override=KEY=VALUE, --sample and --format-only.
+# Arguments are NAME=VALUE, and from Kafka's scripts --config=FILE, --override=KEY=VALUE, --sample, --format-only and --format-option=OPTION.
 set -eu
 shopt -s extglob
 here=$(dirname "$(realpath "$0")")
@@ -15,7 +15,7 @@ here=$(dirname "$(realpath "$0")")
 . "$here/bitnami.sh"
 . "$here/create-topics.sh"
 . "$here/zookeeper.sh"
-sample='' format_only=''
+sample='' format_only='' format_options=()
 
 collect_settings() {
     local file='' argument
@@ -27,6 +27,7 @@ collect_settings() {
         --config=*) file=${argument#*=} ;;
         --sample) sample=yes ;;
         --format-only) format_only=yes ;;
+        --format-option=*) format_options+=("${argument#*=}") ;;
         --override=?*=*) ;;
         *)
             [[ $argument =~ ^[A-Z][A-Z0-9_]*= ]] || die "'$argument' is not of the form NAME=VALUE, such as KAFKA_NODE_ID=1"
@@ -45,11 +46,12 @@ collect_settings() {
 # The pods of a StatefulSet differ only in the number at the end of their host name.
 apply_pod_ordinal() {
     [ -n "${NODE_ID_OFFSET:-}" ] || return 0
-    local ordinal=${HOSTNAME%%.*} advertised
+    local ordinal=${HOSTNAME%%.*} advertised key
     ordinal=${ordinal##*-} advertised=$(get advertised.listeners)
     [[ $NODE_ID_OFFSET-$ordinal =~ ^[0-9]+-[0-9]+$ ]] || die "NODE_ID_OFFSET must be a number, and the host name ($HOSTNAME) must end in -NUMBER"
     default node.id $((10#$NODE_ID_OFFSET + 10#$ordinal))
     sed -i "s/{ordinal}/$ordinal/g" "$config"
+    for key in "${!settings[@]}"; do settings[$key]=${settings[$key]//"{ordinal}"/$ordinal}; done
     # {ordinal+30000} makes a port of its own for each pod.
     while [[ $advertised =~ \{ordinal(\+([0-9]+))?\} ]]; do
         advertised=${advertised//"${BASH_REMATCH[0]}"/$((10#$ordinal + 10#${BASH_REMATCH[2]:-0}))}
@@ -83,7 +85,7 @@ default_to_single_node() {
     put process.roles broker,controller
     default node.id 1
     has listeners || default advertised.listeners PLAINTEXT://localhost:9092
-    default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
+    has controller.quorum.bootstrap.servers || default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
 }
 
 default_listeners() {
@@ -111,10 +113,11 @@ mounted_data_directories() { # where other images keep their data, if there is a
     for dir in /tmp/kraft-{combined,broker,controller}-logs /tmp/kafka-logs; do
         if is_mounted "$dir"; then echo "$dir"; fi
     done
-    if is_mounted /kafka && has zookeeper.connect; then echo /kafka/kafka-logs; fi
+    if is_mounted /kafka && { has zookeeper.connect || [ -e /kafka/kafka-logs/meta.properties ]; }; then echo /kafka/kafka-logs; fi
     # The image's own anonymous volume hides "data" inside a volume mounted one level higher.
     if is_mounted /var/lib/kafka; then echo /var/lib/kafka/logs; fi
-    if [ -n "$sample" ]; then echo /tmp/kraft-combined-logs; else echo /var/lib/kafka/data; fi
+    if [ -n "$sample" ]; then echo /tmp/kraft-combined-logs; fi
+    echo /var/lib/kafka/data
 }
 
 mounted_data_directory() { # the first that has data, or else the first
@@ -200,8 +203,9 @@ data_directories | while read -r dir; do check_directory "$dir"; done
 save_for_tools
 
 adopt_kafka_data
-quorum=$(quorum_option)
-kraft-format format --ignore-formatted --config "$config" --cluster-id="$(cluster_id)" ${quorum:+"$quorum"} "${scram_options[@]}"
+quorum=''
+[[ ${format_options[*]} == *initial-controllers* ]] || quorum=$(quorum_option)
+kraft-format format --ignore-formatted --config "$config" --cluster-id="$(cluster_id)" ${quorum:+"$quorum"} "${scram_options[@]}" "${format_options[@]}"
 [ -z "$format_only" ] || exit 0
 run_init_scripts
 create_topics_when_ready

@@ -42,6 +42,9 @@ def test_topics(kafka):
     assert kafka('topics --list --topic t.*') == 't-b\n'
     assert 'does not exist' in kafka('topics --describe --topic t.a', status=1)
     assert kafka('topics --delete --if-exists --topic t.a') == ''
+    kafka('topics --create --topic t-c')
+    kafka('topics --delete --topic t-b --topic t-c')
+    assert kafka('topics --list --topic t.*') == ''
     assert '--no-such' in kafka('topics --create --topic x --no-such', status=2)
 
 
@@ -57,6 +60,8 @@ def test_console_clients_groups_and_offsets(kafka):
     kafka('consumer-groups --reset-offsets --group g --topic new --to-latest --dry-run --execute', status=2)
     assert kafka('consumer-groups --reset-offsets --group g --topic new --shift-by -1 --execute').split()[-1] == '0'
     assert 'Empty' in kafka('consumer-groups --describe --group g --state')
+    for option in '--topic new', '--dry-run':
+        kafka(f'consumer-groups --delete --group g {option}', status=2)
     assert 'successful' in kafka('consumer-groups --delete --group g')
     assert '__consumer_offsets' in kafka('topics --list') and '__consumer_offsets' not in kafka('topics --list --exclude-internal')
 
@@ -84,6 +89,7 @@ def test_acls(kafka):
     kafka('acls --add --deny-principal User:b --operation DescribeConfigs --topic s --resource-pattern-type prefixed --cluster')
     assert operations('--topic', 's') == ['CREATE', 'DESCRIBE', 'READ', 'WRITE'] and operations('--cluster') == ['DESCRIBE_CONFIGS']
     assert 'nothing was removed' in kafka('acls --remove --topic s', status=1)
+    kafka('acls --remove --force --principal User:z --topic s', status=2)
     kafka('acls --remove --force --allow-principal User:a --operation Write --topic s')
     assert operations('--topic', 's') == ['CREATE', 'DESCRIBE', 'READ']
     kafka('acls --remove --topic s', input='y\n')

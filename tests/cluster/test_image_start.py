@@ -54,7 +54,7 @@ def test_wurstmeisters_variables_set_the_address_and_create_topics(cluster):
     ({'KAFKA_CREATE_TOPICS': 'a:1:2'}, 'asks for 2 replicas'),
     ({'KAFKA_CREATE_TOPICS': 'a:one:1'}, 'NAME:PARTITIONS:REPLICAS'),
     ({'KUBERNETES_SERVICE_HOST': 'set', 'HOSTNAME': 'kafka-2'}, 'not the first pod'),
-    ({'KAFKA_CLIENT_USERS': 'alice,bob', 'KAFKA_CLIENT_PASSWORDS': 'one'}, 'has 2 names'),
+    ({'KAFKA_CLIENT_USERS': 'alice,bob', 'KAFKA_CLIENT_PASSWORDS': 'one', 'KAFKA_LISTENER_SECURITY_PROTOCOL_MAP': 'PLAINTEXT:SASL_PLAINTEXT'}, 'has 2 names'),
     ({**AUTHORIZER, 'KAFKA_CONTROLLER_QUORUM_VOTERS': '1@localhost:1'}, 'the same KAFKA_CONTROLLER_PASSWORD'),
 ])
 def test_settings_that_cannot_work_stop_the_start(cluster, settings, message):
@@ -153,10 +153,28 @@ def test_kafkas_own_commands_format_and_start_a_node(cluster):
     node = cluster.add(1)
     env = {'KRAFT_HEALTH_PROPERTIES': node.config, 'KAFKA_LOG_DIRS': node.data}
     cluster_id = image.script(cluster.root, 'kafka-storage.sh', 'random-uuid').strip()
-    image.script(cluster.root, 'kafka-storage.sh', 'format', '-t', cluster_id, '-c', 'config/kraft/server.properties', env=env)
+    image.script(cluster.root, 'kafka-storage.sh', 'format', '-t', cluster_id, '-c', 'config/kraft/server.properties', '--standalone',
+                 '--add-scram', 'SCRAM-SHA-256=[name=first,password=secret]', env=env)
     image.start_like_a_container(node, 'config/kraft/server.properties', '--override', f'listeners=PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}',
                                  program=image.script_path(cluster.root, 'kafka-server-start.sh'), KAFKA_LISTENERS='ignored', **env)
-    assert cluster_id in kraft.admin(node.address, 'cluster').stdout
+    assert cluster_id in kraft.admin(node.address, 'cluster').stdout and 'first' in kraft.admin(node.address, 'users', 'list').stdout
+
+
+def test_a_sample_with_bootstrap_servers_joins_that_quorum(cluster):
+    first = cluster.single()
+    second = cluster.add(2, bootstrap=first.bootstrap)
+    settings = image.variables(second, 'KAFKA_CFG_') | {'KAFKA_CFG_PROCESS_ROLES': '', 'KAFKA_CFG_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE': 'true'}
+    image.start_like_a_container(second, '--sample', CLUSTER_ID=cluster.cluster_id, **settings)
+    assert sorted(kraft.live_brokers(second.port)) == [1, 2]
+
+
+def test_init_scripts_run_once_and_unused_logins_do_no_harm(cluster, tmp_path):
+    node = cluster.add(1)
+    (tmp_path / 'init.sh').write_text(f'echo ran >>{tmp_path}/runs')
+    for _ in range(2):
+        image.start_like_a_container(node, BITNAMI_INIT_SCRIPTS=str(tmp_path), KAFKA_CLIENT_USERS='alice', **image.variables(node, 'KAFKA_CFG_'))
+        node.stop()
+    assert (tmp_path / 'runs').read_text() == 'ran\n'
 
 
 def test_a_mounted_file_may_name_zookeeper_and_continue_its_lines(cluster, tmp_path):
@@ -169,9 +187,11 @@ def test_a_mounted_file_may_name_zookeeper_and_continue_its_lines(cluster, tmp_p
 
 def test_a_pod_advertises_a_port_of_its_own(cluster):
     node = cluster.add(2)
-    image.start_like_a_container(node, HOSTNAME='kraft-2', NODE_ID_OFFSET='0', **image.variables(node, 'KAFKA_'),
+    image.start_like_a_container(node, HOSTNAME='kraft-2', NODE_ID_OFFSET='0',
+                                 **image.variables(node, 'KAFKA_CFG_') | {'KAFKA_CFG_LOG_DIRS': node.data + '-{ordinal}'},
                                  KAFKA_ADVERTISED_LISTENERS=f'PLAINTEXT://{node.host}:{{ordinal+{node.port - 2}}}')
     assert json.loads(kraft.admin(node.address, 'cluster', '--output', 'json').stdout)['nodes'][0]['port'] == node.port
+    assert pathlib.Path(f'{node.data}-2/meta.properties').exists()
 
 
 def test_one_variable_converts_messages_from_zookeeper_days(cluster):

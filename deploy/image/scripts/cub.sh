@@ -20,8 +20,9 @@ done
 [[ ${words[*]} =~ ^([0-9]{1,9})\ ([0-9]{1,6})$ ]] || { say "usage: $tool kafka-ready -b HOST:PORT [-c FILE] BROKERS SECONDS"; exit 2; }
 wanted=$((10#${BASH_REMATCH[1]})) seconds=$((10#${BASH_REMATCH[2]})) WAIT_MS=$((seconds * 1000))
 connect
-connection+=(--retry-connect=1 --timeout=5)
-until live=$(query '[.nodes[] | select(.fenced | not)] | length' cluster 2>&1) && ((live >= wanted)); do
-    ((SECONDS <= seconds)) || fail "expected $wanted brokers within $seconds s, but found: $live"
+connection=("${connection[@]/#--retry-connect=*/--retry-connect=1}" --timeout=5)
+until report=$(query '"live: \([.nodes[] | select(.fenced | not)] | length)"' cluster 2>&1) && [[ $report =~ live:\ ([0-9]+) ]] &&
+    ((BASH_REMATCH[1] >= wanted)); do
+    ((SECONDS <= seconds)) || fail "expected $wanted brokers within $seconds s; $report"
     sleep 0.2
 done

@@ -57,6 +57,7 @@ fi
 if has add; then verb=add title='Adding ACLs'; elif has remove; then verb=remove title='Removed ACLs'; else
     say "give one of --add, --remove and --list" && exit 2
 fi
+! has principal || { say "--principal is only for --list; use --allow-principal or --deny-principal"; exit 2; }
 has_resource || { say "name a resource: --topic, --group, --cluster or --transactional-id"; exit 2; }
 has allow-principal || has deny-principal || has remove || need allow-principal
 if has remove && ! has force; then

@@ -54,6 +54,9 @@ for verb in list describe reset-offsets delete-offsets delete ''; do
     [ -n "$verb" ] || { say "give one of --list, --describe, --reset-offsets, --delete and --delete-offsets"; exit 2; }
     ! has "$verb" || break
 done
+for name in topic all-topics dry-run; do
+    [[ $verb != delete* || $verb:$name == delete-offsets:topic ]] || ! has "$name" || { say "--$verb does not take --$name"; exit 2; }
+done
 ! has execute || ! has dry-run || { say "--execute contradicts --dry-run"; exit 2; }
 [ "$verb" = list ] || has all-groups || need group
 connect

@@ -62,11 +62,16 @@ describe() {
 }
 
 change() { # change alter|delete
-    local name
+    local name values pattern selected=()
     need topic
-    select_topics "$1"
+    each topic
+    for pattern in "${values[@]}"; do
+        option[topic]=$pattern
+        select_topics "$1"
+        selected+=("${names[@]}")
+    done
     pass partitions replication-factor replica-assignment config delete-config
-    for name in "${names[@]}"; do show empty topics "$1" --topic="$name" "${arguments[@]}" </dev/null; done
+    for name in $(printf '%s\n' "${selected[@]}" | sort -u); do show empty topics "$1" --topic="$name" "${arguments[@]}" </dev/null; done
 }
 
 has list || has describe || has create || has alter || has delete || { say "give one of --list, --describe, --create, --alter and --delete"; exit 2; }
