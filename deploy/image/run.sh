@@ -85,7 +85,8 @@ default_to_single_node() {
     put process.roles broker,controller
     default node.id 1
     has listeners || default advertised.listeners PLAINTEXT://localhost:9092
-    has controller.quorum.bootstrap.servers || default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
+    if [ -n "$sample" ] && has controller.quorum.bootstrap.servers; then return; fi
+    default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
 }
 
 default_listeners() {

@@ -206,3 +206,11 @@ def test_one_variable_converts_messages_from_zookeeper_days(cluster):
     image.start_like_a_container(node, KRAFT_ADOPT='true', **image.variables(node, 'KAFKA_'))
     assert kraft.admin(node.address, 'consume', '--topic', 'old', '--from-beginning', '--exit-eof').stdout == 'kept\n'
     assert 'kraft.adopt' not in node.log_tail(200)
+
+
+def test_the_default_node_keeps_its_static_voter_beside_bootstrap_servers(cluster):
+    """Earlier images formatted its volume that way."""
+    node = cluster.add(1)
+    image.launch(node, '--format-only', KAFKA_LOG_DIRS=node.data, KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=node.bootstrap)
+    assert node.process.wait(60) == 0, node.log_tail()
+    assert 'controller.quorum.voters=1@localhost:9093\n' in pathlib.Path(node.config).read_text()
