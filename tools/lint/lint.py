@@ -42,7 +42,8 @@ ROOMS = {
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
 # include each other, and the assembly at the top of core/server includes them all.
 ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
-BELOW_SERVER = ['raft'] + STORAGE + core(*ALL_CORE)
+ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
+BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 SERVER = core('server/request', 'server/partition', 'server/link', 'server/controller_client', 'server/replication',
               'server/active', 'server/coordinator', 'server/api')
 APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'config', 'security', 'cluster')))

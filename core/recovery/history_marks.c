@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and writes a broker's history marks.
+#include "core/recovery/history_marks.h"
+
+#include "core/base/mem.h"
+#include "core/base/path.h"
+#include "core/base/strbuf.h"
+#include "core/record/crc32c.h"
+#include "storage/format/text_scan.h"
+#include "storage/small_file.h"
+
+static void format_line(struct history_position at, struct strbuf *out)
+{
+    strbuf_init(out);
+    strbuf_printf(out, "%d %lld", at.epoch, (long long)at.end);
+    strbuf_printf(out, " %u\n", crc32c(out->data, out->len));
+}
+
+static bool parse_line(struct slice text, struct history_position *out)
+{
+    struct slice rest = text;
+    int64_t epoch = 0, end = 0;
+    if (!text_word_number(&rest, &epoch) || !text_word_number(&rest, &end))
+        return false;
+    *out = (struct history_position){(leader_epoch)epoch, end};
+    struct strbuf expected;
+    format_line(*out, &expected);
+    bool intact = slice_equal(text, strbuf_slice(&expected));
+    strbuf_fini(&expected);
+    return intact;
+}
+
+static bool read_mark(struct vfs *fs, const char *dir, const char *name, struct history_position *out)
+{
+    char *path = path_join(dir, name), *text = NULL;
+    size_t len = 0;
+    bool found = small_file_read(fs, path, &text, &len, NULL) == 0;
+    bool intact = found && parse_line(slice_of(text, len), out);
+    if (found)
+        mem_free(text);
+    mem_free(path);
+    return intact;
+}
+
+static int write_mark(struct vfs *fs, const char *dir, const char *name, struct history_position at,
+                      bool durable, struct errmsg *msg)
+{
+    char *path = path_join(dir, name);
+    struct strbuf line;
+    format_line(at, &line);
+    int err = small_file_replace(fs, path, strbuf_slice(&line), durable, msg);
+    strbuf_fini(&line);
+    mem_free(path);
+    return err;
+}
+
+void history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks)
+{
+    struct history_position at;
+    if (read_mark(fs, dir, HISTORY_FENCE_NAME, &at) && at.epoch > marks->fence)
+        marks->fence = at.epoch;
+    if (read_mark(fs, dir, HISTORY_APPLIED_NAME, &at) && history_is_ahead(at, marks->applied))
+        marks->applied = at;
+    if (read_mark(fs, dir, HISTORY_DOUBT_NAME, &at) && at.epoch > (leader_epoch)marks->doubt)
+        marks->doubt = at.epoch == HISTORY_DOUBT_NO_COPY ? HISTORY_DOUBT_NO_COPY : HISTORY_DOUBT_REFUSED;
+}
+
+int history_marks_write_fence(struct vfs *fs, const char *dir, leader_epoch fence, struct errmsg *msg)
+{
+    return write_mark(fs, dir, HISTORY_FENCE_NAME, (struct history_position){fence, 0}, true, msg);
+}
+
+int history_marks_write_doubt(struct vfs *fs, const char *dir, enum history_doubt doubt, struct errmsg *msg)
+{
+    if (doubt != HISTORY_DOUBT_NONE)
+        return write_mark(fs, dir, HISTORY_DOUBT_NAME, (struct history_position){(leader_epoch)doubt, 0},
+                          true, msg);
+    char *path = path_join(dir, HISTORY_DOUBT_NAME);
+    int err = small_file_remove(fs, path, msg);
+    mem_free(path);
+    return err ? err : fs->ops->sync_dir(fs, dir);
+}
+
+int history_marks_write_applied(struct vfs *fs, const char *dir, struct history_position applied,
+                                struct errmsg *msg)
+{
+    return write_mark(fs, dir, HISTORY_APPLIED_NAME, applied, false, msg);
+}

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+# Recovery of a lost quorum: copies of the metadata, the choice among them, and what brokers remember of it.
+recovery_deps = [controller_dep, storage_dep, metadata_dep, record_dep, protocol_dep, base_dep]
+recovery_lib = static_library('recovery',
+  files(
+    'founding.c',
+    'generation.c',
+    'history_marks.c',
+    'log_inventory.c',
+    'metadata_copy.c',
+    'restore.c',
+  ),
+  include_directories: root_inc,
+  dependencies: recovery_deps)
+recovery_dep = declare_dependency(link_with: recovery_lib, include_directories: root_inc,
+  dependencies: recovery_deps)
