@@ -109,6 +109,14 @@ static const struct config_key keys[] = {
      .type = CONFIG_INT,
      .importance = CONFIG_LOW,
      .flags = CONFIG_INTERNAL},
+    {.name = "kraft.metadata.accept.older",
+     .value = "false",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_BOOLEAN,
+     .flags = CONFIG_OBEYED | CONFIG_OURS,
+     .doc = "Lets a broker start although the quorum has lost metadata that the broker has acted on. The "
+            "logs of "
+            "unknown topics are set aside. Use it for one start only."},
     {.name = "metadata.log.dir",
      .kind = CONFIG_KIND_BROKER,
      .type = CONFIG_STRING,

@@ -5,7 +5,9 @@ server_sources = files(
   'server_access.c',
   'server_broker.c',
   'server_controller.c',
+  'server_copies.c',
   'server_failover.c',
+  'server_history.c',
   'server_isolation.c',
   'server_metadata.c',
   'server_observer.c',
@@ -24,7 +26,7 @@ subdir('active')
 subdir('coordinator')
 subdir('api')
 
-server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep]
+server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep, recovery_dep]
 server_lib = static_library('server', server_sources,
   include_directories: root_inc,
   dependencies: server_deps)

@@ -18,6 +18,8 @@
 #include "core/server/api/config/config_view.h"
 #include "core/server/partition/write_behind.h"
 #include "core/server/request/limits.h"
+#include "core/server/server_copies.h"
+#include "core/server/server_history.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_foreign.h"
@@ -58,7 +60,10 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                         .found = found,
                                         .known_epoch = server_known_epoch,
                                         .data = s};
-    return controller_channel_open(&o);
+    struct controller_channel *channel = controller_channel_open(&o);
+    if (loop == s->broker_loop)
+        server_history_guard(s->history, channel);
+    return channel;
 }
 
 // ---- listeners ------------------------------------------------------------------------------------------
@@ -69,7 +74,9 @@ static int accept_broker(struct node_conn *c, void *data)
         return ERR_STATE;
     if (watchdog_wants_fence(l->server->watchdog)) // its metadata may be stuck and still name it as leader
         return ERR_STATE;
-    return atomic_load(&l->server->broker_accepts) ? request_accept(c, &l->request) : ERR_STATE;
+    if (!atomic_load(&l->server->broker_accepts))
+        return server_copies_accept(l->server->copies, l, c);
+    return request_accept(c, &l->request);
 }
 
 static int accept_controller(struct node_conn *c, void *data)
@@ -117,6 +124,7 @@ static void prepare_listener(struct server *s, struct server_listener *l, const 
                                            .node_id = s->config->id,
                                            .kraft_version = s->config->voters_count > 0 ? 0 : 1,
                                            .tls = s->opts.tls,
+                                           .copies = server_copies_source(s->copies),
                                            .image = controller ? controller_image : NULL,
                                            .controller_id = controller ? active_controller : NULL};
     server_guard_listener(s, &l->request);
@@ -437,6 +445,9 @@ static void stop_controller_task(struct node_task *t)
 int server_start(struct server *s, struct errmsg *msg)
 {
     secure_outgoing(s);
+    s->copies = server_copies_create(s);
+    if (s->broker_loop)
+        s->history = server_history_create(s);
     s->listeners_count = s->config->listeners_count;
     s->listeners = mem_calloc(s->listeners_count + 1, sizeof *s->listeners);
     for (uint32_t i = 0; i < s->listeners_count; i++) {
@@ -518,6 +529,8 @@ void server_free(struct server *s)
     server_quotas_fini(&s->controller_quotas);
     mem_free(s->lifecycle_dirs);
     mem_free(s->lifecycle_epochs);
+    server_copies_free(s->copies);
+    server_history_free(s->history);
     image_applier_free(s->applier);
     image_unref(s->published);
     image_unref(s->tls_image);

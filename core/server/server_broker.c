@@ -16,6 +16,8 @@
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_retention.h"
+#include "core/server/server_copies.h"
+#include "core/server/server_history.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -165,6 +167,7 @@ static void accept_once_unfenced(struct server *s, const struct image *image)
         image_broker(image, s->config->id)->fenced)
         return;
     atomic_store(&s->broker_accepts, true);
+    server_copies_end_waiting(s->copies);
     if (s->opts.running)
         s->opts.running(s->opts.data);
 }
@@ -244,6 +247,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
         server_failover_image(s, image);
     image_unref(s->published);
     s->published = image_ref(image);
+    server_history_applied(s->history, delta);
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
     if (delta->partitions_count > 0 || delta->brokers_count > 0)
         log_reports_wake(s->log_reports);
@@ -253,9 +257,13 @@ static void on_applied(void *data, struct image *image, const struct image_delta
 void server_broker_image(struct server *s, struct image *newest)
 {
     struct image *image = (struct image *)(uintptr_t)image_visible(newest);
+    if (!server_history_admits(s->history, image))
+        return;
     roll_call_client_update(s->roll_call, image);
-    if (s->lifecycle && (s->published || holds_own_registration(s, image)))
+    if (s->lifecycle && (s->published || holds_own_registration(s, image))) {
+        server_history_check_start(s->history, image);
         image_applier_submit(s->applier, image);
+    }
 }
 
 static void follower_image(void *data, struct image *image, log_offset offset)
@@ -263,6 +271,16 @@ static void follower_image(void *data, struct image *image, log_offset offset)
     struct server *s = data;
     server_voters_from_follower(s, s->follower, image);
     server_broker_image(s, image);
+}
+
+static bool follower_admits(void *data, const struct image *image)
+{
+    return server_history_admits(((struct server *)data)->history, image);
+}
+
+static void follower_compared(void *data, const char *difference)
+{
+    server_history_compared(((struct server *)data)->history, difference);
 }
 
 static void follower_clock(void *data, time_ms wall)
@@ -274,6 +292,7 @@ static void follower_clock(void *data, time_ms wall)
 // ---- the metadata log of a node without the controller role ---------------------------------------------
 struct metadata_entry {
     bool found, clean;
+    bool set_aside; // a copy that the broker itself has given up
 };
 
 static int find_metadata(void *data, const struct log_dir_entry *e)
@@ -283,6 +302,8 @@ static int find_metadata(void *data, const struct log_dir_entry *e)
         m->found = true;
         m->clean = e->clean;
     }
+    if (e->kind == LOG_DIR_STRAY && strcmp(e->topic, "__cluster_metadata") == 0)
+        m->set_aside = true;
     return 0;
 }
 
@@ -327,19 +348,23 @@ struct metadata_follower_opts server_follower_opts(struct server *s)
                                            .pool = s->pool_short,
                                            .on_image = follower_image,
                                            .on_clock = follower_clock,
+                                           .on_compared = follower_compared,
+                                           .admits = follower_admits,
                                            .data = s};
 }
 
 static void start_follower(struct server *s)
 {
     struct errmsg msg = {.text = ""};
-    struct metadata_entry m = {false, false};
+    struct metadata_entry m = {false, false, false};
     open_metadata_dir(s);
     if (log_dir_list(s->metadata_dir, find_metadata, &m, &msg) != 0)
         node_stop(s->node, "the metadata directory cannot be listed: %s", msg.text);
     if (s->metadata_dir_owned)
         log_dir_loaded(s->metadata_dir);
     struct metadata_follower_opts o = server_follower_opts(s);
+    if (!m.found && !m.set_aside)
+        server_history_note_no_copy(s->history);
     o.dir = s->metadata_dir;
     o.existing = m.found;
     o.clean = m.clean;
@@ -374,6 +399,7 @@ static void close_lines(struct server *s)
                       msg.text);
         s->metadata_dir = NULL;
     }
+    server_history_stop(s->history);
     server_failover_stop(s);
     if (!s->controller_loop)
         roll_call_client_stop(s->roll_call);
@@ -496,12 +522,14 @@ void server_broker_start(struct server *s)
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);
+    server_copies_begin_waiting(s->copies);
 }
 
 void server_broker_stop(struct server *s)
 {
     if (!s->leaving) {
         s->leaving = true;
+        server_copies_end_waiting(s->copies);
         if (s->lifecycle)
             broker_lifecycle_shut_down(s->lifecycle);
         return;

@@ -79,11 +79,13 @@ struct server {
     struct dial_security to_brokers, to_controllers;         // of outgoing connections
     struct voter_directory *voters;                          // as this node last knew them
     struct server_sasl *sasl;                                // logins in both directions
+    struct server_copies *copies;                            // of the metadata, for backups and recoveries
 
     // broker half
     struct broker broker;                                        // the data path
     bool broker_ready;                                           // broker_init has succeeded
     struct controller_channel *heartbeats, *forwards, *metadata; // lines to the active controller
+    struct server_history *history;                              // which controllers it may follow
     struct forwarder *forwarder;                                 // admin requests
     struct producer_ids *producer_ids;                           // blocks
     struct dir_assignments *dirs;                                // which replica is where

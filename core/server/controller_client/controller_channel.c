@@ -6,6 +6,8 @@
 //     ^                    |  line lost            | another one: DIALING (that one)
 //     |                    v                       | none yet
 //     +------------------ PAUSED <-----------------+
+//
+// After a recovery of the quorum, CHECKING comes before PROBING, and a controller of a lower term is dropped.
 #include "core/server/controller_client/controller_channel.h"
 
 #include <stdio.h>
@@ -19,15 +21,17 @@
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/server/controller_client/kafka_probe.h"
+#include "core/server/controller_client/term_probe.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
 #define CHANNEL_MAGIC 0x6368616eu
-#define CHANNEL_ENDPOINTS_MAX 32 // known controllers; more than any quorum has
-#define CHANNEL_PAUSE_MAX_MS 100 // so that a new leader is found well within a second
-#define CHANNEL_PROBE_MS 1000    // longest wait for ApiVersions and DescribeCluster
+#define CHANNEL_ENDPOINTS_MAX 32           // known controllers; more than any quorum has
+#define CHANNEL_PAUSE_MAX_MS 100           // so that a new leader is found well within a second
+#define CHANNEL_OLD_TERM_LOG_US 60000000ul // between two warnings about old controllers
+#define CHANNEL_PROBE_MS 1000              // longest wait for ApiVersions and DescribeCluster
 
-enum channel_state { CH_IDLE, CH_DIALING, CH_PROBING, CH_READY, CH_PAUSED };
+enum channel_state { CH_IDLE, CH_DIALING, CH_CHECKING, CH_PROBING, CH_READY, CH_PAUSED };
 enum request_place { IN_NONE, IN_QUEUE, IN_SENT };
 
 struct request_list {
@@ -59,6 +63,10 @@ struct controller_channel {
     uint32_t pause_ms;                                       // next pause
     uint32_t answer_timeout_ms;                              // from the options
     struct request_list queue, sent;                         // to be sent; waiting for an answer
+    uint32_t connection;                                     // counts those that became READY
+    leader_epoch term_min;                                   // of a controller that may be used
+    struct log_limit old_term_limit;                         // of the warning about one that may not
+    bool held;                                               // see controller_channel_hold
     bool closing;                                            // nothing goes out any more
 };
 
@@ -245,7 +253,8 @@ static bool take_kafka_probe(struct controller_channel *ch, struct kp_reader *r,
     if (!kafka_probe_decode(r, ch->kafka_version, &leader))
         return false;
     active->id = -1;
-    if (leader.at.id < 0 || (ch->known_epoch && leader.epoch < ch->known_epoch(ch->data)))
+    if (leader.at.id < 0 || leader.epoch < ch->term_min ||
+        (ch->known_epoch && leader.epoch < ch->known_epoch(ch->data)))
         return true;
     if (leader.at.port != 0)
         controller_channel_learn(ch, &leader.at);
@@ -276,6 +285,7 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
     ch->at.id = active->id;
     (void)try_next(ch, active->id); // should this connection merely break
     ch->state = CH_READY;
+    ch->connection++;
     send_all(ch);
     if (ch->found && ch->state == CH_READY)
         ch->found(ch->data, active->id);
@@ -327,9 +337,29 @@ static int take_probe_frame(struct controller_channel *ch, struct slice frame)
     return valid ? 0 : ERR_MALFORMED;
 }
 
+static int take_term_frame(struct controller_channel *ch, struct slice frame)
+{
+    leader_epoch term = term_probe_read(frame);
+    if (term < 0)
+        return ERR_MALFORMED;
+    if (term >= ch->term_min) {
+        send_probe(ch);
+        return 0;
+    }
+    if (log_limit_allow(&ch->old_term_limit, node_now(ch->loop), CHANNEL_OLD_TERM_LOG_US, 1, NULL))
+        log_warn(ch->log, "channel",
+                 "refused a controller from before the recovery; run kraft-format rejoin on it",
+                 "channel=%s host=%s port=%u term=%d fence=%d", ch->name, ch->at.host, ch->at.port, term,
+                 ch->term_min);
+    channel_lost(ch);
+    return 0;
+}
+
 static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
 {
     struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (ch->state == CH_CHECKING)
+        return correlation == l->correlation ? take_term_frame(ch, frame) : ERR_MALFORMED;
     if (ch->state == CH_PROBING)
         return correlation == l->correlation ? take_probe_frame(ch, frame) : ERR_MALFORMED;
     int verdict = take_answer(ch, correlation, frame);
@@ -348,7 +378,14 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
 
 static void line_ready(struct peer_line *l)
 {
-    send_probe(LIST_ENTRY(l, struct controller_channel, line));
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    if (ch->term_min == 0 || kafka_probe_version(l) >= 0) { // Kafka's answer to the probe has its term
+        send_probe(ch);
+        return;
+    }
+    ch->state = CH_CHECKING;
+    term_probe_send(l);
+    peer_line_expect(l, CHANNEL_PROBE_MS);
 }
 
 static void line_lost(struct peer_line *l, int err, bool was_ready)
@@ -377,7 +414,7 @@ static void dial(struct controller_channel *ch, const struct controller_endpoint
 
 static void channel_advance(struct controller_channel *ch)
 {
-    if (ch->closing)
+    if (ch->closing || ch->held)
         return;
     if (ch->state == CH_READY)
         send_all(ch);
@@ -494,7 +531,7 @@ void controller_channel_follow(struct controller_channel *ch, node_id active)
         return;
     bool known = try_next(ch, active);
     // A search that is under way may be waiting for the predecessor too.
-    bool searching = ch->state == CH_DIALING || ch->state == CH_PROBING;
+    bool searching = ch->state == CH_DIALING || ch->state == CH_CHECKING || ch->state == CH_PROBING;
     if (ch->state == CH_READY)
         log_info(ch->log, "channel", "another controller is active now", "channel=%s controller=%d", ch->name,
                  active);
@@ -502,6 +539,35 @@ void controller_channel_follow(struct controller_channel *ch, node_id active)
         return;
     ch->pause_ms = 0;
     channel_lost(ch);
+}
+
+// Gives up the connection, or the search for one, so that the next begins under new rules.
+static void start_over(struct controller_channel *ch)
+{
+    if (!ch->closing && ch->state != CH_IDLE && ch->state != CH_PAUSED)
+        channel_lost(ch);
+}
+
+void controller_channel_require_term(struct controller_channel *ch, leader_epoch term)
+{
+    if (term <= ch->term_min)
+        return;
+    ch->term_min = term;
+    start_over(ch);
+}
+
+void controller_channel_hold(struct controller_channel *ch, bool held)
+{
+    ch->held = held;
+    if (held)
+        start_over(ch);
+    else if (ch->queue.head)
+        channel_advance(ch);
+}
+
+uint32_t controller_channel_connection(const struct controller_channel *ch)
+{
+    return ch->connection;
 }
 
 node_id controller_channel_active(const struct controller_channel *ch)

@@ -87,6 +87,12 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
 // Somebody else has learnt that `active` is the active controller now: a line to another one is given up, and
 // what waits for an answer there is sent anew. A hung predecessor never closes its connections.
 void controller_channel_follow(struct controller_channel *ch, node_id active);
+// From now on, controllers in a lower term are not used, nor believed about the others. 0: any will do.
+void controller_channel_require_term(struct controller_channel *ch, leader_epoch term);
+// A held channel has no connection. Its requests wait, up to their deadlines.
+void controller_channel_hold(struct controller_channel *ch, bool held);
+// Changes with every new connection.
+uint32_t controller_channel_connection(const struct controller_channel *ch);
 // The active controller as last seen; -1 none.
 node_id controller_channel_active(const struct controller_channel *ch);
 // Whether the channel is connected to the active controller, and that is Apache Kafka.

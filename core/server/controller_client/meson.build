@@ -14,6 +14,7 @@ server_sources += files(
   'metadata_follower_snapshot.c',
   'producer_ids.c',
   'roll_call_client.c',
+  'term_probe.c',
   'voter_directory.c',
   'voter_survey.c',
 )

@@ -27,6 +27,7 @@
 #define FETCH_BYTES (1024 * 1024) // of one answer (a larger batch comes whole)
 #define FETCH_TIMEOUT_MS 10000    // longest wait for an answer
 #define RETRY_MS 100              // after a fetch that gave nothing of use
+#define STALE_ANSWERS_MAX 20      // ten seconds of long polls; a deposed leader steps down sooner
 #define READ_BYTES (1024 * 1024)  // of one read while replaying the local log
 
 #define FROM(ptr, field)                                                                                     \
@@ -74,6 +75,11 @@ static void replay_batch(struct metadata_follower *mf, struct image_builder *b, 
                          struct arena *arena)
 {
     leader_epoch epoch = batch_leader_epoch(batch);
+    mf->last = (struct follower_last_batch){.known = true,
+                                            .base = batch_base_offset(batch),
+                                            .epoch = epoch,
+                                            .epoch_before = image_epoch(image_builder_peek(b)),
+                                            .crc = batch_crc(batch)};
     if (batch_is_control(batch)) {
         note_voters(mf, batch);
         image_replay_offset(b, batch_last_offset(batch), epoch);
@@ -222,6 +228,65 @@ static void drop_uncommitted(struct metadata_follower *mf)
         node_stop(mf->opts.node, "the metadata log in %s cannot be replaced: %s", mf->path, msg.text);
 }
 
+// ---- comparing logs -------------------------------------------------------------------------------------
+void metadata_follower__diverge(struct metadata_follower *mf, const char *what)
+{
+    struct errmsg difference;
+    if (!mf->plog) // the log is the quorum member's, which reports this itself
+        return;
+    mf->diverged = true;
+    (void)err_set(&difference, 0, "its metadata ends at offset %lld in epoch %d, and the controller %s",
+                  (long long)metadata_follower__end(mf), image_epoch(mf->image), what);
+    if (mf->opts.on_compared)
+        mf->opts.on_compared(mf->opts.data, difference.text);
+}
+
+static bool must_compare(const struct metadata_follower *mf)
+{
+    return mf->plog && mf->last.known && !mf->unconfirmed && !controller_channel_is_kafka(mf->opts.channel) &&
+           mf->compared_on != controller_channel_connection(mf->opts.channel);
+}
+
+// Takes the answer to a fetch of the last batch. False: wait before the next attempt.
+static bool compare_last_batch(struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
+{
+    struct batch_iter it = batch_iter_of(p->records.bytes);
+    if (p->error_code != KE_NONE || p->snapshot_id.end_offset >= 0) { // it has not kept that batch
+        mf->compared_on = controller_channel_connection(mf->opts.channel);
+        return true;
+    }
+    if (p->diverging_epoch.end_offset >= 0) {
+        metadata_follower__diverge(mf, "has no such record");
+        return false;
+    }
+    if (!batch_iter_next(&it) || batch_check_crc(it.batch, NULL) != 0)
+        return false;
+    if (batch_base_offset(it.batch) != mf->last.base || batch_leader_epoch(it.batch) != mf->last.epoch ||
+        batch_crc(it.batch) != mf->last.crc) {
+        metadata_follower__diverge(mf, "has another record there");
+        return false;
+    }
+    mf->compared_on = controller_channel_connection(mf->opts.channel);
+    if (mf->diverged && mf->opts.on_compared)
+        mf->opts.on_compared(mf->opts.data, NULL);
+    mf->diverged = false;
+    return true;
+}
+
+// A deposed leader answers like this for a moment, and a controller that was put back in time for good.
+static void note_leader_term(struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
+{
+    bool stale = p->current_leader.leader_id >= 0 && p->current_leader.leader_epoch < image_epoch(mf->image);
+    mf->stale_answers = stale && !mf->unconfirmed ? mf->stale_answers + 1 : 0;
+    if (mf->stale_answers == STALE_ANSWERS_MAX)
+        log_error(
+            mf->opts.log, "metadata",
+            "the controller's term is below the epoch of this broker's metadata; if it was restored from a "
+            "copy, stop it and run kraft-format recover",
+            "controller=%d term=%d epoch=%d", p->current_leader.leader_id, p->current_leader.leader_epoch,
+            image_epoch(mf->image));
+}
+
 // ---- fetching -------------------------------------------------------------------------------------------
 log_offset metadata_follower__end(const struct metadata_follower *mf)
 {
@@ -247,15 +312,17 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct rope 
     q.cluster_id = slice_str(mf->opts.cluster_id);
     q.replica_state.replica_id = metadata_follower__replica_id(mf);
     q.max_wait_ms = FETCH_WAIT_MS;
-    q.max_bytes = FETCH_BYTES;
+    q.max_bytes = must_compare(mf) ? 1 : FETCH_BYTES;
     q.topics = &topic;
     q.topics_count = 1;
     topic.topic_id = UUID_METADATA_TOPIC;
     topic.partitions = &p;
     topic.partitions_count = 1;
     p.current_leader_epoch = mf->quorum_epoch;
-    p.fetch_offset = metadata_follower__end(mf);
-    p.last_fetched_epoch = image_epoch(mf->image) > 0 ? image_epoch(mf->image) : 0;
+    mf->comparing = must_compare(mf);
+    leader_epoch epoch_before = mf->comparing ? mf->last.epoch_before : image_epoch(mf->image);
+    p.fetch_offset = mf->comparing ? mf->last.base : metadata_follower__end(mf);
+    p.last_fetched_epoch = epoch_before > 0 ? epoch_before : 0;
     if (version >= 17 && q.replica_state.replica_id >= 0)
         p.replica_directory_id = mf->opts.directory_id;
     if (version >= 18)
@@ -355,6 +422,11 @@ static bool learn_quorum_leader(struct metadata_follower *mf,
 
 static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
 {
+    note_leader_term(mf, p);
+    if (mf->comparing)
+        return compare_last_batch(mf, p);
+    if (!mf->diverged) // whatever this connection brings is of the controller's own log
+        mf->compared_on = controller_channel_connection(mf->opts.channel);
     if (p->error_code != KE_NONE && learn_quorum_leader(mf, p))
         return true;
     if (p->error_code != KE_NONE) {
@@ -372,17 +444,12 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
     log_offset theirs = p->snapshot_id.end_offset; // of an epoch older than all that they have
     if (theirs < 0)
         theirs = p->diverging_epoch.end_offset;
-    if (theirs >= 0 && !mf->plog) // the log is the quorum member's, which reports this itself
+    if (theirs >= 0) {
+        metadata_follower__diverge(mf, "has no such record");
         return false;
-    if (theirs >= 0)
-        node_stop(mf->opts.node,
-                  "the controllers do not have the metadata that this node replayed (end offset %lld, epoch "
-                  "%d; theirs ends at %lld): "
-                  "it was fetched from another cluster or the quorum lost committed records. Move "
-                  "%s/__cluster_metadata-0 away to "
-                  "fetch everything again",
-                  (long long)metadata_follower__end(mf), image_epoch(mf->image), (long long)theirs,
-                  log_dir_path(mf->opts.dir));
+    }
+    if (mf->diverged) // there was no batch to compare, and epochs can agree by chance
+        return false;
     if (p->records.bytes.data == NULL || p->records.bytes.len == 0)
         return true;
     struct slice records =
@@ -410,6 +477,8 @@ static bool is_deposed(const struct metadata_follower *mf, const struct kp_fetch
 
 static uint32_t next_pause_ms(struct metadata_follower *mf)
 {
+    if (mf->diverged)
+        return FOLLOWER_DIVERGED_RETRY_MS;
     return mf->commit_polls > 0 ? follower_backoff_ms(mf->commit_polls++, RETRY_MS) : RETRY_MS;
 }
 
@@ -520,7 +589,7 @@ static int begin_anew(struct metadata_follower *mf, const char *name, struct err
     mf->image = image_empty();
     voter_set_unref(mf->voters);
     mf->voters = NULL;
-    mf->opts.existing = mf->opts.clean = mf->unconfirmed = false;
+    mf->opts.existing = mf->opts.clean = mf->unconfirmed = mf->last.known = false;
     err = err ? err : load(mf, msg);
     // Without its directory, a broker from ZooKeeper days would look as if it had never been migrated.
     return err ? err : plog_materialize(mf->plog, node_wall(mf->opts.node), msg);

@@ -11,8 +11,10 @@
 //  - a batch that is damaged or does not go on where we are: thrown away, fetched again;
 //  - a record that does not replay: logged and counted, the rest goes on (a broker must not die of one bad
 //  record);
-//  - the controller says that our end was never committed: the node stops, since we hold only what was
-//  committed. (Where our epoch is older than all that it knows it cannot tell, and names a newer snapshot);
+//  - the controller says that our end was never committed, or has another batch there (each new connection
+//    fetches the last batch again): it has lost records, since we hold only what was committed. The owner is
+//    told, and nothing is appended until a controller agrees with us or a recovery has taken place. (Where
+//    our epoch is older than all that it knows it cannot tell, and names a newer snapshot);
 //  - the same, but Apache Kafka wrote the log last, and its brokers store batches before they commit: the
 //    log is kept aside as a stray one, and all is fetched again;
 //  - what is on disk at the start is damaged: it is kept aside as a stray log, and all is fetched again;
@@ -52,6 +54,10 @@ struct metadata_follower_opts {
     // The timestamp of a batch that was just fetched: a controller's wall clock has come this far. May be
     // NULL.
     void (*on_clock)(void *data, time_ms wall);
+    // How the controller's log differs from ours; NULL when it agrees again. May be NULL.
+    void (*on_compared)(void *data, const char *difference);
+    // Whether a fetched snapshot may replace what we have. NULL: any may.
+    bool (*admits)(void *data, const struct image *image);
     void *data; // first argument
 };
 

@@ -12,6 +12,8 @@
 #include "storage/log/log_dir.h"
 #include "storage/vfs.h"
 
+#define FOLLOWER_DIVERGED_RETRY_MS 2000 // between two attempts with a controller that lacks our records
+
 // A snapshot that is being fetched into a `.part` file.
 struct follower_snapshot {
     bool active;           // a fetch of it is under way
@@ -22,6 +24,16 @@ struct follower_snapshot {
     char *part, *path;     // names before and after
 };
 
+// The last batch that was replayed. Offset and epoch do not identify it, because a controller that was
+// restored from a copy uses both again.
+struct follower_last_batch {
+    bool known;                // false: a snapshot came last, or nothing
+    log_offset base;           // its first offset
+    leader_epoch epoch;        // its own
+    leader_epoch epoch_before; // of the record before it
+    uint32_t crc;              // of its content
+};
+
 struct metadata_follower {
     struct metadata_follower_opts opts; // as given
     struct partition_log *plog;         // __cluster_metadata-0; NULL when following in memory
@@ -29,6 +41,11 @@ struct metadata_follower {
     struct image *image;                // of all that is in it
     struct voter_set *voters;           // of the last KRAFT_VOTERS record in it; NULL in a static quorum
     bool unconfirmed;                   // Kafka wrote the log last, and its end may not be committed
+    struct follower_last_batch last;    // for comparing logs
+    uint32_t compared_on;               // the connection on which that is done; 0 none
+    bool comparing;                     // the request asks for `last` again
+    bool diverged;                      // the last comparison showed a difference
+    unsigned stale_answers;             // in a row, from a leader whose term is below our epoch
     struct channel_request request;     // the one request
     bool in_flight;                     // it is with the channel
     bool stopping;                      // no more
@@ -47,6 +64,8 @@ void metadata_follower__fetch(struct metadata_follower *mf); // unless one is un
 log_offset metadata_follower__end(const struct metadata_follower *mf);
 node_id metadata_follower__replica_id(const struct metadata_follower *mf); // for requests; -1: anonymous
 void metadata_follower__confirm(struct metadata_follower *mf); // the controllers have gone on from its end
+// The controller lacks what we have: tells the owner. `what` completes a sentence about the controller.
+void metadata_follower__diverge(struct metadata_follower *mf, const char *what);
 // Loads the newest snapshot in the directory; none is no error.
 int metadata_follower__load_snapshot(struct metadata_follower *mf, struct errmsg *msg);
 void metadata_follower__fetch_snapshot(struct metadata_follower *mf, log_offset end_offset,

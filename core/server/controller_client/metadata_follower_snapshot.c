@@ -44,6 +44,16 @@ static int note_newest(void *data, const char *name, bool is_dir)
     return 0;
 }
 
+static bool may_install(struct metadata_follower *mf, const struct image *image)
+{
+    if (mf->plog && !mf->unconfirmed && image_epoch(image) < image_epoch(mf->image)) {
+        metadata_follower__diverge(mf, "is further on in an earlier epoch");
+        return false;
+    }
+    return !mf->opts.admits || mf->opts.admits(mf->opts.data, image);
+}
+
+// ERR_FENCED: it is whole, but of another history.
 static int load_file(struct metadata_follower *mf, const char *path, struct errmsg *msg)
 {
     struct checkpoint_info info;
@@ -51,6 +61,12 @@ static int load_file(struct metadata_follower *mf, const char *path, struct errm
     int err = checkpoint_read_image(mf->opts.fs, path, &info, &image, msg);
     if (err != 0)
         return err;
+    if (mf->snapshot.active && !may_install(mf, image)) {
+        voter_set_unref(info.voters);
+        image_unref(image);
+        return ERR_FENCED;
+    }
+    mf->last.known = mf->diverged = false;
     voter_set_unref(mf->voters);
     mf->voters = info.dynamic && info.voters ? voter_set_ref(info.voters) : NULL;
     voter_set_unref(info.voters);
@@ -125,6 +141,11 @@ static void install(struct metadata_follower *mf)
     s->file = NULL;
     if (err == 0)
         err = load_file(mf, s->part, &msg); // checks the whole file
+    if (err == ERR_FENCED) {
+        metadata_follower__drop_fetched(mf);
+        node_timer_start(mf->opts.loop, &mf->timer, FOLLOWER_DIVERGED_RETRY_MS);
+        return;
+    }
     if (err != 0) {
         give_up(mf, msg.text[0] ? msg.text : err_text(err));
         return;

@@ -37,6 +37,7 @@ server_sources += files(
   'replica_sample.c',
   'replica_settings.c',
   'replica_strand.c',
+  'replica_unknown.c',
   'replica_upkeep.c',
   'scrubber.c',
   'stall_guard.c',

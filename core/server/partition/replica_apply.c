@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/recovery/generation.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_aside.h"
@@ -397,7 +398,7 @@ static void checkpoint_watermarks(struct applying *a)
 }
 
 static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
-                       struct wake_list *wl)
+                       bool keep, struct wake_list *wl)
 {
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
@@ -414,10 +415,16 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         unsigned at = find_dir(m, log_dir_id(dir));
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
-        if (plog_delete(log, hex, &why) != 0) {
+        if ((keep ? plog_set_stray(log, hex, &why) : plog_delete(log, hex, &why)) != 0) {
             log_error(m->broker->log, "log", "log could not be deleted", "reason=%s", why.text);
         }
-        replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
+        if (keep) {
+            log_warn(m->broker->log, "log", "log is not in the recovered metadata, kept aside as stray",
+                     "log=%s-%d dir=%s", topic, d->index, log_dir_path(dir));
+            replica_aside_changed(m);
+        } else {
+            replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
+        }
     }
     mutex_unlock(&p->io_lock);
 }
@@ -430,7 +437,8 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
         return;
     }
     step_begin(a, p->dir);
-    delete_log(a->m, p, d, &a->wl);
+    // What a recovery of the quorum has dropped, nobody has asked to delete.
+    delete_log(a->m, p, d, generation_of(a->delta->from) != generation_of(a->image), &a->wl);
     if (step_end(a)) {
         remove_from_table(a->m, p);
         notify_role(a->m, p, d, REPLICA_NONE);

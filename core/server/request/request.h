@@ -38,6 +38,7 @@ struct budget_share;    // core/base/budget.h
 struct broker;          // core/server/partition/broker.h: the broker half of a node
 struct broker_loop;     // core/server/partition/broker.h: a data loop of it
 struct controller_node; // the controller half of a node
+struct copy_source;     // core/server/request/copy_source.h
 struct image;           // core/metadata/image.h
 struct request;
 struct request_conn;
@@ -88,6 +89,7 @@ struct request_listener {
     struct tls_provider *tls;                // the node's certificates; NULL if no listener has TLS
     node_id node_id;                         // this node
     struct quota_ledger *quotas;             // usage of client quotas
+    struct copy_source *copies;              // answers CopyMetadata; may be NULL
     struct admission_listener *admission;    // connection limits; may be NULL
     struct voter_directory *voters;          // as this node knows them
     _Atomic int16_t kraft_version;           // 0 static voters, 1 dynamic; the only field that changes

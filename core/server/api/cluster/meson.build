@@ -12,6 +12,7 @@ server_sources += files(
   'api_broker_heartbeat.c',
   'api_broker_registration.c',
   'api_controller_registration.c',
+  'api_copy_metadata.c',
   'api_create_partitions.c',
   'api_create_topics.c',
   'api_delete_topics.c',

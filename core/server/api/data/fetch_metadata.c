@@ -13,7 +13,9 @@
 //  has damaged what is there: no error, the newest snapshot's id;
 //  - the fetched epoch at that offset is not the committed one: no error, the diverging epoch; or the newest
 //  snapshot's id, where that epoch is older than all that we know;
-//  - the offset is above our high watermark (another controller was ahead): waits as if at its end.
+//  - the offset is above our high watermark (another controller was ahead): waits as if at its end. But the
+//  active controller has every committed record of its own and earlier epochs, so it reports one that it
+//  lacks.
 //
 // Kafka's replicas name their epoch, and store batches that may not be committed. Beyond our high watermark
 // such a fetcher gets none, which it would apply to a tail that nobody has compared, and the active
@@ -165,6 +167,17 @@ static bool needs_snapshot(struct metadata_fetch *f, struct quorum_snapshot_id *
     return from < start || unknown;
 }
 
+// Kraft's brokers, which name no epoch, hold only what was committed.
+static void warn_of_lost_records(const struct metadata_fetch *f)
+{
+    if (f->part->current_leader_epoch < 0)
+        log_warn(f->rq->loop->log, "metadata",
+                 "a broker has metadata that this controller lacks; was it restored from a copy?",
+                 "broker=%d offset=%lld epoch=%d log_end_offset=%lld", f->in->replica_state.replica_id,
+                 (long long)f->part->fetch_offset, f->part->last_fetched_epoch,
+                 (long long)quorum_log_end(controller_node_quorum(f->cn)));
+}
+
 static void serve(struct metadata_fetch *f)
 {
     struct quorum *q = controller_node_quorum(f->cn);
@@ -179,12 +192,15 @@ static void serve(struct metadata_fetch *f)
         answer(f, KE_NONE, NULL, &snapshot, -1, -1);
         return;
     }
-    bool whole_log_counts = is_ahead_unchecked(f) && quorum_is_active(q);
+    bool whole_log_counts =
+        quorum_is_active(q) && (is_ahead_unchecked(f) || f->part->last_fetched_epoch <= quorum_term(q));
     if (from > 0 && (from <= end || whole_log_counts) && f->part->last_fetched_epoch >= 0) {
         leader_epoch epoch = -1;
         if (from > quorum_log_end(q) ||
             (quorum_epoch_at(q, from) >= 0 && quorum_epoch_at(q, from) != f->part->last_fetched_epoch)) {
             log_offset at = quorum_end_offset_of_epoch(q, f->part->last_fetched_epoch, &epoch);
+            if (at >= 0)
+                warn_of_lost_records(f);
             if (at < 0 && quorum_latest_snapshot(q, &snapshot))
                 answer(f, KE_NONE, NULL, &snapshot, -1, -1);
             else
