@@ -19,12 +19,12 @@ kraft_dump = executable('kraft-dump',
   install: true)
 
 kclient_lib = static_library('kclient',
-  files('client/cluster.c', 'client/conn.c', 'client/login.c', 'client/security.c'),
+  files('client/cluster.c', 'client/conn.c', 'client/copy_file.c', 'client/login.c', 'client/security.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
+  dependencies: [sasl_dep, tls_dep, recovery_dep, protocol_dep, base_dep])
 kclient_dep = declare_dependency(link_with: kclient_lib, include_directories: root_inc,
-  dependencies: [sasl_dep, tls_dep, protocol_dep, base_dep])
+  dependencies: [sasl_dep, tls_dep, recovery_dep, protocol_dep, base_dep])
 
 # Latency arithmetic of `kraft-admin bench`, which the generators in tests/bench use too.
 latency_lib = static_library('latency', files('kraft-admin/bench/hist.c', 'kraft-admin/bench/schedule.c'),
@@ -96,6 +96,7 @@ kraft_admin = executable('kraft-admin',
     'kraft-admin/profile.c',
     'kraft-admin/progress.c',
     'kraft-admin/quorum.c',
+    'kraft-admin/quorum_backup.c',
     'kraft-admin/quorum_describe.c',
     'kraft-admin/quorum_replace.c',
     'kraft-admin/quorum_transfer.c',
@@ -132,7 +133,9 @@ kraft_server = executable('kraft-server',
 
 kraft_format = executable('kraft-format',
   files('kraft-format/adopt.c', 'kraft-format/adopt_directories.c',
-        'kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/new_quorum.c', 'kraft-format/records.c', 'kraft-format/run.c'),
+        'kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/new_quorum.c', 'kraft-format/records.c', 'kraft-format/run.c',
+        'kraft-format/export.c', 'kraft-format/local_node.c', 'kraft-format/recover.c', 'kraft-format/rejoin.c',
+        'kraft-format/survey.c', 'kraft-format/survey_network.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, migration_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],

@@ -31,6 +31,9 @@ int kclient_security_of_client(struct kclient_security *s, const struct config_v
 // For a node that connects to its `own` listener, or to the controllers if that is NULL.
 int kclient_security_of_node(struct kclient_security *s, const struct server_config *config,
                              const struct config_endpoint *own, struct errmsg *err);
+// For a node that connects to the same `listener` of another node.
+int kclient_security_of_peer(struct kclient_security *s, const struct server_config *config,
+                             const struct config_endpoint *listener, struct errmsg *err);
 void kclient_security_fini(struct kclient_security *s);
 
 struct kclient_options {

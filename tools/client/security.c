@@ -51,6 +51,15 @@ int kclient_security_of_node(struct kclient_security *s, const struct server_con
     return load(s, own != NULL, err);
 }
 
+int kclient_security_of_peer(struct kclient_security *s, const struct server_config *config,
+                             const struct config_endpoint *listener, struct errmsg *err)
+{
+    *s = (struct kclient_security){.protocol = listener->security,
+                                   .values = &config->values,
+                                   .listener = (const char *)listener->name.data};
+    return load(s, false, err);
+}
+
 void kclient_security_fini(struct kclient_security *s)
 {
     kclient_identity_close(s);

@@ -48,6 +48,7 @@ extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
 extern const struct admin_verb health_verbs[], log_dirs_drain_verbs[], partitions_move_verbs[], roll_verbs[];
 extern const struct admin_verb profiles_verbs[];
 extern const struct admin_verb migrate_verbs[];
+extern const struct admin_verb quorum_backup_verbs[];
 extern const struct admin_verb quotas_verbs[];
 extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[], cluster_verbs[],
     features_verbs[], groups_verbs[], quorum_verbs[], produce_verbs[],

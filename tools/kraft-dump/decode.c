@@ -45,7 +45,8 @@ static bool in_folder(const char *path, const char *name)
 
 enum dump_decoder dump_decoder_of(const char *path)
 {
-    if (in_folder(path, "__cluster_metadata-"))
+    const char *suffix = strrchr(path, '.');
+    if (in_folder(path, "__cluster_metadata-") || (suffix && strcmp(suffix, ".backup") == 0))
         return DECODE_METADATA;
     if (in_folder(path, "__consumer_offsets-"))
         return DECODE_GROUPS;

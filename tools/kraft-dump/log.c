@@ -15,6 +15,7 @@ static const struct {
 } kinds[] = {
     {".log", dump_segment},          {".checkpoint", dump_segment}, {".index", dump_offset_index},
     {".timeindex", dump_time_index}, {".txnindex", dump_txn_index}, {".snapshot", dump_producer_snapshot},
+    {".backup", dump_segment},
 };
 
 static bool ends_with(const char *text, size_t len, const char *end)
@@ -115,7 +116,8 @@ const struct dump_command dump_log = {
      .purpose = "print segments, snapshots and indexes",
      .operands = "FILE...",
      .details =
-         "FILE is a segment (.log), a cutoff file (.cutoff), a metadata snapshot (.checkpoint), an index "
+         "FILE is a segment (.log), a cutoff file (.cutoff), a metadata snapshot (.checkpoint, .backup), an "
+         "index "
          "(.index, .timeindex, "
          ".txnindex) or a producer snapshot (.snapshot), optionally followed by .deleted, .cleaned or .swap.",
      .example = "kraft-dump log --records data/orders-0/*.log"},

@@ -17,4 +17,7 @@ extern const struct format_command adopt_command;
 // printing the error.
 int format_config_options(const struct args *args, struct format_options *o);
 
+extern const struct format_command format_recover_command, format_restore_command;
+extern const struct format_command format_rejoin_command, format_export_command;
+
 #endif

@@ -111,6 +111,10 @@ static const struct format_command *const commands[] = {
     &format,
     &info,
     &adopt_command,
+    &format_recover_command,
+    &format_rejoin_command,
+    &format_restore_command,
+    &format_export_command,
     &random_uuid,
 };
 #define COMMANDS_COUNT (sizeof commands / sizeof commands[0])

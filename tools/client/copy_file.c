@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fetches and stores copies of the cluster metadata.
+#include "tools/client/copy_file.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/protocol/gen/copy_metadata_response.h"
+#include "core/protocol/gen/errors.h"
+#include "storage/small_file.h"
+
+#define BUSY_PAUSE_US 100000 // a node makes one copy at a time
+
+static int fetch_once(struct kclient_conn *conn, const struct kp_copy_metadata_request *request,
+                      struct metadata_copy *copy, struct errmsg *msg)
+{
+    struct kp_copy_metadata_response response;
+    struct arena arena;
+    arena_init(&arena);
+    int err = kclient_call(conn, KP_API_COPY_METADATA, -1, request, &response, &arena, msg);
+    if (err == 0 && response.error_code != KE_NONE)
+        err =
+            err_set(msg, response.error_code == KE_REQUEST_TIMED_OUT ? ERR_BUSY : ERR_STATE, "%s: " SLICE_FMT,
+                    kafka_error_name(response.error_code), SLICE_ARG(response.error_message));
+    if (err == 0)
+        err = metadata_copy_decode(copy, response.copy, msg);
+    arena_fini(&arena);
+    return err;
+}
+
+int copy_fetch(struct kclient_conn *conn, const struct kp_copy_metadata_request *request,
+               struct metadata_copy *copy, struct errmsg *msg)
+{
+    if (kclient_version(conn, KP_API_COPY_METADATA, -1) < 0)
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "it runs Apache Kafka or an older Kraft, which cannot send a copy");
+    int64_t deadline = kclient_now_ms() + conn->opts.timeout_ms;
+    int err;
+    while ((err = fetch_once(conn, request, copy, msg)) == ERR_BUSY && kclient_now_ms() < deadline)
+        (void)usleep(BUSY_PAUSE_US);
+    return err;
+}
+
+int copy_file_write(const char *path, const struct metadata_copy *copy, struct errmsg *msg)
+{
+    struct stat st;
+    if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode))
+        return err_set(msg, ERR_INVALID, "%s is not a regular file", path);
+    struct strbuf bytes, name;
+    strbuf_init(&bytes);
+    strbuf_init(&name);
+    strbuf_printf(&name, "%s%s.tmp", strchr(path, '/') ? "" : "./", path);
+    (void)unlink(name.data); // a leftover would keep its mode
+    name.data[name.len - strlen(".tmp")] = 0;
+    int err = metadata_copy_encode(copy, true, &bytes, msg);
+    mode_t mask = umask(077);
+    if (err == 0 && small_file_replace(vfs_posix(), name.data, strbuf_slice(&bytes), true, msg) != 0)
+        err = ERR_IO;
+    (void)umask(mask);
+    strbuf_fini(&name);
+    strbuf_fini(&bytes);
+    return err;
+}

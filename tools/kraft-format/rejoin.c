@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// The command rejoin: makes a controller an empty member of the recovered quorum.
+#include <stdio.h>
+
+#include "tools/kraft-format/survey.h"
+
+// The running node that knows the newest generation; NULL if none knows of a recovery.
+static const struct surveyed *find_recovered(const struct survey *s)
+{
+    const struct surveyed *newest = NULL;
+    for (const struct surveyed *n = s->nodes; n < s->nodes + s->count; n++)
+        if (n->host && n->copy && n->copy->header.generation > (newest ? newest->copy->header.generation : 0))
+            newest = n;
+    return newest;
+}
+
+static void print_next_steps(const struct local_node *local, bool dynamic)
+{
+    const struct server_config *c = local->config;
+    printf("Start this controller: kraft-server %s\n", local->options.config_path);
+    if (dynamic && !c->auto_join)
+        printf("Then make it a voter: kraft-admin quorum add %d\n", c->id);
+}
+
+static int rejoin(struct survey *s, bool dry_run, struct errmsg *msg)
+{
+    struct local_node *local = s->local;
+    if (!local->config->is_controller)
+        return err_set(msg, ERR_INVALID,
+                       "node %d is not a controller; a broker follows the new quorum by itself",
+                       local->config->id);
+    s->with_records = false;
+    int err = survey_read_local(s, msg);
+    err = err ? err : survey_ask_network(s, msg);
+    if (err)
+        return err;
+    const struct surveyed *own = &s->nodes[0], *recovered = find_recovered(s);
+    if (!recovered) {
+        survey_print(s, NULL);
+        return err_set(msg, ERR_NOTFOUND,
+                       "no running node knows of a recovered quorum. Start the controller on which "
+                       "'kraft-format recover' ran, or name a broker with --bootstrap-server");
+    }
+    const struct kp_metadata_copy_header *theirs = &recovered->copy->header;
+    // A member must never forget its log or its vote.
+    if (own->copy->header.generation >= theirs->generation && local->metadata->state == META_DIR_FORMATTED) {
+        printf("Node %d already belongs to the quorum founded in term %d; nothing was changed.\n", own->id,
+               own->copy->header.generation);
+        return 0;
+    }
+    if (theirs->dynamic && local->config->voters_count > 0)
+        return err_set(msg, ERR_INVALID,
+                       "the recovered quorum is dynamic: in this node's configuration, replace "
+                       "controller.quorum.voters by controller.quorum.bootstrap.servers");
+    printf("Node %d joins the quorum of cluster %s that was founded in term %d, according to node %d.\n",
+           own->id, s->cluster_id, theirs->generation, recovered->id);
+    if (dry_run) {
+        printf("This was a dry run; nothing was changed.\n");
+        return 0;
+    }
+    struct raft_founding f = {
+        .term = theirs->generation, .dynamic = theirs->dynamic, .cluster_id = s->cluster_id};
+    err = local_node_prepare(local, msg);
+    err = err ? err : local_node_found(local, &f, msg);
+    if (err == 0)
+        print_next_steps(local, f.dynamic);
+    return err;
+}
+
+static int run(struct args *args)
+{
+    struct local_node *local = NULL;
+    struct survey survey;
+    struct errmsg msg = {""};
+    int status = local_node_open(args, false, &local);
+    if (status != FORMAT_OK)
+        return status;
+    status = survey_open(&survey, local, args);
+    status = status ? status : local_node_exit(rejoin(&survey, args_flag(args, "dry-run"), &msg), &msg);
+    survey_close(&survey);
+    local_node_close(local);
+    return status;
+}
+
+static const struct args_option options[] = {SURVEY_OPTIONS, {0}};
+
+const struct format_command format_rejoin_command = {
+    .args =
+        {.name = "rejoin",
+         .purpose = "prepare a controller to join a recovered quorum",
+         .options = options,
+         .example = "kraft-format rejoin -c controller.properties",
+         .details =
+             "Formats an empty disk, or sets the old metadata log aside. A broker's logs are not touched."},
+    .run = run};
