@@ -35,6 +35,7 @@ TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-ov
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
+OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 HOLES = 'tests/unit/storage/test_storage_damage'
 
@@ -147,6 +148,11 @@ BUGS = [
     Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
+
+    # Recovery of the quorum
+    Bug('old-voters-are-followed', 'core/server/controller_client/controller_channel.c', 'if (term >= ch->term_min) {', 'if (true) {', OLD_VOTERS),
+    Bug('fence-forgotten-by-a-restart', 'core/recovery/history_marks.c', '(struct history_position){fence, 0}, true', '(struct history_position){0, 0}, true', OLD_VOTERS),
+    Bug('restored-epoch-below-the-logs', 'core/recovery/restore.c', 'epoch = h.first[i].log->leader_epoch;', 'epoch += 0;', 'tests/unit/core/recovery/test_recovery'),
 
     # Transactions
     Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),

@@ -475,6 +475,8 @@ static int check_entries(const struct image_config *c, void *data)
     struct model *m = l->m;
     char name[64];
     copy_text(name, c->name);
+    if (c->type != CONFIG_RESOURCE_TOPIC && strcmp(name, "recovery") == 0)
+        return 0; // written when a quorum is founded, and in no batch
     const struct image_topic *t = image_topic_named(l->img, c->name);
     const struct topic_life *life = t ? life_of(m, topic_id(t)) : NULL;
     if (c->type == CONFIG_RESOURCE_TOPIC && !life)

@@ -172,7 +172,7 @@ static void take_batch(struct voters *v, const struct reference_batch *b)
         struct voter_set *set = voter_set_decode_record(r.value, &configuration);
         if (!set)
             sim_fail(v->sim, NAME, "offset %lld: the voters cannot be read", (long long)b->last);
-        if (v->count > 0)
+        if (v->count > 0 && !b->founds)
             check_change(v, b, set);
         add_configuration(v, b->last, b->epoch, set);
     }

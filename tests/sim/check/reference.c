@@ -344,6 +344,19 @@ struct image_hash sim_reference_hash(struct sim_reference *r, const struct refer
     return mine->hash;
 }
 
+void sim_reference_found(struct sim_reference *r, struct slice batch, const struct image *image)
+{
+    append(r, batch, -1, 0);
+    struct reference_batch *b = &r->list[r->count - 1];
+    image_unref(b->after);
+    image_unref(r->image);
+    b->after = image_ref(image);
+    r->image = image_ref(image);
+    b->founds = true;
+    b->last = r->committed = image_offset(image);
+    r->end = b->last + 1;
+}
+
 void sim_reference_add(struct sim_reference *r, struct slice batch)
 {
     append(r, batch, -1, 0);

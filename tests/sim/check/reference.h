@@ -23,6 +23,7 @@ struct reference_batch {
     const struct image *after; // image of everything up to it; one reference
     struct image_hash hash;    // of that, where `hashed`
     bool hashed;
+    bool founds; // stands for a recovery of the quorum; `last` is beyond its bytes
 };
 
 struct sim_reference;
@@ -42,6 +43,8 @@ struct image_hash sim_reference_hash(struct sim_reference *r, const struct refer
 // No checksum covers the leader epoch of a batch: whether this broker may have read a wrong one from its own
 // rotting disk. It is told so when it asks a controller for more, and stops.
 bool sim_reference_epoch_may_be_wrong(const struct sim_node *n);
+// A quorum was founded with this image. `batch` is a control batch at the end that stands for the step.
+void sim_reference_found(struct sim_reference *r, struct slice batch, const struct image *image);
 // For tests: as if a controller had applied this batch.
 void sim_reference_add(struct sim_reference *r, struct slice batch);
 

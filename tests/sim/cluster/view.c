@@ -13,7 +13,7 @@
 
 const struct image *sim_node_image(struct sim_node *n)
 {
-    if (!n->server)
+    if (!n->server || n->superseded)
         return NULL;
     if (n->roles & SIM_CONTROLLER)
         return n->server->controller ? controller_node_image(n->server->controller) : NULL;
@@ -35,7 +35,9 @@ log_offset sim_node_answers_from(const struct sim_node *n)
 
 struct quorum *sim_node_quorum(struct sim_node *n)
 {
-    return n->server && n->server->controller ? controller_node_quorum(n->server->controller) : NULL;
+    return n->server && n->server->controller && !n->superseded
+               ? controller_node_quorum(n->server->controller)
+               : NULL;
 }
 
 struct sim_node *sim_cluster_active(struct sim_cluster *c)
@@ -43,7 +45,7 @@ struct sim_node *sim_cluster_active(struct sim_cluster *c)
     struct sim_node *best = NULL;
     for (unsigned i = 0; i < c->count; i++) {
         struct sim_node *n = c->nodes[i];
-        if (!n->server || !n->server->controller || !controller_node_is_serving(n->server->controller))
+        if (!sim_node_quorum(n) || !controller_node_is_serving(n->server->controller))
             continue;
         if (!best || quorum_term(sim_node_quorum(n)) > quorum_term(sim_node_quorum(best)))
             best = n;

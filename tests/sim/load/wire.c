@@ -240,6 +240,9 @@ static void dial(struct wire_conn *c)
                           .limits = {.frame_bytes_max = FRAME_BYTES_MAX},
                           .done = on_dialed,
                           .data = c};
+    const struct sim_node *to = sim_cluster_node(c->wire->sim->cluster, c->node);
+    if (to && to->superseded)
+        d.port = 1; // is refused
     c->dialing = true;
     node_dial(c->wire->loop, &d);
 }

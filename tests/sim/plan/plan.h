@@ -71,6 +71,9 @@ enum plan_mode {
     X(CLOCK_JUMP, "clock-jump", "wall clock jumps by a ms")                                                  \
     X(CLOCK_DRIFT, "clock-drift", "clock runs a ppm faster")                                                 \
     X(CLOCK_WRONG, "clock-wrong", "wall clock is a days ahead for for_ms, on one node at a time")            \
+    /* the quorum; only when --fault names it */                                                             \
+    X(RECOVER, "recover",                                                                                    \
+      "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
     /* the operator */                                                                                       \
     X(TOPIC_CREATE, "topic-create", "topic number a, b partitions (drawn assignment)")                       \
     X(TOPIC_DELETE, "topic-delete", "topic number a")                                                        \

@@ -60,6 +60,8 @@ static int draw_target(struct plan_maker *m, struct stream *s)
 {
     if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE)
         return plan_maker_broker(m);
+    if (s->kind == PLAN_RECOVER)
+        return (int)plan_between(&m->random, 0, m->p->controllers - 1);
     if (s->kind == PLAN_VOTER_ADD || s->kind == PLAN_VOTER_REMOVE)
         return draw_controller(m);
     switch (s->target) {
@@ -143,6 +145,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->b = (int64_t)plan_between(r, e->a == PLAN_DAMAGE_FLIP ? PLAN_DAMAGE_RUNNING : PLAN_DAMAGE_KILLED,
                                      PLAN_DAMAGE_STOPPED);
         break;
+    case PLAN_RECOVER:
+        e->a = plan_chance(r, 50);
+        e->b = plan_chance(r, 70);
+        break;
     case PLAN_CLOCK_WRONG:
         e->a = (int64_t)plan_between(r, 8, 400);
         break;
@@ -197,7 +203,7 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
 // How long it lasts; 0 for what happens at once.
 static uint64_t draw_for(struct plan_maker *m, enum plan_kind k, uint64_t typical)
 {
-    bool at_once = k == PLAN_RESET || k == PLAN_CLOCK_JUMP || !plan_kind_is_fault(k);
+    bool at_once = k == PLAN_RESET || k == PLAN_CLOCK_JUMP || k == PLAN_RECOVER || !plan_kind_is_fault(k);
     if (at_once)
         return 0;
     uint64_t n = plan_scaled(&m->random, (typical + 3) / 4, typical * 2);
@@ -228,7 +234,8 @@ static void add_kind(struct plan_maker *m, enum plan_kind kind)
     s.target = (enum target)plan_between(r, TARGET_ANY, TARGET_IN_TURN);
     s.victim = plan_maker_node(m);
     s.for_ms = plan_scaled(r, 20, 12000);
-    bool slow = kind == PLAN_WIPE || kind == PLAN_RESTORE_OLD || kind == PLAN_READ_ROT;
+    bool slow =
+        kind == PLAN_WIPE || kind == PLAN_RESTORE_OLD || kind == PLAN_READ_ROT || kind == PLAN_RECOVER;
     uint64_t shortest = slow ? 8000 : plan_kind_is_fault(kind) ? 800 : 1500;
     uint64_t gap = plan_scaled(r, shortest, shortest > m->p->faults_ms / 2 ? shortest : m->p->faults_ms / 2);
     bool bursts = plan_chance(r, 25) && !slow;
@@ -286,7 +293,7 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         bool fault = plan_kind_is_fault((enum plan_kind)k);
         struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
         bool apart = k == PLAN_DAMAGE || k == PLAN_CLOCK_WRONG; // the fixed seeds keep their other faults
-        bool drawn = plan_chance(apart ? &own : &m->random, fault ? share : operations);
+        bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, fault ? share : operations);
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }

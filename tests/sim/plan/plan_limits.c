@@ -74,6 +74,11 @@ const char *plan_limits_broken(const struct plan *p, ssize_t *event)
         *event = (ssize_t)i;
         if (e->at_ms >= p->faults_ms)
             return "an event after the end of the faults";
+        if (e->kind == PLAN_RECOVER && (e->node < 0 || (uint32_t)e->node >= p->controllers))
+            return "a quorum is founded by a node that is not one of the first voters";
+        if (e->kind == PLAN_RECOVER && (plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
+                                        plan_has_event(p, PLAN_READ_ROT)))
+            return "a recovery of the quorum in a plan that loses single disks";
         if (!takes_promises(e))
             continue;
         if (e->node < 0)

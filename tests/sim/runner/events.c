@@ -608,7 +608,9 @@ static void on_move_look(struct run *r, void *data, uint64_t until)
 
 void run_event(struct run *r, const struct plan_event *e)
 {
-    if (plan_kind_is_fault(e->kind) && e->node <= PLAN_NODE_MOVE_SOURCE) {
+    if (e->kind == PLAN_RECOVER) {
+        run_recover(r, e);
+    } else if (plan_kind_is_fault(e->kind) && e->node <= PLAN_NODE_MOVE_SOURCE) {
         on_move_look(r, (void *)(uintptr_t)e, run_now_ms(r) + MOVE_WAIT_MS);
     } else if (plan_kind_is_fault(e->kind)) {
         run_fault(r, e);

@@ -10,7 +10,8 @@ static void on_restart(struct run *r, void *data, uint64_t number)
 {
     struct sim_node *n = data;
     struct run_node *x = run_node_of(r, n);
-    if (x->restart != number || n->booted || !n->wanted || x->replace || (x->down_to_end && !r->faults_over))
+    if (x->restart != number || n->booted || !n->wanted || x->replace || x->held ||
+        (x->down_to_end && !r->faults_over))
         return;
     run_damage_before_start(r, n);
     x->served = false;
@@ -127,6 +128,8 @@ static void on_down(struct run *r, const struct sim_note *note)
     }
     switch (note->cause) {
     case CAUSE_STOPPED_ITSELF:
+        if (n->superseded && strstr(note->text, "kraft-format rejoin"))
+            break;
         if (!was_taken_for_wiped(r, note) && !is_explained(r, n, 0) && !gave_up_waiting(r, note))
             sim_fail(&r->sim, "no-unexplained-stop", "node n%u stopped itself: %s", n->index, note->text);
         if (!x->served && is_damaged_for_good(r, x))

@@ -146,7 +146,7 @@ static bool tells_of_loss(struct run *r, const struct sim_note *n)
                                        "meta.properties", NULL};
     if (!n->node || !n->text)
         return false;
-    if (n->kind == NOTE_NODE_DOWN && has_any(n->text, met))
+    if ((n->kind == NOTE_NODE_DOWN || n->kind == NOTE_LOG) && has_any(n->text, met))
         return true;
     if (!(n->node->roles & SIM_CONTROLLER) || !run_node_of(r, n->node)->lost)
         return false;

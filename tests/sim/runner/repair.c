@@ -145,7 +145,7 @@ static void ask(struct run *r, struct sim_node *n, enum plan_kind kind)
 static void rejoin(struct run *r, struct sim_node *n)
 {
     struct membership m = membership_of(r, n);
-    if (!m.known || !n->server)
+    if (!m.known || !n->server || n->superseded)
         return;
     run_node_of(r, n)->joins = m.former || !m.present_may;
     if (m.former)
@@ -322,6 +322,8 @@ void run_repair_tick(struct run *r)
 
 const char *run_repair_open(struct run *r)
 {
+    if (run_recovery_is_open(r))
+        return "the recovery of the quorum is not over";
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct run_node *x = run_node_of(r, sim_cluster_node(r->sim.cluster, i));
         if (x->replace)

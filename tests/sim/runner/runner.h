@@ -38,6 +38,7 @@ struct run_report {
 // A node as the executor sees it.
 struct run_node {
     bool down_to_end;         // it shall stay down until the end of the faults
+    bool held;                // it stays down for a recovery of the quorum
     uint64_t restart;         // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;    // how long it stays down when it dies at a call
     uint64_t stop_down_ms;    // how long after an orderly stop
@@ -87,6 +88,7 @@ struct run_voters {
 
 struct run_damage;
 struct run_later;
+struct run_recovery;
 struct run {
     struct sim sim;                       // first member
     struct run_node nodes[RUN_NODES_MAX]; // by index
@@ -94,6 +96,7 @@ struct run {
     struct run_report *report;            // may be NULL
     struct run_later *laters;             // all that were made, for freeing
     struct run_damage *damages;           // files that events have chosen
+    struct run_recovery *recovery;        // the last one of the quorum; NULL none
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
     struct sim_node *bad_clock;  // the only node whose clock may be wrong in this run; NULL: not chosen yet
     int64_t wrong_clock_ms;      // by how much
@@ -146,6 +149,10 @@ void run_damage_before_start(struct run *r, struct sim_node *n);
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_free(struct run *r);
+// recovery.c: a new quorum is founded.
+void run_recover(struct run *r, const struct plan_event *e);
+bool run_recovery_is_open(const struct run *r);
+void run_recovery_free(struct run *r);
 // loss.c: PLAN_BREAK: what the quorum has lost.
 void run_loss_note(struct run *r, const struct sim_note *n); // of every note
 void run_loss_tick(struct run *r);                           // now and then: what was lost may be whole again

@@ -104,7 +104,7 @@ static void on_event(void *data, struct world_host *h)
         run_node_of(r, n)->served = true;
         run_node_of(r, n)->bad_starts = 0;
     }
-    if (n && n->server)
+    if (n && n->server && !n->superseded)
         sim_checks_after_event(r->sim.checks, n);
 }
 
@@ -334,6 +334,7 @@ static void finish(struct run *r)
     s->checks = NULL;
     world_free(s->world);
     run_damage_free(r);
+    run_recovery_free(r);
     while (r->laters) {
         struct run_later *l = r->laters;
         r->laters = l->next;
