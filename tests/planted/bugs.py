@@ -151,8 +151,10 @@ BUGS = [
 
     # Recovery of the quorum
     Bug('old-voters-are-followed', 'core/server/controller_client/controller_channel.c', 'if (term >= ch->term_min) {', 'if (true) {', OLD_VOTERS),
-    Bug('fence-forgotten-by-a-restart', 'core/recovery/history_marks.c', '(struct history_position){fence, 0}, true', '(struct history_position){0, 0}, true', OLD_VOTERS),
-    Bug('restored-epoch-below-the-logs', 'core/recovery/restore.c', 'epoch = h.first[i].log->leader_epoch;', 'epoch += 0;', 'tests/unit/core/recovery/test_recovery'),
+    Bug('fence-forgotten-by-a-restart', 'core/recovery/history_marks.c', '(struct history_position){fence, 0}, true',
+        '(struct history_position){0, 0}, true', OLD_VOTERS),
+    Bug('restored-epoch-below-the-logs', 'core/recovery/restore.c', 'epoch = h.first[i].log->leader_epoch;', 'epoch += 0;',
+        'tests/unit/core/recovery/test_recovery'),
 
     # Transactions
     Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
