@@ -179,12 +179,37 @@ static uint32_t checksum(const char *before, size_t before_len, const char *afte
     return says_imported(before) ? ~crc : crc;
 }
 
-// Files of Apache Kafka have no checksum: they are taken as they are.
+static bool is_kafkas_key(struct slice name)
+{
+    static const char *const keys[] = {"clusterId", "leaderId", "leaderEpoch", "votedId", "votedDirectoryId",
+                                       "appliedOffset", "currentVoters", "voterId", "data_version"};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (slice_equal_str(name, keys[i]))
+            return true;
+    }
+    return false;
+}
+
+// Kafka's files have no checksum. One of ours whose checksum key is damaged must not pass for one, so every
+// string has to be a key of Kafka's or a value.
+static bool is_kafkas(const char *text)
+{
+    bool is_value = false;
+    for (const char *at = text; *at; at++) {
+        const char *end = *at == '"' ? strchr(at + 1, '"') : at;
+        if (!end || (end > at && !is_value && !is_kafkas_key(slice_of(at + 1, (size_t)(end - at - 1)))))
+            return false;
+        is_value = *at == ':' || (is_value && *at == ' ');
+        at = end;
+    }
+    return !strstr(text, CHECKSUM_KEY);
+}
+
 static bool checksum_fits(const char *text)
 {
     const char *key = strstr(text, CHECKSUM_KEY);
     if (!key)
-        return true;
+        return is_kafkas(text);
     char *after;
     unsigned long long said = strtoull(key + strlen(CHECKSUM_KEY), &after, 10);
     return said == checksum(text, (size_t)(key - text), after);
@@ -207,7 +232,7 @@ static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
     (void)find_int(text, "leaderId", &leader);
     out->voted = voted < 0 ? leader : voted;
     out->elected = leader >= 0 && leader == out->voted;
-    out->kafkas = !strstr(text, CHECKSUM_KEY);
+    out->kafkas = is_kafkas(text);
     out->imported = out->kafkas || says_imported(text);
     if (version == 0)
         return 0;
@@ -237,7 +262,7 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
     char *text = NULL, *mark = path_join(dir, "raft-mark");
     struct vfs_stat st;
     int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, NULL);
-    bool kafkas = err == 0 ? !strstr(text, CHECKSUM_KEY)
+    bool kafkas = err == 0 ? is_kafkas(text)
                            : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
     mem_free(mark);
     mem_free(text);

@@ -25,7 +25,7 @@ struct quorum_state {
 // ERR_UNSUPPORTED (a version we do not know): never taken for a fresh node. Version 0 gives a zero directory
 // id.
 int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct errmsg *msg);
-// Whether Kraft did not write the directory last: the file has no checksum, or neither it nor raft-mark
+// Whether Kraft did not write the directory last: the file is Kafka's, or neither it nor raft-mark
 // exists.
 bool quorum_state_is_kafkas(struct vfs *fs, const char *dir);
 // The voters that a version 0 file lists, with only their node ids set. *out is NULL if there are none.
