@@ -113,12 +113,6 @@ static void step_is_over(struct quorum *q)
             (void)step(q, CHANGE_UNDO);
         return;
     case CHANGE_UNDO:
-        if (c->answers_as != 0 && c->answers_as != c->server.id) {
-            c->server.id = c->answers_as;
-            c->away_since = 0;
-            (void)step(q, CHANGE_ADD);
-            return;
-        }
         quorum__change_answer(q, ERR_TIMEOUT,
                               "the new voter did not catch up with the log; it was removed again");
         return;
@@ -146,8 +140,6 @@ bool quorum__promotee_is_away(struct quorum *q)
         c->away_since = 0;
         return false;
     }
-    if (c->answers_as != 0 && c->answers_as != c->server.id)
-        return true;
     mono_us now = node_clock(q->opts.node);
     if (c->away_since == 0)
         c->away_since = now;
@@ -193,7 +185,6 @@ static bool may_change(struct quorum *q, quorum_change_cb cb, void *data)
 static void begin(struct quorum *q, raft_id id, const struct quorum_voter *v, quorum_change_cb cb, void *data)
 {
     q->change.server = (struct quorum_server){.id = id, .role = RAFT_SPARE, .voter = *v};
-    q->change.answers_as = 0;
     q->change.away_since = 0;
     q->change.cb = cb;
     q->change.data = data;

@@ -52,6 +52,8 @@ void wire_put_hello(struct rope *out, enum wire_kind kind, const struct wire_hel
     put_u64(&b, h->expected);
     put_u8(&b, (uint8_t)((h->dynamic ? 1 : 0) | (h->replaced ? 2 : 0) | (h->imported ? 4 : 0) |
                          (h->generation ? 8 : 0)));
+    if (h->imported)
+        put_u64(&b, (uint64_t)h->snapshot_epoch);
     if (h->generation)
         put_u64(&b, (uint64_t)h->generation);
     end(&b, out, 0);
@@ -226,6 +228,8 @@ bool wire_get_hello(struct slice body, struct wire_hello *out)
     out->dynamic = (flags & 1) != 0;
     out->replaced = (flags & 2) != 0;
     out->imported = (flags & 4) != 0;
+    if (out->imported)
+        out->snapshot_epoch = (leader_epoch)get_term(&c, true);
     if (flags & 8)
         out->generation = (leader_epoch)get_term(&c, false);
     return cursor_done(&c) && out->id != 0 && out->node >= 0;

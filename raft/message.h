@@ -7,8 +7,8 @@
 //
 //   HELLO, WELCOME     u16 protocol, text16 cluster id, i32 node id, 16 directory id, u64 Raft id, u64 Raft
 //   id expected at the other end
-//                      (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced, 4 imported, 8 a u64
-//                      generation follows)
+//                      (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced, 4 imported, 8 recovered),
+//                      u64 snapshot epoch if imported, u64 generation if recovered
 //   REFUSED            u8 reason (enum refuse_reason), text16 words
 //   APPEND             u64 term, u64 prev index, u64 prev term, u64 leader commit, u32 entries, then the
 //   batches APPEND_RESULT      u8 version, u64 term, u64 rejected, u64 last index, u16 features, u16 capacity
@@ -60,6 +60,7 @@ struct wire_hello {
     bool dynamic;                        // kind of quorum
     bool replaced;                       // its disk was replaced on purpose
     bool imported;           // its Raft indexes are its own, so the link carries positions (positions.c)
+    leader_epoch snapshot_epoch; // of its newest snapshot; sent only if `imported`
     leader_epoch generation; // of its quorum (generation.h)
 };
 struct wire_refused {

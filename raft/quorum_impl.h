@@ -120,7 +120,6 @@ struct change {
     struct raft_change request;  // its memory; lives as long as the quorum
     struct quorum_server server; // who
     mono_us away_since;          // a server that shall be a voter has had no connection since; 0: it has one
-    raft_id answers_as;          // the server that is being added runs under this other id; 0: it does not
     raft_index upgrade_index;    // entry of CHANGE_UPGRADE
     mono_us upgrade_until;       // its answer waits for a snapshot no longer than this
     quorum_change_cb cb;         // answer
@@ -341,6 +340,10 @@ void quorum__change_answer(struct quorum *q, int err, const char *why);
 // ---- quorum_kind.c ----
 // Raft id of a node on a directory, by the configurations in the log. A zero directory id means static.
 raft_id quorum__id_of(const struct quorum *q, node_id node, struct uuid directory_id);
+raft_id quorum__peer_id(const struct quorum *q, const struct wire_hello *h); // what this member calls it
+bool quorum__is_meant(const struct quorum *q, raft_id expected); // a peer may know this member by that id
+// Gives this member the id that it runs under, in a set that was just decoded. `set` may be NULL.
+void quorum__name_self(const struct quorum *q, struct voter_set *set);
 struct voter_set *quorum__upgraded_voters(struct quorum *q); // a new set; after quorum_check_upgrade
 bool quorum__snapshot_lacks_upgrade(const struct quorum *q); // it is applied, and the snapshot still static
 // Whether a peer's kind of quorum, id and directory go with ours. 0, or the reason with `why` set.

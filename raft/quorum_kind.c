@@ -7,6 +7,10 @@
 //  - Voters change only after it is committed. Those added later get the usual ids of a dynamic quorum.
 //  - Each member writes a snapshot once it is applied. From then on it needs no controller.quorum.voters.
 //  - A kept id says nothing about the directory, so the handshake compares that with the configuration.
+//
+// Kafka drops the kept ids from what it writes, and a voter that is added again gets the usual one. So members
+// may know a voter by either id, and its node id and directory id decide: each member puts its own id into
+// every configuration that it reads, and calls a peer what its newest configuration calls it.
 #include "raft/quorum_impl.h"
 
 raft_id quorum__id_of(const struct quorum *q, node_id node, struct uuid directory_id)
@@ -19,6 +23,29 @@ raft_id quorum__id_of(const struct quorum *q, node_id node, struct uuid director
             return s->id;
     }
     return quorum_raft_id(node, directory_id, true);
+}
+
+raft_id quorum__peer_id(const struct quorum *q, const struct wire_hello *h)
+{
+    const struct quorum_server *s = voter_set_find_voter(quorum__voters(q), h->node, h->directory);
+    return s && q->dynamic && h->dynamic ? s->id : h->id;
+}
+
+bool quorum__is_meant(const struct quorum *q, raft_id expected)
+{
+    const struct quorum_opts *o = &q->opts;
+    if (expected == 0 || expected == q->self)
+        return true;
+    if (expected == quorum_raft_id(o->id, UUID_ZERO, false)) // otherwise that is this node's predecessor
+        return q->dynamic && voter_set_find_voter(quorum__voters(q), o->id, o->directory_id);
+    return q->dynamic && expected == quorum_raft_id(o->id, o->directory_id, true);
+}
+
+void quorum__name_self(const struct quorum *q, struct voter_set *set)
+{
+    const struct quorum_server *own = voter_set_find_voter(set, q->opts.id, q->opts.directory_id);
+    if (own && !voter_set_find(set, q->self))
+        set->servers[own - set->servers].id = q->self;
 }
 
 int16_t quorum_kraft_version(const struct quorum *q)
@@ -62,7 +89,7 @@ enum refuse_reason quorum__check_kind(struct quorum *q, const struct wire_hello 
         return refusal(
             why, REFUSE_KIND,
             "one of the two has a static quorum (controller.quorum.voters), the other a dynamic one");
-    if (h->id == q->self || (!static_id && h->id != quorum_raft_id(h->node, h->directory, h->dynamic)))
+    if (h->id == q->self || quorum__peer_id(q, h) == q->self || (!static_id && h->id != quorum_raft_id(h->node, h->directory, h->dynamic)))
         return refusal(why, REFUSE_IDENTITY, "the same node id twice, or ids that do not match");
     if (!q->dynamic && !h->dynamic && !member) // its term and log are of another quorum
         return refusal(why, REFUSE_IDENTITY,

@@ -185,6 +185,10 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
     if (err && !listed && q->current.index == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
+    if (q->dynamic && q->current.index > 0 && !q->current_set)
+        return err_set(msg, ERR_CORRUPT,
+                       "%s was formatted for a dynamic quorum, but its newest snapshot names no voters. " ADVICE_REPLACE,
+                       q->dir);
     if (q->dynamic && listed && q->state.imported) // Kafka allows the key to stay
         return 0;
     if (formatted_dynamic && listed)
@@ -290,6 +294,7 @@ static int take_entry(void *data, raft_index index, const struct entry_batch *e)
         q->load_entries = raft_realloc(q->load_entries, q->load_cap * sizeof *q->load_entries);
         MUST(q->load_entries != NULL);
     }
+    quorum__name_self(q, e->voters);
     size_t prefix = entry_prefix_bytes(e);
     uint8_t *block = raft_malloc(prefix + e->bytes.len);
     MUST(block != NULL);
@@ -327,6 +332,8 @@ static int load_log(struct quorum *q, struct errmsg *msg)
     struct mlog_base base = {q->current.index, (leader_epoch)q->current.term, q->current.manifest.end_offset};
     if (q->current_set)
         quorum__sets_push(q, q->current_conf_index, true, q->current_set);
+    q->self = quorum__id_of(q, q->opts.id, q->dynamic ? q->opts.directory_id : UUID_ZERO);
+    quorum_raft_address(q->self, q->address);
     int err = mlog_open(&o, &base, take_entry, q, &q->log_store, msg);
     if (!err && q->log_store->count == 0 && q->load_count > 0)
         forget_entries(q); // the log begins anew at the snapshot
@@ -335,8 +342,6 @@ static int load_log(struct quorum *q, struct errmsg *msg)
     else if (q->upgraded_from) // quorum-state no longer lists the voters then
         err = check_same_nodes(q, q->current_set, q->upgraded_from, msg);
     q->upgraded_from = NULL;
-    q->self = quorum__id_of(q, q->opts.id, q->dynamic ? q->opts.directory_id : UUID_ZERO);
-    quorum_raft_address(q->self, q->address);
     return err;
 }
 

@@ -161,6 +161,7 @@ static void append_batch(struct quorum *q, const struct raft_entry *e)
                                             : entry_configuration_bytes(p, e->buf.len);
     MUST(entry_batch_parse(slice_of(p + skip, e->buf.len - skip), &batch, &msg) == 0);
     MUST(batch.type == e->type && batch.epoch == (leader_epoch)e->term);
+    quorum__name_self(q, batch.voters);
     mlog_append(q->log_store, &batch, NULL);
     if (batch.voters)
         quorum__sets_push(q, mlog_last_index(q->log_store), batch.type == RAFT_CHANGE, batch.voters);

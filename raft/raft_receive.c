@@ -99,6 +99,7 @@ static bool parse_entries(struct quorum *q, const struct wire_append *w, struct 
             return false;
         }
         in->count = i + 1;
+        quorum__name_self(q, e->voters);
         if (e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0)
             return false;
         if (i > 0 && e->base != in->entries[i - 1].base + in->entries[i - 1].offsets)
@@ -302,8 +303,9 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
         quorum__small_from_positions(q, &m);
     raft_id from = l->peer->id;
     if (kind == WIRE_VOTE) {
-        if (m.request_vote.candidate_id != from)
+        if (m.request_vote.candidate_id != l->own_id)
             return ERR_MALFORMED;
+        m.request_vote.candidate_id = from;
         if (m.request_vote.last_log_term < (raft_term)q->generation)
             return 0; // empty members of a recovered quorum must not elect one another
         quorum__watch_candidate(q, &m.request_vote);
@@ -331,6 +333,7 @@ static int receive_offer(struct quorum *q, struct link *l, struct slice body)
     struct wire_install offer;
     if (!wire_get_install(body, &offer))
         return ERR_MALFORMED;
+    quorum__name_self(q, offer.voters);
     if (!quorum__leads_in(q, offer.term))
         return quorum__fetch_offer(q, l, &offer);
     voter_set_unref(offer.voters);

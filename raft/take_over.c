@@ -23,7 +23,7 @@ static bool is_vacant(const struct quorum *q, raft_id gone)
             q->raft.follower_state.current_leader.id == gone);
 }
 
-// Members with a lower id that are connected stand before us.
+// Members with a lower node id that are connected stand before us.
 uint64_t quorum__own_rank(struct quorum *q, raft_id leader)
 {
     uint64_t rank = 0;
@@ -31,7 +31,7 @@ uint64_t quorum__own_rank(struct quorum *q, raft_id leader)
     for (uint32_t i = 0; set && i < set->count; i++) {
         const struct quorum_server *s = &set->servers[i];
         const struct peer *p = transport_peer(q, s->id);
-        if (s->role == RAFT_VOTER && s->id != leader && s->id < q->self && p && transport_connected(p))
+        if (s->role == RAFT_VOTER && s->id != leader && s->voter.id < q->opts.id && p && transport_connected(p))
             rank++;
     }
     return rank;

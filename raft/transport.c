@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Links and peers: dial, shake hands, keep connected, find the link for a message.
+// Links and peers: dial, keep connected, find the link for a message.
 //
 // Happy path of a dial: dialing -> connected, HELLO sent -> WELCOME read -> ready. Of an accept: HELLO read,
 // checked -> WELCOME sent -> ready. Failures: a dial that fails is tried again after a pause that doubles; a
@@ -9,7 +9,6 @@
 #include "raft/transport.h"
 
 #include "core/base/mem.h"
-#include "raft/generation.h"
 #include "raft/quorum_impl.h"
 
 static const struct node_conn_ops link_ops;
@@ -178,6 +177,8 @@ void transport_update(struct quorum *q)
             transport_close_link(p->out); // it may still reach us by its own
         if (!p->member)
             kafka_voter_close(p);
+        if (!p->member && voter_set_find_voter(set, p->node_id, p->directory))
+            close_ready_links(p); // the configuration has it under its other id (quorum_kind.c)
     }
 }
 
@@ -287,150 +288,10 @@ static void link_closed(struct node_conn *c, int reason)
         quorum__close_settle(q);
 }
 
-// ---- hand-shake
-// ------------------------------------------------------------------------------------------------
-static void put_self(struct quorum *q, enum wire_kind kind, raft_id expected, struct link *l)
-{
-    struct wire_hello h = {.protocol = WIRE_PROTOCOL,
-                           .node = q->opts.id,
-                           .directory = q->opts.directory_id,
-                           .id = q->self,
-                           .expected = expected,
-                           .dynamic = q->dynamic,
-                           .replaced = q->opts.disk_replaced,
-                           .imported = q->state.imported,
-                           .generation = q->generation};
-    struct rope out;
-    size_t n = strlen(q->cluster_id);
-    n = n < sizeof h.cluster_id ? n : sizeof h.cluster_id - 1;
-    memcpy(h.cluster_id, q->cluster_id, n);
-    rope_init(&out);
-    wire_put_hello(&out, kind, &h);
-    transport_send_link(l, &out);
-}
-
-static void send_refusal(struct link *l, enum refuse_reason reason, const char *words)
-{
-    struct rope out;
-    rope_init(&out);
-    wire_put_refused(&out, reason, words);
-    transport_send_link(l, &out);
-    transport_close_link(l);
-}
-
-static int refuse(struct link *l, enum refuse_reason reason, const char *words)
-{
-    char host[64];
-    uint16_t port;
-    node_conn_peer(l->conn, host, sizeof host, &port);
-    log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u reason=\"%s\"", host, (unsigned)port,
-             words);
-    send_refusal(l, reason, words);
-    return 0;
-}
-
-// A former voter of a static quorum runs under its old id, which whoever adds it again cannot know.
-static bool is_meant(const struct quorum *q, raft_id expected)
-{
-    return expected == 0 || expected == q->self ||
-           (q->dynamic && expected == quorum_raft_id(q->opts.id, q->opts.directory_id, true));
-}
-
-// This is routine while a voter is searched for or replaced, so only the caller logs it.
-static void refuse_other_address(struct link *l, raft_id expected)
-{
-    node_id id = l->q->opts.id;
-    struct errmsg why;
-    if (l->q->dynamic &&
-        (expected == quorum_raft_id(id, UUID_ZERO, false) || (id > 0 && expected >> 32 == (raft_id)id)))
-        (void)err_set(&why, ERR_INVALID,
-                      "node %d has a different directory id than in the voter set; to make it a voter again, "
-                      "run kraft-admin quorum replace --node %d",
-                      (int)id, (int)id);
-    else
-        (void)err_set(&why, ERR_INVALID, "the controller at this address is not the one in the voter set");
-    send_refusal(l, REFUSE_IDENTITY, why.text);
-}
-
-// True: it is the server that is being added, under another id, and the change starts over with that one.
-static bool note_other_id(struct link *l, const struct wire_hello *h)
-{
-    struct change *c = &l->q->change;
-    if (c->step == CHANGE_NONE || c->server.id != l->peer->id || c->server.voter.id != h->node ||
-        !uuid_equal(c->server.voter.directory_id, h->directory))
-        return false;
-    if (c->answers_as == 0)
-        c->answers_as = h->id;
-    return true;
-}
-
-// A member without entries has nothing that a recovery could have replaced. Its other links are of the old
-// generation.
-static void adopt_generation(struct link *l, leader_epoch generation)
-{
-    struct quorum *q = l->q;
-    struct errmsg msg = {{0}};
-    if (generation_write(q->opts.fs, q->dir, generation, &msg) != 0)
-        node_stop(q->opts.node, "the quorum's generation could not be written: %s", msg.text);
-    q->generation = generation;
-    log_info(q->log, "raft", "joining a recovered quorum", "generation=%d", (int)generation);
-    LIST_FOR_EACH(it, &q->transport.links)
-    {
-        struct link *other = LIST_ENTRY(it, struct link, node);
-        if (other != l)
-            transport_close_link(other);
-    }
-}
-
-// Checks who is at the other end. True: it may talk to us. Else it was refused.
-static bool identity_ok(struct link *l, const struct wire_hello *h)
-{
-    struct quorum *q = l->q;
-    struct errmsg msg = {{0}};
-    if (h->protocol != WIRE_PROTOCOL)
-        return refuse(l, REFUSE_PROTOCOL, "unsupported version of the quorum protocol"), false;
-    if (strcmp(h->cluster_id, q->cluster_id) != 0)
-        return refuse(l, REFUSE_CLUSTER, "cluster id mismatch: this node belongs to a different cluster"),
-               false;
-    if (h->generation < q->generation)
-        return refuse(l, REFUSE_GENERATION,
-                      "the quorum was recovered since the connecting node was a member"),
-               false;
-    if (h->generation > q->generation && q->log_store->end > 0)
-        return refuse(l, REFUSE_IDENTITY,
-                      "this controller's metadata log is from before the recovery: stop it and run "
-                      "kraft-format rejoin"),
-               false;
-    if (!is_meant(q, h->expected))
-        return refuse_other_address(l, h->expected), false;
-    enum refuse_reason reason = quorum__check_kind(q, h, &msg);
-    if (reason)
-        return refuse(l, reason, msg.text), false;
-    if (l->peer && l->peer->id != h->id && note_other_id(l, h))
-        return transport_close_link(l), false;
-    if (l->peer && l->peer->id != h->id)
-        return refuse(l, REFUSE_IDENTITY,
-                      "the controller that answers at this address is not the one in the voter set"),
-               false;
-    int err = h->dynamic ? 0 : voter_memory_check(q, h->node, h->directory, h->replaced, &msg);
-    if (err == ERR_FENCED)
-        return refuse(l, REFUSE_DIRECTORY, msg.text), false;
-    if (err == ERR_NOSPACE) { // it dials again, or we do
-        log_warn(q->log, "raft", "no disk space to record a voter's directory id; the voter has to wait",
-                 "node=%d", (int)h->node);
-        return transport_close_link(l), false;
-    }
-    if (err)
-        node_stop(q->opts.node, "voter memory: %s", msg.text);
-    if (h->generation > q->generation)
-        adopt_generation(l, h->generation);
-    return true;
-}
-
-static void link_is_ready(struct link *l, const struct wire_hello *h)
+void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id)
 {
     forget_strangers(l->q);
-    struct peer *p = peer_get(l->q, h->id);
+    struct peer *p = peer_get(l->q, id);
     struct link **slot = l->outgoing ? &p->out : &p->in;
     if (*slot && *slot != l)
         transport_close_link(*slot); // a newer one counts
@@ -443,6 +304,7 @@ static void link_is_ready(struct link *l, const struct wire_hello *h)
     kafka_voter_close(p);
     link_names(l, p);
     l->ready = true;
+    l->own_id = h->id;
     node_timer_stop(l->q->opts.loop, &l->hello);
     p->node_id = h->node;
     p->directory = h->directory;
@@ -459,49 +321,6 @@ static void link_is_ready(struct link *l, const struct wire_hello *h)
               (int)l->outgoing);
 }
 
-static int handle_refused(struct link *l, struct slice body)
-{
-    struct wire_refused r;
-    struct quorum *q = l->q;
-    if (!wire_get_refused(body, &r))
-        return ERR_MALFORMED;
-    // Only a voter's word stops us: anybody may dial, and say this even before a hello.
-    bool voter = l->peer && voter_set_find(quorum__voters(q), l->peer->id);
-    if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
-        node_stop(q->opts.node, "a voter refused this node: %s", r.words);
-    if (r.reason == REFUSE_GENERATION &&
-        q->log_store->end == 0) { // that one dials us, and we adopt its generation
-        transport_close_link(l);
-        return 0;
-    }
-    if (r.reason == REFUSE_GENERATION && voter && l->outgoing)
-        node_stop(q->opts.node,
-                  "the quorum was recovered without this controller, whose metadata log in %s is obsolete: "
-                  "run kraft-format rejoin --config FILE (recovery.md)",
-                  q->dir);
-    l->refused = true;
-    bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
-    if (!wrong_guess)
-        log_warn(q->log, "raft", "a quorum member refused the connection", "node=%d reason=\"%s\"",
-                 l->peer ? (int)l->peer->node_id : -1, r.words);
-    transport_close_link(l);
-    return 0;
-}
-
-static int handle_hello(struct link *l, enum wire_kind kind, struct slice body)
-{
-    struct wire_hello h;
-    if ((kind == WIRE_HELLO) == l->outgoing || (kind != WIRE_HELLO && kind != WIRE_WELCOME) ||
-        !wire_get_hello(body, &h))
-        return ERR_MALFORMED;
-    if (!identity_ok(l, &h))
-        return 0;
-    if (kind == WIRE_HELLO)
-        put_self(l->q, WIRE_WELCOME, h.id, l);
-    link_is_ready(l, &h);
-    return 0;
-}
-
 static int link_frame(struct node_conn *c, uint8_t *data, size_t len)
 {
     struct link *l = node_conn_data(c);
@@ -514,9 +333,9 @@ static int link_frame(struct node_conn *c, uint8_t *data, size_t len)
     enum wire_kind kind = (enum wire_kind)data[0];
     struct slice body = slice_of(data + 1, len - 1);
     if (kind == WIRE_REFUSED)
-        return handle_refused(l, body);
+        return handshake_refused(l, body);
     if (!l->ready)
-        return handle_hello(l, kind, body);
+        return handshake_hello(l, kind, body);
     int err = quorum__receive(l->q, l, kind, body);
     if (err)
         log_warn(l->q->log, "raft", "malformed message from a member: connection closed", "node=%d kind=%d",
@@ -572,7 +391,7 @@ static void dial_done(struct node_conn *c, int err, void *data)
     struct link *l = link_new(q, c, true);
     link_names(l, p);
     p->out = l;
-    put_self(q, WIRE_HELLO, p->id, l);
+    handshake_begin(l);
 }
 
 static void dial(struct peer *p)

@@ -23,6 +23,7 @@ struct link {
     struct quorum *q;        // owner
     struct node_conn *conn;  // the connection
     struct peer *peer;       // whose it is; NULL before the hand-shake of an incoming one
+    raft_id own_id;          // what the other end calls itself; may differ from peer->id (quorum_kind.c)
     bool outgoing;           // we dialled
     bool ready;              // hand-shake done
     bool closing;            // node_conn_close was called
@@ -79,11 +80,18 @@ bool transport_connected(const struct peer *p);
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_send_link(struct link *l, struct rope *frame);
 void transport_close_link(struct link *l);
+void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id); // the peer is admitted
 void transport_close_counting(struct quorum *q); // closes the links that are not `by_position`
 // The connection that asked a peer for its API versions has closed.
 void transport_asked(struct peer *p);
 // Where a member is dialled: at the listener that this node has too, or else at its first one.
 const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v);
+
+// ---- handshake.c ----
+void handshake_begin(struct link *l); // of an outgoing link
+// Each takes a frame. Non-zero: it is malformed.
+int handshake_hello(struct link *l, enum wire_kind kind, struct slice body);
+int handshake_refused(struct link *l, struct slice body);
 
 // ---- voter_search.c: voters that are not at the address that the configuration has ----
 const struct quorum_endpoint *voter_search_address(const struct peer *p); // where it is dialled

@@ -337,8 +337,9 @@ struct voter_set *voter_set_with_endpoints(const struct voter_set *base, const s
     for (uint32_t i = 0; i < base->count; i++) {
         s->servers[i] = base->servers[i];
         const struct quorum_server *n = voter_set_find(newer, base->servers[i].id);
-        if (!n && !voter_set_is_dynamic(base)) // Kafka's record has no Raft ids
-            n = voter_set_find_node(newer, base->servers[i].voter.id);
+        const struct quorum_voter *v = &base->servers[i].voter;
+        if (!n) // the record's writer may know it by another Raft id
+            n = voter_set_is_dynamic(base) ? voter_set_find_voter(newer, v->id, v->directory_id) : voter_set_find_node(newer, v->id);
         if (n)
             s->servers[i].voter = n->voter;
     }

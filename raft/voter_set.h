@@ -65,8 +65,7 @@ void voter_set_encode_record(const struct voter_set *s, bool configuration, stru
 // Reads one. `*configuration` is set if the record has that tag, and also if Kafka wrote it: then the voters
 // have no tags and get their Raft ids by quorum_raft_id (dynamic). NULL: malformed.
 struct voter_set *voter_set_decode_record(struct slice value, bool *configuration);
-// `base` with the endpoints and ranges that `newer` has for the same Raft ids, or for the same node ids if it
-// makes a static set dynamic; a new set.
+// `base` with the endpoints and ranges that `newer` has for the same members; a new set.
 struct voter_set *voter_set_with_endpoints(const struct voter_set *base, const struct voter_set *newer);
 
 #endif

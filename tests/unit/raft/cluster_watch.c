@@ -107,7 +107,8 @@ static void watch_leader(struct server *s)
 {
     const struct quorum *q = s->q;
     struct member_watch *w = &s->watch;
-    raft_id leader = q->raft.state == RAFT_FOLLOWER ? q->seen_leader : 0;
+    // By node id, since a configuration can give the leader its other Raft id.
+    raft_id leader = q->raft.state == RAFT_FOLLOWER && q->seen_leader ? (raft_id)quorum_leader(q) + 1 : 0;
     if (w->leader != 0 && q->raft.state == RAFT_FOLLOWER && q->seen_term == w->term && leader != w->leader)
         cluster_fail("leaders-are-followed", "server %u no longer follows the leader of term %llu", s->number,
                      w->term);

@@ -199,11 +199,12 @@ static void put_state(const struct server *s, const struct quorum_state *state, 
     strbuf_init(&text);
     strbuf_printf(&text, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,", leader, state->term,
                   state->voted);
-    if (s->c->opts.dynamic)
+    bool dynamic = s->c->opts.dynamic || s->unlisted;
+    if (dynamic)
         strbuf_printf(&text, "\"votedDirectoryId\":\"%s\",\"data_version\":1}", directory);
-    for (unsigned i = 0; !s->c->opts.dynamic && i < s->c->opts.voters; i++)
+    for (unsigned i = 0; !dynamic && i < s->c->opts.voters; i++)
         strbuf_printf(&text, "%s{\"voterId\":%u}", i ? "," : "\"currentVoters\":[", i);
-    if (!s->c->opts.dynamic)
+    if (!dynamic)
         strbuf_add_str(&text, "],\"data_version\":0}");
     put(s, "quorum-state", &text);
 }

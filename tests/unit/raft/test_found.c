@@ -12,7 +12,7 @@
 #include "raft/found.h"
 #include "raft/inspect.h"
 #include "raft/quorum_impl.h"
-#include "tests/unit/raft/cluster.h"
+#include "tests/unit/raft/kafka_files.h"
 
 #define GENERATION 1000
 #define OFFSET_JUMP 100000
@@ -191,6 +191,29 @@ static void empty_members_do_not_elect_one_another(void **state)
     cluster_free(c);
 }
 
+// Voter 1 got the recovered log while it ran Kafka. Voter 2 comes from Kafka with the old one.
+static void a_voter_from_kafka_is_judged_by_its_log(void **state)
+{
+    struct cluster *c = lost_quorum(false);
+    recover(c);
+    cluster_start(c, 0);
+    rejoin(c, 1, GENERATION);
+    cluster_settle(c, 30000);
+    cluster_crash(c, 1, false);
+    assert_int_equal(disk(c, 1)->ops->unlink(disk(c, 1), CLUSTER_DIR "/raft-generation"), 0);
+    for (unsigned i = 1; i < 3; i++) {
+        kafka_files_imitate(&c->servers[i]);
+        cluster_start(c, i);
+    }
+    world_run(c->w, 3000);
+    assert_null(world_host_stopped(c->servers[1].host));
+    assert_non_null(strstr(world_host_stopped(c->servers[2].host), "kraft-format rejoin"));
+    world_host_forget_stop(c->servers[2].host);
+    cluster_settle(c, 10000);
+    assert_int_equal(c->servers[1].q->generation, GENERATION);
+    cluster_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -198,6 +221,7 @@ int main(void)
         cmocka_unit_test(founding_is_all_or_nothing),
         cmocka_unit_test(old_voters_stop_and_rejoin_empty),
         cmocka_unit_test(empty_members_do_not_elect_one_another),
+        cmocka_unit_test(a_voter_from_kafka_is_judged_by_its_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

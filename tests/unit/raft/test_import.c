@@ -326,6 +326,48 @@ static void a_leader_is_named_in_its_quorum_state(void **state)
     }
 }
 
+// An import cannot be undone, and discards the sync mark.
+static void no_flipped_bit_makes_a_quorum_state_kafkas(void **state)
+{
+    for (int dynamic = 0; dynamic < 2; dynamic++) {
+        struct cluster *c = voters(1, dynamic);
+        struct vfs_faulty *disk = world_host_disk(c->servers[0].host);
+        start(c, 0);
+        cluster_stop(c, 0);
+        uint8_t text[512];
+        struct slice good = file(c, 0, CLUSTER_DIR "/quorum-state");
+        assert_in_range(good.len, 1, sizeof text);
+        memcpy(text, good.data, good.len);
+        for (size_t bit = 0; bit < 8 * good.len; bit++) {
+            struct quorum_state s;
+            text[bit / 8] ^= (uint8_t)(1U << bit % 8);
+            vfs_faulty_replace(disk, CLUSTER_DIR "/quorum-state", slice_of(text, good.len));
+            assert_int_equal(quorum_state_read(vfs_faulty_fs(disk), CLUSTER_DIR, &s, NULL), ERR_CORRUPT);
+            assert_false(quorum_state_is_kafkas(vfs_faulty_fs(disk), CLUSTER_DIR));
+            text[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        }
+        cluster_free(c);
+    }
+}
+
+static void a_dynamic_quorums_snapshot_without_voters_is_refused(void **state)
+{
+    struct cluster *c = voters(1, true);
+    struct kafka_log log = kafka_log_new(c);
+    kafka_log_leader_change(&log, 1, 0);
+    kafka_log_settings(&log, "a", 2);
+    give(c, 0, &log, log.end, 0);
+    struct checkpoint_info formatted = {.dynamic = true};
+    checkpoint_renumber(&formatted);
+    struct vfs *fs = vfs_faulty_fs(world_host_disk(c->servers[0].host));
+    assert_int_equal(checkpoint_write(fs, CLUSTER_DIR, &formatted, NULL, NULL, 0, NULL), 0);
+    cluster_start(c, 0);
+    assert_int_equal(c->servers[0].create_err, ERR_CORRUPT);
+    assert_non_null(strstr(c->servers[0].why.text, "names no voters"));
+    kafka_log_free(&log);
+    cluster_free(c);
+}
+
 static void positions_that_name_no_entry_change_nothing(void **state)
 {
     struct cluster *c = voters(3, false);
@@ -376,6 +418,8 @@ int main(void)
         cmocka_unit_test(a_torn_end_is_cut_and_everything_else_refused),
         cmocka_unit_test(the_leader_of_kafkas_epoch_counts_as_the_vote),
         cmocka_unit_test(a_leader_is_named_in_its_quorum_state),
+        cmocka_unit_test(no_flipped_bit_makes_a_quorum_state_kafkas),
+        cmocka_unit_test(a_dynamic_quorums_snapshot_without_voters_is_refused),
         cmocka_unit_test(positions_that_name_no_entry_change_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

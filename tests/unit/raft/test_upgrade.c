@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "raft/quorum_impl.h"
-#include "tests/unit/raft/cluster.h"
+#include "tests/unit/raft/kafka_files.h"
 
 // Three voters that run, and two servers that can be added later.
 static struct cluster *static_quorum(uint64_t seed)
@@ -202,6 +202,41 @@ static void a_wiped_voter_cannot_take_its_old_place_but_can_be_replaced(void **s
     cluster_free(c);
 }
 
+static void stay_with_kafka(struct cluster *c, unsigned i)
+{
+    cluster_stop(c, i);
+    kafka_files_imitate(&c->servers[i]);
+    cluster_start(c, i);
+    assert_int_equal(c->servers[i].create_err, 0);
+}
+
+// Kafka's snapshot has lost the Raft ids that the voters kept.
+static void voters_that_return_from_kafka_are_recognized(void **state)
+{
+    for (unsigned returned = 1; returned <= 2; returned++) {
+        struct cluster *c = static_quorum(8);
+        assert_int_equal(upgrade(c), 0);
+        cluster_run(c, 500);
+        for (unsigned i = 0; i < returned; i++)
+            stay_with_kafka(c, i);
+        assert_true(c->servers[0].q->self != 1 && c->servers[2].q->self == 3);
+        for (unsigned round = 0; round < 6; round++) { // every pair is a majority, and writes configurations
+            cluster_crash(c, round % 3, true);
+            cluster_run(c, 100);
+            cluster_settle(c, 10000);
+            cluster_start(c, round % 3);
+            cluster_settle(c, 10000);
+            if (round == 0)
+                cluster_start(c, 3);
+            change(c, cluster_update, round % 3);
+            cluster_settle(c, 10000);
+            change(c, cluster_add, 3);
+            change(c, cluster_remove, 3);
+        }
+        cluster_free(c);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +247,7 @@ int main(void)
         cmocka_unit_test(a_voter_that_missed_it_follows_a_leader_that_was_added_later),
         cmocka_unit_test(a_removed_voter_is_added_again_under_its_old_id),
         cmocka_unit_test(a_wiped_voter_cannot_take_its_old_place_but_can_be_replaced),
+        cmocka_unit_test(voters_that_return_from_kafka_are_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
