@@ -59,9 +59,9 @@ struct wire_hello {
     raft_id expected;                    // whom it means to talk to; 0 any
     bool dynamic;                        // kind of quorum
     bool replaced;                       // its disk was replaced on purpose
-    bool imported;           // its Raft indexes are its own, so the link carries positions (positions.c)
+    bool imported;               // its Raft indexes are its own, so the link carries positions (positions.c)
     leader_epoch snapshot_epoch; // of its newest snapshot; sent only if `imported`
-    leader_epoch generation; // of its quorum (generation.h)
+    leader_epoch generation;     // of its quorum (generation.h)
 };
 struct wire_refused {
     uint8_t reason;  // enum refuse_reason

@@ -8,9 +8,9 @@
 //  - Each member writes a snapshot once it is applied. From then on it needs no controller.quorum.voters.
 //  - A kept id says nothing about the directory, so the handshake compares that with the configuration.
 //
-// Kafka drops the kept ids from what it writes, and a voter that is added again gets the usual one. So members
-// may know a voter by either id, and its node id and directory id decide: each member puts its own id into
-// every configuration that it reads, and calls a peer what its newest configuration calls it.
+// Kafka drops the kept ids from what it writes, and a voter that is added again gets the usual one. So
+// members may know a voter by either id, and its node id and directory id decide: each member puts its own id
+// into every configuration that it reads, and calls a peer what its newest configuration calls it.
 #include "raft/quorum_impl.h"
 
 raft_id quorum__id_of(const struct quorum *q, node_id node, struct uuid directory_id)
@@ -89,7 +89,8 @@ enum refuse_reason quorum__check_kind(struct quorum *q, const struct wire_hello 
         return refusal(
             why, REFUSE_KIND,
             "one of the two has a static quorum (controller.quorum.voters), the other a dynamic one");
-    if (h->id == q->self || quorum__peer_id(q, h) == q->self || (!static_id && h->id != quorum_raft_id(h->node, h->directory, h->dynamic)))
+    if (h->id == q->self || quorum__peer_id(q, h) == q->self ||
+        (!static_id && h->id != quorum_raft_id(h->node, h->directory, h->dynamic)))
         return refusal(why, REFUSE_IDENTITY, "the same node id twice, or ids that do not match");
     if (!q->dynamic && !h->dynamic && !member) // its term and log are of another quorum
         return refusal(why, REFUSE_IDENTITY,

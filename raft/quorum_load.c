@@ -186,9 +186,10 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
     if (q->dynamic && q->current.index > 0 && !q->current_set)
-        return err_set(msg, ERR_CORRUPT,
-                       "%s was formatted for a dynamic quorum, but its newest snapshot names no voters. " ADVICE_REPLACE,
-                       q->dir);
+        return err_set(
+            msg, ERR_CORRUPT,
+            "%s was formatted for a dynamic quorum, but its newest snapshot names no voters. " ADVICE_REPLACE,
+            q->dir);
     if (q->dynamic && listed && q->state.imported) // Kafka allows the key to stay
         return 0;
     if (formatted_dynamic && listed)

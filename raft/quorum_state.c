@@ -181,8 +181,9 @@ static uint32_t checksum(const char *before, size_t before_len, const char *afte
 
 static bool is_kafkas_key(struct slice name)
 {
-    static const char *const keys[] = {"clusterId", "leaderId", "leaderEpoch", "votedId", "votedDirectoryId",
-                                       "appliedOffset", "currentVoters", "voterId", "data_version"};
+    static const char *const keys[] = {"clusterId",     "leaderId",         "leaderEpoch",
+                                       "votedId",       "votedDirectoryId", "appliedOffset",
+                                       "currentVoters", "voterId",          "data_version"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (slice_equal_str(name, keys[i]))
             return true;
@@ -262,8 +263,8 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
     char *text = NULL, *mark = path_join(dir, "raft-mark");
     struct vfs_stat st;
     int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, NULL);
-    bool kafkas = err == 0 ? is_kafkas(text)
-                           : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
+    bool kafkas =
+        err == 0 ? is_kafkas(text) : err == ERR_NOTFOUND && fs->ops->stat(fs, mark, &st) == ERR_NOTFOUND;
     mem_free(mark);
     mem_free(text);
     return kafkas;

@@ -31,7 +31,8 @@ uint64_t quorum__own_rank(struct quorum *q, raft_id leader)
     for (uint32_t i = 0; set && i < set->count; i++) {
         const struct quorum_server *s = &set->servers[i];
         const struct peer *p = transport_peer(q, s->id);
-        if (s->role == RAFT_VOTER && s->id != leader && s->voter.id < q->opts.id && p && transport_connected(p))
+        if (s->role == RAFT_VOTER && s->id != leader && s->voter.id < q->opts.id && p &&
+            transport_connected(p))
             rank++;
     }
     return rank;

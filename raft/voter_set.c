@@ -339,7 +339,8 @@ struct voter_set *voter_set_with_endpoints(const struct voter_set *base, const s
         const struct quorum_server *n = voter_set_find(newer, base->servers[i].id);
         const struct quorum_voter *v = &base->servers[i].voter;
         if (!n) // the record's writer may know it by another Raft id
-            n = voter_set_is_dynamic(base) ? voter_set_find_voter(newer, v->id, v->directory_id) : voter_set_find_node(newer, v->id);
+            n = voter_set_is_dynamic(base) ? voter_set_find_voter(newer, v->id, v->directory_id)
+                                           : voter_set_find_node(newer, v->id);
         if (n)
             s->servers[i].voter = n->voter;
     }

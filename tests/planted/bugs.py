@@ -88,7 +88,9 @@ BUGS = [
     Bug('raft-vote-position-as-index', 'raft/positions.c', 'index_at(q, m->request_vote.last_log_index)', 'm->request_vote.last_log_index', RAFT_KAFKA),
     Bug('raft-stale-mark-kept', 'raft/kafka_quorum.c', 'strcmp(name, "raft-mark") == 0 ||', '', RAFT_KAFKA),
     Bug('raft-kafka-voter-change-missed', 'raft/voter_set.c', 'tag != NULL || is_kafkas(&r)', 'tag != NULL && !is_kafkas(&r)', RAFT_IMPORT),
-    Bug('raft-old-generation-admitted', 'raft/transport.c', 'if (h->generation < q->generation)', 'if (false)', RAFT_FOUND),
+    Bug('raft-old-generation-admitted', 'raft/handshake.c', 'h->generation < q->generation', 'false', RAFT_FOUND),
+    Bug('raft-old-log-from-kafka-admitted', 'raft/handshake.c', 'h->snapshot_epoch >= generation', 'true', RAFT_FOUND),
+    Bug('raft-damaged-state-imported', 'raft/quorum_state.c', 'if (!key) return is_kafkas(text);', 'if (!key) return true;', RAFT_IMPORT),
     Bug('raft-empty-member-elected', 'raft/raft_receive.c', 'm.request_vote.last_log_term < (raft_term)q->generation', 'false', RAFT_FOUND),
 
     # Broker, leader, partition, producer and session epochs

@@ -554,7 +554,10 @@ static void check_voters(const struct cluster *c, unsigned leader)
     const struct voter_set *want = quorum__voters(c->servers[leader].q);
     for (unsigned i = 0; i < c->count; i++) {
         const struct server *s = &c->servers[i];
-        const struct quorum_server *own = s->q ? voter_set_find_voter(want, (node_id)i, voter_set_is_dynamic(want) ? s->directory : UUID_ZERO) : NULL;
+        const struct quorum_server *own =
+            s->q ? voter_set_find_voter(want, (node_id)i,
+                                        voter_set_is_dynamic(want) ? s->directory : UUID_ZERO)
+                 : NULL;
         const struct voter_set *has = own && own->role == RAFT_VOTER ? quorum__voters(s->q) : NULL;
         bool same = has && has->count == want->count;
         for (uint32_t k = 0; same && k < want->count; k++) {

@@ -277,7 +277,8 @@ static void check_configuration(const struct server *s, const struct checkpoint_
         return; // the first one
     bool same = info->voters && info->voters->count == conf->count;
     for (uint32_t i = 0; same && i < conf->count; i++) {
-        const struct quorum_server *v = voter_set_find_voter(info->voters, conf->servers[i].voter.id, conf->servers[i].voter.directory_id);
+        const struct quorum_server *v = voter_set_find_voter(info->voters, conf->servers[i].voter.id,
+                                                             conf->servers[i].voter.directory_id);
         same = v && v->role == conf->servers[i].role;
     }
     if (!same)

@@ -42,8 +42,9 @@ struct mode {
     bool late;              // messages and members come late; in the end commits of a quiet quorum are timed
     bool alone;             // the only voter loses what a member without a vote has kept
     bool turns;             // leaders change while a member fetches a snapshot; odd seeds as above
-    bool upgrade;           // a static quorum becomes dynamic amid the faults, and then changes its voters; with odd seeds members also stay with Kafka
-    bool kafka;             // members come back from a stay with Kafka; odd seeds have a dynamic quorum
+    bool upgrade; // a static quorum becomes dynamic amid the faults, and then changes its voters; with odd
+                  // seeds members also stay with Kafka
+    bool kafka;   // members come back from a stay with Kafka; odd seeds have a dynamic quorum
 };
 static const struct mode modes[] = {
     {.name = "static3", .voters = 3, .servers = 3},
@@ -315,13 +316,15 @@ static void finish_upgrade(struct cluster *c)
     }
 }
 
-// The member's next start imports its directory, and may crash in the midst of that. `upgraded`: only if its snapshot is dynamic.
+// The member's next start imports its directory, and may crash in the midst of that. `upgraded`: only if its
+// snapshot is dynamic.
 static void stay_with_kafka(struct cluster *c, bool upgraded)
 {
     unsigned i = (unsigned)world_between(c->w, 0, c->count - 1);
     struct world_host *host = c->servers[i].host;
     const struct quorum *q = c->servers[i].q;
-    if (!world_host_node(host) || (upgraded && !(q && q->current_set && voter_set_is_dynamic(q->current_set))))
+    if (!world_host_node(host) ||
+        (upgraded && !(q && q->current_set && voter_set_is_dynamic(q->current_set))))
         return;
     cluster_crash(c, i, false);
     kafka_files_imitate(&c->servers[i]);
