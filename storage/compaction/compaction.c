@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/compaction/compaction_impl.h"
+#include "storage/format/foreign.h"
 
 #define RETRY_MS_MIN 100
 #define RETRY_MS_MAX 600000
@@ -184,18 +185,20 @@ static bool sources_left(const struct compaction *c)
     return c->source < c->sources_count && c->sources[c->source].base < c->mapped_to;
 }
 
-static int scan_failed(int rc, struct errmsg *msg)
+static int scan_failed(const struct compaction *c, int rc, struct errmsg *msg)
 {
-    if (rc == ERR_AGAIN || rc == ERR_CORRUPT)
-        return err_set(msg, ERR_CORRUPT, "the batch is damaged or truncated");
-    return err_set(msg, rc, "%s", err_text(rc));
+    if (rc != ERR_AGAIN && rc != ERR_CORRUPT)
+        return err_set(msg, rc, "%s", err_text(rc));
+    rc = err_set(msg, ERR_CORRUPT, "the batch is damaged or truncated");
+    foreign_explain(&c->scan, rc, "the segment", msg);
+    return rc;
 }
 
 int compaction__read_batch(struct compaction *c, const uint8_t **batch, struct errmsg *msg)
 {
     size_t size;
     int rc = batch_scan_whole(&c->scan, batch, &size);
-    return rc ? scan_failed(rc, msg) : batch_check_crc(*batch, msg);
+    return rc ? scan_failed(c, rc, msg) : batch_check_crc(*batch, msg);
 }
 
 // The base offset is outside the checksum, and a wrong one would supersede the wrong records.
@@ -203,7 +206,7 @@ static int read_header(struct compaction *c, const uint8_t **header, size_t *siz
 {
     int rc = batch_scan_header(&c->scan, header, size);
     if (rc)
-        return scan_failed(rc, msg);
+        return scan_failed(c, rc, msg);
     log_offset base = batch_base_offset(*header);
     if (base < c->next_offset || batch_last_offset_delta(*header) >= c->sources[c->source].end - base)
         return err_set(msg, ERR_CORRUPT, "offset %lld is out of order", (long long)base);

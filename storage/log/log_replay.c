@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
+#include "storage/format/foreign.h"
 #include "storage/log/log_holes.h"
 
 struct replay {
@@ -171,6 +172,7 @@ static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted,
         rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc,
                      "%s-%d: %020lld.log has no complete batch at byte %llu", log->topic, (int)log->partition,
                      (long long)s->base, (unsigned long long)scan.pos);
+    foreign_explain(&scan, rc, log->topic, msg);
     batch_scan_fini(&scan);
     vfs_file_unref(file);
     return rc;

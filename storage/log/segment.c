@@ -6,6 +6,7 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
+#include "storage/format/foreign.h"
 #include "storage/format/txn_index.h"
 
 struct segment *segment_new(log_offset base)
@@ -217,6 +218,7 @@ int segment_rebuild_index(struct segment *s, const struct segment_place *at, int
                      at->dir, (long long)s->base, (unsigned long long)scan.pos);
     else
         rc = 0;
+    foreign_explain(&scan, rc, at->dir, msg);
     batch_scan_fini(&scan);
     vfs_file_unref(file);
     sparse_index_close(ix, s->base);
@@ -265,6 +267,7 @@ int segment_scan_tail(struct segment *s, const struct segment_place *at, log_off
         rc =
             err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no complete batch at byte %llu",
                     at->dir, (long long)s->base, (unsigned long long)scan.pos);
+    foreign_explain(&scan, rc, at->dir, msg);
     batch_scan_fini(&scan);
     vfs_file_unref(file);
     return rc;

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import group_wire
+import kraft
 import legacy
 import messages
 import replicated
@@ -109,6 +110,33 @@ def test_a_wide_segment_is_never_cut_after_a_crash(cluster):
     node.start()
     assert brokers.produce('wide', wire.batch([b'c'])) == FAR + 2
     assert [(offset, value) for offset, _, _, value in consume(node, 'wide')] == [(0, b'a'), (FAR + 1, b'b'), (FAR + 2, b'c')]
+
+
+def test_old_messages_that_the_inspection_misses_are_named_and_kept(cluster):
+    node = cluster.single(extra={'log.retention.ms': -1, 'log.cleaner.backoff.ms': 100})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[node.id]])
+    brokers.produce('t', wire.batch())
+    node.stop()
+    folder = Path(node.data, 't-0')
+    snapshot = next(folder.glob('*.snapshot')).read_bytes()
+    data = wire.batch([b'a' * 100_000]) + legacy.message(1, 1, legacy.TIME, b'k', b'old') + wire.batch([b'b'], base=2)
+    legacy.put_log(folder, {0: data, 3: wire.batch([b'c'], base=3)})
+    for name in 'recovery-point', 'replication':
+        Path(node.data, f'{name}-offset-checkpoint').write_text('0\n1\nt 0 4\n')
+    as_left_by_kafka(node.data)
+
+    node.start(wait=False)  # it replays the log to find the producers
+    assert node.process.wait(30) == 1
+    assert re.search('v0 or v1.*kraft-format adopt', node.log_tail(1))
+
+    (folder / f'{3:020}.snapshot').write_bytes(snapshot)
+    node.start()
+    kraft.admin(node.address, 'configs', 'alter', '--topic', 't', '--set', 'cleanup.policy=compact')
+    kraft.wait_for('failed compaction', lambda: 'the segment holds messages in the format v0 or v1' in node.log_tail(100))
+    node.stop()
+    assert (folder / f'{0:020}.log').read_bytes() == data
+    assert 'Converted 1 partition.' in legacy.adopt(node.config)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason='only root can give files to another user')
