@@ -113,6 +113,7 @@ def test_a_controller_without_a_vote_observes_and_takes_a_voters_place(cluster):
     assert "not a voter" in run("kraft-server", "--health", new.config).stderr
 
     assert admin_json(first, "quorum", "replace", "1", "--with", "4")[0]["changed"]
+    assert described()[0] == 4
     assert list(voters(first)) == [4]
     assert not admin_json(first, "quorum", "replace", "1", "--with", "4")[0]["changed"]
     kraft.wait_for("the old voter as an observer", lambda: members(first, "observer").get(1, {}).get("address"), step=0.1)

@@ -108,8 +108,10 @@ static void leadership_hook(void *data, bool active, node_id leader, leader_epoc
         time_election(cn->stats, leader, node_now(cn->opts.loop));
     if (leader >= 0 && cn->opts.on_leader)
         cn->opts.on_leader(cn->opts.data, leader, term);
-    if (leader >= 0)
+    if (leader >= 0) {
+        cn->followed_leader = -1; // the quorum reaches this node again, and knows better
         controller_roll_call_release(cn);
+    }
     if (!active) {
         resign(cn);
         log_info(cn->opts.log, "controller", "leadership changed", "leader=%d epoch=%d", leader, term);
@@ -155,7 +157,7 @@ void controller_node_follow_image(struct controller_node *cn, const struct image
 
 void controller_node_follow_leader(struct controller_node *cn, node_id leader)
 {
-    cn->followed_leader = leader;
+    cn->followed_leader = cn->state == CONTROLLER_FOLLOWING ? leader : -1;
 }
 
 node_id controller_node_followed_leader(const struct controller_node *cn)
