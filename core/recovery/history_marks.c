@@ -6,17 +6,18 @@
 #include "core/base/path.h"
 #include "core/base/strbuf.h"
 #include "core/record/crc32c.h"
+#include "storage/format/meta_properties.h"
 #include "storage/format/text_scan.h"
 #include "storage/small_file.h"
 
-static void format_line(struct history_position at, struct strbuf *out)
+static void format_line(struct history_position at, struct uuid dir_id, struct strbuf *out)
 {
     strbuf_init(out);
     strbuf_printf(out, "%d %lld", at.epoch, (long long)at.end);
-    strbuf_printf(out, " %u\n", crc32c(out->data, out->len));
+    strbuf_printf(out, " %u\n", crc32c(out->data, out->len) ^ crc32c(&dir_id, sizeof dir_id));
 }
 
-static bool parse_line(struct slice text, struct history_position *out)
+static bool parse_line(struct slice text, struct uuid dir_id, struct history_position *out)
 {
     struct slice rest = text;
     int64_t epoch = 0, end = 0;
@@ -24,7 +25,7 @@ static bool parse_line(struct slice text, struct history_position *out)
         return false;
     *out = (struct history_position){(leader_epoch)epoch, end};
     struct strbuf expected;
-    format_line(*out, &expected);
+    format_line(*out, dir_id, &expected);
     bool intact = slice_equal(text, strbuf_slice(&expected));
     strbuf_fini(&expected);
     return intact;
@@ -34,8 +35,10 @@ static bool read_mark(struct vfs *fs, const char *dir, const char *name, struct 
 {
     char *path = path_join(dir, name), *text = NULL;
     size_t len = 0;
+    struct meta_properties props;
     bool found = small_file_read(fs, path, &text, &len, NULL) == 0;
-    bool intact = found && parse_line(slice_of(text, len), out);
+    bool intact = found && meta_properties_read(fs, dir, &props, NULL) == 0 &&
+                  parse_line(slice_of(text, len), props.directory_id, out);
     if (found)
         mem_free(text);
     mem_free(path);
@@ -45,10 +48,14 @@ static bool read_mark(struct vfs *fs, const char *dir, const char *name, struct 
 static int write_mark(struct vfs *fs, const char *dir, const char *name, struct history_position at,
                       bool durable, struct errmsg *msg)
 {
+    struct meta_properties props;
+    int err = meta_properties_read(fs, dir, &props, msg);
+    if (err)
+        return err;
     char *path = path_join(dir, name);
     struct strbuf line;
-    format_line(at, &line);
-    int err = small_file_replace(fs, path, strbuf_slice(&line), durable, msg);
+    format_line(at, props.directory_id, &line);
+    err = small_file_replace(fs, path, strbuf_slice(&line), durable, msg);
     strbuf_fini(&line);
     mem_free(path);
     return err;

@@ -5,7 +5,8 @@
 //   .kraft-applied-metadata  the position of the last metadata that changed its partitions; not synced
 //   .kraft-metadata-doubt    an enum history_doubt in place of the epoch; synced, and removed by a start
 //
-// Each is one line, "EPOCH END_OFFSET CRC32C". A file that is missing or damaged says nothing.
+// Each is one line, "EPOCH END_OFFSET CRC32C". A file that is missing or damaged says nothing. The checksum
+// also covers the directory's id, because `rm -r DIR/*` leaves these files for the next cluster to find.
 #ifndef KRAFT_RECOVERY_HISTORY_MARKS_H
 #define KRAFT_RECOVERY_HISTORY_MARKS_H
 
