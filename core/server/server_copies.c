@@ -8,6 +8,7 @@
 #include "core/server/server_copies.h"
 
 #include "core/base/mem.h"
+#include "core/config/key.h"
 #include "core/protocol/gen/copy_metadata_request.h"
 #include "core/protocol/gen/copy_metadata_response.h"
 #include "core/protocol/gen/errors.h"
@@ -27,6 +28,7 @@ struct copy_call {
     struct server_copies *owner;        // whose
     struct request *rq;                 // touched only on its loop
     struct kp_copy_metadata_request in; // without its texts
+    bool may_see_secrets;               // an authorizer has admitted it, or it came on a listener for nodes
     struct metadata_copy copy;          // being filled
     struct strbuf bytes;                // of it
     enum kafka_error error;             // of the response
@@ -92,13 +94,38 @@ static void finish(struct node_job *job)
     free_call(call->owner);
 }
 
+static int any_user(const struct image_scram *user, void *data)
+{
+    return 1;
+}
+
+// DescribeConfigs hides the same values.
+static int any_password(const struct image_config *config, void *data)
+{
+    for (int32_t i = 0; config->type == CONFIG_RESOURCE_BROKER && i < config->entries_count; i++) {
+        const struct config_key *key = config_find(CONFIG_KIND_BROKER, config->entries[i].key);
+        if (!key || config_is_sensitive(key))
+            return 1;
+    }
+    return 0;
+}
+
+static bool has_secrets(const struct image *image)
+{
+    return image_scram_each(image, any_user, NULL) != 0 || image_config_each(image, any_password, NULL) != 0;
+}
+
 static void encode(struct node_job *job)
 {
     struct copy_call *call = LIST_ENTRY(job, struct copy_call, job);
     const struct server *s = call->owner->server;
     if (call->error != KE_NONE)
         return;
-    if (call->in.with_logs && s->config->is_broker &&
+    if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
+        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
+                              "the metadata holds secrets and there is no authorizer, so ask on the listener %s",
+                              s->config->inter_broker_listener);
+    else if (call->in.with_logs && s->config->is_broker &&
         log_inventory_take(s->opts.fs, s->config, &call->copy, &call->why) != 0)
         call->error = KE_KAFKA_STORAGE_ERROR;
     else if (metadata_copy_encode(&call->copy, call->in.with_records, &call->bytes, &call->why) != 0)
@@ -136,8 +163,7 @@ static void leave_broker(void *data, int fence_error)
                               err_text(fence_error));
     if (s->history) {
         server_history_describe(s->history, &call->copy);
-        call->copy.header.dynamic =
-            s->config->voters_count == 0 || (s->follower && metadata_follower_voters(s->follower));
+        call->copy.header.dynamic = s->follower && metadata_follower_voters(s->follower);
     }
     call->hop.run = ask_controller;
     if (s->controller_loop)
@@ -174,6 +200,8 @@ static void answer(struct copy_source *source, struct request *rq, const struct 
                                .owner = c,
                                .rq = rq,
                                .in = *in};
+    call->may_see_secrets = rq->listener->authorizer || rq->listener->controller ||
+                            strcmp(rq->listener->name, s->config->inter_broker_listener) == 0;
     metadata_copy_init(&call->copy);
     struct kp_metadata_copy_header *h = &call->copy.header;
     h->cluster_id = slice_str(s->cluster_id);

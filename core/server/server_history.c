@@ -171,10 +171,20 @@ static __attribute__((noreturn)) void refuse_to_start(const struct server_histor
                                                       const char *before_consent)
 {
     node_stop(h->server->node,
-              "the quorum lost committed records that this broker has acted on: %s. Stop the controllers and "
-              "run kraft-format recover (docs/recovery.md). To give that metadata up instead and set its "
+              "the quorum lost committed records that this broker has acted on: %s. To keep them, see "
+              "kraft-format recover and restore in docs/recovery.md. To give them up and set their "
               "topics' logs aside, %sstart once with --override " ACCEPT_KEY "=true",
               difference, before_consent);
+}
+
+// A healthy quorum is the likelier case: the topic was deleted while this broker's disk was being replaced.
+static __attribute__((noreturn)) void refuse_unknown_topic(const struct server_history *h, const char *difference)
+{
+    node_stop(h->server->node,
+              "%s, and this broker cannot tell whether it was deleted. If it was, start once with --override " ACCEPT_KEY
+              "=true, which sets the logs of all unknown topics aside. If not, the quorum lost committed "
+              "records: see docs/recovery.md",
+              difference);
 }
 
 static void report(struct server_history *h, const char *difference)
@@ -270,23 +280,27 @@ void server_history_note_no_copy(struct server_history *h)
         set_doubt(h, HISTORY_DOUBT_NO_COPY);
 }
 
+enum start_verdict { START_FINE, START_OLDER_THAN_LOGS, START_UNKNOWN_TOPIC };
+
 // `image` is the first with this process's registration, which must come after all that the logs have seen.
-static bool is_older_than_logs(const struct server_history *h, const struct image *image, struct errmsg *why)
+static enum start_verdict compare_with_logs(const struct server_history *h, const struct image *image, struct errmsg *why)
 {
     const struct server *s = h->server;
     struct history_position applied = h->marks.applied;
     broker_epoch registered = image_broker(image, s->config->id)->epoch;
     const char *example = NULL;
     if (applied.end == 0 || h->reconciled)
-        return false;
+        return START_FINE;
     if (registered < applied.end || image_epoch(image) < applied.epoch)
-        return err_set(why, true,
+        return err_set(why, START_OLDER_THAN_LOGS,
                        "its logs have seen offset %lld in epoch %d, and the quorum is at %lld in %d",
                        (long long)applied.end - 1, applied.epoch, (long long)registered, image_epoch(image));
     if (h->marks.doubt != HISTORY_DOUBT_NONE &&
         replica_count_unknown(s->broker.replicas, image, &example) > 0)
-        return err_set(why, true, "the quorum does not know the topic of %.80s", example);
-    return h->marks.doubt == HISTORY_DOUBT_REFUSED && err_set(why, true, "an earlier start has found that");
+        return err_set(why, START_UNKNOWN_TOPIC, "the quorum does not know the topic of %.80s", example);
+    if (h->marks.doubt == HISTORY_DOUBT_REFUSED)
+        return err_set(why, START_OLDER_THAN_LOGS, "an earlier start has found that");
+    return START_FINE;
 }
 
 void server_history_check_start(struct server_history *h, const struct image *image)
@@ -294,12 +308,14 @@ void server_history_check_start(struct server_history *h, const struct image *im
     if (h->started)
         return;
     struct errmsg why;
-    bool older = is_older_than_logs(h, image, &why);
-    if (older && !h->accepts_older) {
+    enum start_verdict verdict = compare_with_logs(h, image, &why);
+    if (verdict != START_FINE && !h->accepts_older) {
         set_doubt(h, HISTORY_DOUBT_REFUSED);
+        if (verdict == START_UNKNOWN_TOPIC)
+            refuse_unknown_topic(h, why.text);
         refuse_to_start(h, why.text, "");
     }
-    if (older)
+    if (verdict != START_FINE)
         log_warn(h->server->log, "metadata", "accepting metadata that is older than this broker's logs",
                  "reason=\"%s\"", why.text);
     set_doubt(h, HISTORY_DOUBT_NONE);

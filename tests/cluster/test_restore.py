@@ -13,6 +13,7 @@ import group_wire
 import kraft
 import quorum
 import replicated
+import sasl
 import wire
 from disaster import refusal, succeed
 
@@ -115,6 +116,18 @@ def test_a_single_node_on_an_old_copy_of_its_metadata(cluster, tmp_path):
     assert 'young: not in the backup' in succeed('restore', node, '--backup', log)
     node.start()
     assert brokers.produce('young', wire.batch(), 4) == 1
+
+
+@pytest.mark.parametrize('secret', ['user', 'password'])
+def test_without_an_authorizer_clients_cannot_copy_secrets(cluster, tmp_path, secret):
+    node = sasl.single(cluster, {'inter.broker.listener.name': 'INTERNAL'}, sasl.ADD_SCRAM if secret == 'user' else [], INTERNAL='PLAINTEXT')
+    node.start()
+    backup = tmp_path / 'backup'
+    if secret == 'password':
+        kraft.admin(node.address, 'quorum', 'backup', backup)
+        kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'listener.name.internal.ssl.key.password=hidden')
+    assert 'ask on the listener INTERNAL' in kraft.admin(node.address, 'quorum', 'backup', backup, check=False).stderr
+    kraft.admin(f'{kraft.HOST}:{node.ports["INTERNAL"]}', 'quorum', 'backup', backup)
 
 
 def test_bad_backups_are_refused(cluster, tmp_path):
