@@ -54,6 +54,8 @@ bool founding_conflicts(const struct metadata_copy *source, const struct metadat
     if (history_is_ahead(applied_position(other), metadata_copy_position(source)))
         return err_set(why, true, "its logs have seen newer metadata, up to offset %lld",
                        (long long)other->header.applied_end_offset);
+    if (!generation_covers(source->image, metadata_copy_position(other), other->image))
+        return err_set(why, true, "it has changes that an earlier recovery left out");
     if (other->header.older_than_logs)
         return err_set(why, true, "it has refused to start on its metadata");
     if (other->header.diverged && !source->header.diverged)

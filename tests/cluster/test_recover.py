@@ -175,6 +175,24 @@ def test_one_of_three_combined_nodes_is_left(cluster, static, converted):
     assert brokers.produce('t', wire.batch()) == 2 and voters(survivor) == [1, 2, 3]
 
 
+@pytest.mark.extended
+def test_the_survivors_log_leads_if_a_combined_node_is_gone_for_good(cluster):
+    brokers = disaster.start(cluster, combined=True, extra={'broker.session.timeout.ms': 4000})
+    survivor, gone, empty = brokers.nodes
+    brokers.create_topic('t', [[3, 2, 1]])
+    brokers.produce('t', wire.batch([b'one', b'two']))
+    stored = brokers.wait_equal('t', [1, 2, 3])
+    survivor.kill()
+    disaster.destroy(gone, empty)
+    succeed('recover', survivor, '--without', '2,3')
+    disaster.rejoin(empty, survivor.start())
+    kraft.wait_for('fencing of broker 2', lambda: sorted(kraft.live_brokers(survivor.port)) == [1, 3])
+    assert replicated.partitions(survivor, 't')[0].leader == -1
+    kraft.admin(survivor.address, 'topics', 'elect', '--topic', 't', '--unclean')
+    brokers.wait_isr('t', [1, 3])
+    assert brokers.wait_equal('t', [1, 3]) == stored
+
+
 @pytest.mark.slow
 def test_copies_come_over_sasl_ssl_from_brokers_that_cannot_start(cluster, tmp_path):
     mechanism, authority = 'SCRAM-SHA-512', certificates.Authority(tmp_path)
@@ -230,6 +248,39 @@ def test_a_broker_that_was_left_out_and_knows_more_keeps_its_logs(cluster, tmp_p
     assert disaster.wait_brokers(brokers).produce('late', wire.batch()) == 1
 
 
+def test_a_running_broker_is_asked_although_its_directory_was_given(cluster):
+    brokers = disaster.start(cluster, controllers=1, brokers=1, static=True)
+    (controller,), broker = brokers.controllers, brokers[11]
+    disaster.destroy(controller)
+    disaster.wait_ready('recover', controller, '-b', broker.address)
+    silent = f'{kraft.HOST}:{kraft.free_ports(1)[0]}'
+    assert f'{silent} was not compared' in refusal('recover', controller, '-b', f'{broker.address},{silent}')
+    assert broker.address in succeed('recover', controller, '--from', broker.data)
+    assert Path(broker.data, '.kraft-quorum-fence').exists()
+
+
+def test_a_static_quorum_stays_static_if_its_broker_has_bootstrap_servers(cluster):
+    (controller,), (broker,) = quorum.build(cluster, 1, 1, static=True)
+    make_dynamic(broker)
+    controller.start()
+    broker.start()
+    disaster.destroy(controller)
+    assert 'The new quorum is static' in disaster.wait_ready('recover', controller, '-b', broker.address)
+
+
+def test_a_new_cluster_ignores_the_hidden_files_of_its_predecessor(cluster):
+    node = cluster.single()
+    node.stop()
+    succeed('recover', node)
+    quorum.create_topic(node.start(), 'old')
+    node.stop()
+    for path in Path(node.data).glob('[!.]*'):  # as `rm -r data/*` does
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    assert {'.kraft-applied-metadata', '.kraft-quorum-fence'} <= {path.name for path in Path(node.data).iterdir()}
+    node.format(cluster.cluster_id, '--standalone')
+    assert disaster.topic_names(node.start()) == set()
+
+
 def put_controller_back_in_time(cluster, tmp_path):
     """Leaves the controller stopped on an older copy of its disk, where it will lead the same epoch again."""
     brokers = disaster.start(cluster, controllers=1, brokers=1, static=True)
@@ -255,7 +306,8 @@ def test_a_serving_broker_refuses_a_controller_that_lacks_its_metadata(cluster, 
 
     controller.stop()
     assert '--source 11' in refusal('recover', controller)
-    succeed('recover', controller, '--source', 11)
+    assert 'young: dropped; node 11 has' in succeed('recover', controller, '--source', 1, '--dry-run')
+    assert 'other: dropped; node 1 has' in succeed('recover', controller, '--source', 11)
     controller.start()
     brokers.create_topic('new', [[11]])
     assert disaster.topic_names(broker) == {'young', 'new'}
@@ -270,7 +322,8 @@ def test_a_starting_broker_sets_nothing_aside_unasked(cluster, tmp_path):
     assert 'kraft-format recover' in disaster.wait_exit(broker.start(wait=False))
     disaster.lose_metadata(broker)
     for _ in range(2):
-        assert 'does not know the topic of young-0' in disaster.wait_exit(broker.start(wait=False))
+        reason = disaster.wait_exit(broker.start(wait=False))
+        assert 'does not know the topic of young-0, and this broker cannot tell whether it was deleted' in reason
     assert not disaster.strays(broker)
     broker.extra_arguments = ['--override', 'kraft.metadata.accept.older=true']
     broker.start().stop()

@@ -6,8 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/hmap.h"
 #include "core/recovery/founding.h"
 #include "tools/kraft-format/survey.h"
+
+#define DROPPED_TOPICS_SHOWN 50
 
 struct recovery {
     struct args *args;                   // command line
@@ -160,9 +163,10 @@ static int check_other_copies(const struct recovery *r, struct errmsg *msg)
                 other->header.node_id, why.text);
         return err_set(
             msg, ERR_STATE,
-            "the copy of node %d reaches furthest, but broker %d disagrees: %.280s. Choose the right "
-            "history with --source %d or --source %d",
-            r->source->id, other->header.node_id, why.text, other->header.node_id, r->source->id);
+            "the copy of node %d reaches furthest, but broker %d disagrees: %.200s. If the broker is merely "
+            "behind, for example it missed a deletion, use --source %d. If the controllers lost changes, use "
+            "--source %d. With --dry-run, each lists the topics that it drops",
+            r->source->id, other->header.node_id, why.text, r->source->id, other->header.node_id);
     }
     return 0;
 }
@@ -185,6 +189,18 @@ static bool is_member(const struct recovery *r, node_id id)
     for (uint32_t i = 0; i < c->voters_count; i++)
         member = member || c->voters[i].id == id;
     return member;
+}
+
+// No copy names the broker at such an address, so --without cannot.
+static int check_named_brokers(const struct recovery *r, struct errmsg *msg)
+{
+    for (const struct surveyed *n = r->survey.nodes; n < r->survey.nodes + r->survey.count; n++)
+        if (n->named && !n->copy)
+            return err_set(msg, ERR_STATE,
+                           "%s was not compared, and what only that broker holds would be lost. To go on "
+                           "without it, leave it out of --bootstrap-server",
+                           n->where);
+    return 0;
 }
 
 static int check_consent(struct recovery *r, struct errmsg *msg)
@@ -246,6 +262,26 @@ static int choose_voters(struct recovery *r, struct raft_founding *f, struct err
     return err;
 }
 
+static void note_dropped_topics(const struct recovery *r, const struct image *kept, struct strbuf *notes)
+{
+    struct hmap noted;
+    size_t count = 0;
+    hmap_init(&noted, HMAP_UUID);
+    for (size_t i = 0; i < r->copies_count; i++) {
+        for (const struct image_topic *t = NULL; (t = image_topic_next(r->copies[i]->image, t)) != NULL;) {
+            if (image_topic(kept, topic_id(t)) || hmap_get_uuid(&noted, topic_id(t)))
+                continue;
+            (void)hmap_put_uuid(&noted, topic_id(t), &noted);
+            if (++count <= DROPPED_TOPICS_SHOWN)
+                strbuf_printf(notes, SLICE_FMT ": dropped; node %d has this topic, but the chosen copy does not\n",
+                              SLICE_ARG(topic_name(t)), r->copies[i]->header.node_id);
+        }
+    }
+    if (count > DROPPED_TOPICS_SHOWN)
+        strbuf_printf(notes, "%zu more topics are dropped\n", count - DROPPED_TOPICS_SHOWN);
+    hmap_fini(&noted);
+}
+
 static void print_plan(const struct recovery *r, const struct raft_founding *f, const struct strbuf *notes)
 {
     printf("%s%s", strbuf_text(notes), notes->len ? "\n" : "");
@@ -289,6 +325,8 @@ static int found(struct recovery *r, struct errmsg *msg)
         f.image = image;
         f.end_offset = image_offset(image) + 1;
         f.term = plan.generation;
+        if (!r->restore)
+            note_dropped_topics(r, image, &notes);
         print_plan(r, &f, &notes);
     }
     if (err == 0 && args_flag(r->args, "dry-run")) {
@@ -317,6 +355,7 @@ static int recover(struct recovery *r, struct errmsg *msg)
     err = check_quorum_is_gone(r, msg);
     err = err ? err : check_source(r, msg);
     err = err ? err : check_other_copies(r, msg);
+    err = err ? err : check_named_brokers(r, msg);
     err = err ? err : check_consent(r, msg);
     return err ? err : found(r, msg);
 }

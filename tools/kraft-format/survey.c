@@ -187,6 +187,7 @@ int survey_read_path(struct survey *s, const char *path, bool as_backup, struct 
         h->is_broker = h->logs_listed = false;
     }
     node->id = h->node_id;
+    node->may_run = true;
     return survey__take(s, node, copy, msg);
 }
 

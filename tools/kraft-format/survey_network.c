@@ -71,6 +71,7 @@ struct address {
     uint16_t port;                        // of a broker or controller listener
     const struct kclient_security *login; // for that listener
     bool is_controller;                   // which of the two it is
+    bool named;                           // by the user
 };
 
 static int fetch(const struct survey *s, const struct surveyed *node, struct kp_copy_metadata_request request,
@@ -105,19 +106,32 @@ static struct surveyed *at_address(const struct survey *s, const char *where)
     return NULL;
 }
 
+static bool has_answered(const struct survey *s, node_id id)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->nodes[i].id == id && s->nodes[i].host && s->nodes[i].copy)
+            return true;
+    return false;
+}
+
 // Asks whoever listens at the address; `id` is who is expected there, or -1. A node has one entry, which
 // shows the address that answered or else the last one that did not.
 static void ask(struct survey *s, node_id id, struct address at)
 {
     struct surveyed *known = survey_find(s, id);
-    if (known && known->copy)
+    if (known && known->copy && !known->may_run)
         return;
+    if (known)
+        known->may_run = false;
     struct surveyed asked = {.id = id,
+                             .named = at.named,
                              .where = arena_printf(&s->arena, SLICE_FMT ":%u", SLICE_ARG(at.host), at.port),
                              .host = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(at.host)),
                              .port = at.port,
                              .login = at.login};
     struct surveyed *before = at_address(s, asked.where);
+    if (before && before->id < 0 && id >= 0)
+        before->named = false; // from here on it is known by its id
     if (before && before->id < 0 && !known)
         before->id = id;
     if (before && (before->id == id || id < 0))
@@ -132,7 +146,7 @@ static void ask(struct survey *s, node_id id, struct address at)
     if (asked.copy && !s->listener && asked.copy->header.is_broker && !at.is_controller)
         s->listener = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(copy->header.listener));
     struct surveyed *entry = survey_find(s, asked.id);
-    if (entry && entry->copy && !entry->host && asked.copy)
+    if (entry && entry->copy && !entry->host && asked.copy && !has_answered(s, asked.id))
         entry = NULL; // it runs, and must be fenced, although a file of it was given
     if (!entry)
         entry = survey__add(s, asked.id, asked.where);
@@ -178,7 +192,7 @@ static void ask_broker(struct survey *s, const struct image_broker *b)
 {
     const struct image_endpoint *e = best_endpoint(s, b);
     if (e)
-        ask(s, b->id, (struct address){e->host, e->port, login_for(s, e->security_protocol), false});
+        ask(s, b->id, (struct address){e->host, e->port, login_for(s, e->security_protocol), false, false});
     struct surveyed *entry = survey_find(s, b->id);
     if (!entry && (entry = survey__add(s, b->id, "-")) != NULL)
         entry->remark = e ? "another node answers at its address" : "its listeners need --command-config";
@@ -188,7 +202,7 @@ static void ask_broker(struct survey *s, const struct image_broker *b)
 
 static void ask_controller(struct survey *s, node_id id, struct slice host, uint16_t port)
 {
-    ask(s, id, (struct address){host, port, s->controller_login, true});
+    ask(s, id, (struct address){host, port, s->controller_login, true, false});
     struct surveyed *entry = survey_find(s, id);
     if (!entry && id >= 0 && (entry = survey__add(s, id, "-")) != NULL)
         entry->remark = "another node answers at its address";
@@ -211,7 +225,7 @@ static int ask_bootstrap(struct survey *s, struct errmsg *msg)
         if (!kclient_parse_address(at, strcspn(at, ", "), host, &port))
             return err_set(msg, ERR_INVALID, "--bootstrap-server takes HOST:PORT, not %.*s",
                            (int)strcspn(at, ", "), at);
-        ask(s, -1, (struct address){slice_str(host), port, &s->logins[0], false});
+        ask(s, -1, (struct address){slice_str(host), port, &s->logins[0], false, true});
     }
     return 0;
 }
@@ -273,7 +287,9 @@ int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg
         if (err == 0 && history_is_ahead(metadata_copy_position(now), metadata_copy_position(node->copy)))
             err = err_set(msg, ERR_STATE, "its metadata has changed meanwhile");
         if (err)
-            err_prefix(msg, "no quorum was founded; run the command again. Broker %d", node->id);
+            err_prefix(msg,
+                       "no quorum was founded, but some brokers may already refuse the old one. Run the command "
+                       "again, or see docs/recovery.md for how to abandon a recovery. Broker %d", node->id);
         survey__free_copy(now);
     }
     return err;

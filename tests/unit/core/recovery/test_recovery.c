@@ -255,6 +255,24 @@ static void a_generation_covers_what_was_compared_and_no_ops(void **state)
     assert_true(generation_covers(w.founded, in_first, NULL));
 }
 
+static void a_broker_that_an_earlier_recovery_left_out_conflicts(void **state)
+{
+    found(false, false);
+    share_source_with(1);
+    share_source_with(2);
+    no_op(1, 1);
+    struct metadata_record config;
+    metadata_record_init(&config, METADATA_CONFIG, 0);
+    config.body.config = (struct kp_config_record){.resource_type = CONFIG_RESOURCE_TOPIC,
+                                                   .resource_name = SLICE_LIT("t"),
+                                                   .name = SLICE_LIT("retention.ms"),
+                                                   .value = SLICE_LIT("-1")};
+    apply(2, 1, &config);
+    metadata_copy_set_image(&w.nodes[0], w.founded);
+    for (int i = 1; i < NODES; i++)
+        assert_int_equal(founding_conflicts(&w.nodes[0], &w.nodes[i], NULL), i == 2);
+}
+
 static void restored_replicas_are_where_the_logs_are(void **state)
 {
     add_log(2, "t", 1, 0, 9, 0);
@@ -317,6 +335,7 @@ int main(void)
         TEST(counters_jump_past_every_copy),
         TEST(restoring_one_backup_twice_repeats_nothing),
         TEST(a_generation_covers_what_was_compared_and_no_ops),
+        TEST(a_broker_that_an_earlier_recovery_left_out_conflicts),
         TEST(restored_replicas_are_where_the_logs_are),
         TEST(a_wiped_replica_stays_if_nobody_took_its_place),
         TEST(unknown_topics_are_adopted_without_retention),
