@@ -122,11 +122,12 @@ static void encode(struct node_job *job)
     if (call->error != KE_NONE)
         return;
     if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
-        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
-                              "the metadata holds secrets and there is no authorizer, so ask on the listener %s",
-                              s->config->inter_broker_listener);
+        call->error =
+            err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
+                    "the metadata holds secrets and there is no authorizer, so ask on the listener %s",
+                    s->config->inter_broker_listener);
     else if (call->in.with_logs && s->config->is_broker &&
-        log_inventory_take(s->opts.fs, s->config, &call->copy, &call->why) != 0)
+             log_inventory_take(s->opts.fs, s->config, &call->copy, &call->why) != 0)
         call->error = KE_KAFKA_STORAGE_ERROR;
     else if (metadata_copy_encode(&call->copy, call->in.with_records, &call->bytes, &call->why) != 0)
         call->error = KE_UNKNOWN_SERVER_ERROR;

@@ -178,10 +178,12 @@ static __attribute__((noreturn)) void refuse_to_start(const struct server_histor
 }
 
 // A healthy quorum is the likelier case: the topic was deleted while this broker's disk was being replaced.
-static __attribute__((noreturn)) void refuse_unknown_topic(const struct server_history *h, const char *difference)
+static __attribute__((noreturn)) void refuse_unknown_topic(const struct server_history *h,
+                                                           const char *difference)
 {
     node_stop(h->server->node,
-              "%s, and this broker cannot tell whether it was deleted. If it was, start once with --override " ACCEPT_KEY
+              "%s, and this broker cannot tell whether it was deleted. If it was, start once with "
+              "--override " ACCEPT_KEY
               "=true, which sets the logs of all unknown topics aside. If not, the quorum lost committed "
               "records: see docs/recovery.md",
               difference);
@@ -283,7 +285,8 @@ void server_history_note_no_copy(struct server_history *h)
 enum start_verdict { START_FINE, START_OLDER_THAN_LOGS, START_UNKNOWN_TOPIC };
 
 // `image` is the first with this process's registration, which must come after all that the logs have seen.
-static enum start_verdict compare_with_logs(const struct server_history *h, const struct image *image, struct errmsg *why)
+static enum start_verdict compare_with_logs(const struct server_history *h, const struct image *image,
+                                            struct errmsg *why)
 {
     const struct server *s = h->server;
     struct history_position applied = h->marks.applied;

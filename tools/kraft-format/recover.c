@@ -273,7 +273,8 @@ static void note_dropped_topics(const struct recovery *r, const struct image *ke
                 continue;
             (void)hmap_put_uuid(&noted, topic_id(t), &noted);
             if (++count <= DROPPED_TOPICS_SHOWN)
-                strbuf_printf(notes, SLICE_FMT ": dropped; node %d has this topic, but the chosen copy does not\n",
+                strbuf_printf(notes,
+                              SLICE_FMT ": dropped; node %d has this topic, but the chosen copy does not\n",
                               SLICE_ARG(topic_name(t)), r->copies[i]->header.node_id);
         }
     }

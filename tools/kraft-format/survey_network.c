@@ -287,9 +287,11 @@ int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg
         if (err == 0 && history_is_ahead(metadata_copy_position(now), metadata_copy_position(node->copy)))
             err = err_set(msg, ERR_STATE, "its metadata has changed meanwhile");
         if (err)
-            err_prefix(msg,
-                       "no quorum was founded, but some brokers may already refuse the old one. Run the command "
-                       "again, or see docs/recovery.md for how to abandon a recovery. Broker %d", node->id);
+            err_prefix(
+                msg,
+                "no quorum was founded, but some brokers may already refuse the old one. Run the command "
+                "again, or see docs/recovery.md for how to abandon a recovery. Broker %d",
+                node->id);
         survey__free_copy(now);
     }
     return err;
