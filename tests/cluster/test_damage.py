@@ -165,7 +165,7 @@ def test_a_log_whose_topic_is_not_known_is_kept_aside(prepared, how, damage):
         if c.end_offset('data') == 0:
             aside = [d for d in os.listdir(n.data) if d.startswith('data-0.') and d.endswith('-stray')]
             assert len(aside) == 1 and segments(os.path.join(n.data, aside[0])) == before, n.log_tail()
-            assert 'kept aside log=data-0' in n.log_tail(), n.log_tail()
+            assert 'set aside log=data-0' in n.log_tail(), n.log_tail()
             assert c.produce('data', wire.batch([value(0)], time=NOW)) == (0, 0)
         else:
             assert read_back(c) == BATCHES

@@ -135,7 +135,7 @@ def test_a_leader_that_is_not_isolated_keeps_its_clients_and_its_partition(clust
 def test_a_raised_lag_limit_turns_the_quick_removal_off(cluster):
     brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'replica.lag.time.max.ms': 60_000})
     with kraft.frozen(brokers[13]):
-        kraft.wait_for('verdict', lambda: logged(brokers[11], 'no sign of life broker=13'))
+        kraft.wait_for('verdict', lambda: logged(brokers[11], 'a broker does not respond broker=13'))
         assert produce(brokers[11], 't', 1000) == REQUEST_TIMED_OUT
 
 

@@ -183,10 +183,13 @@ def test_a_stalled_disk_does_not_stall_the_listener(cluster):
     node.stop()
     epochs = Path(node.data, 'stalled-0', 'leader-epoch-checkpoint')
     epochs.unlink()
-    os.mkfifo(epochs)  # loading the log now blocks with the partition's lock held
+    os.mkfifo(epochs)  # each attempt to load the log now blocks
+    os.truncate(Path(node.data, 'stalled-0', f'{0:020}.log'), 0)
     replicated.Brokers([node.start()]).wait_leader('stalled')
     with wire.Client(node.port) as blocked:
         blocked.send_produce('stalled', wire.batch())
+        until('a scrape during the load', lambda: Metrics(node).values('kafka_log_log_logendoffset') == [1, 1])
+        epochs.write_bytes(b'')  # the load finds the damage, and is repeated with the partition's lock held
         until('a scrape without the stalled log', lambda: Metrics(node).values('kafka_log_log_logendoffset') == [1])
         until('the same in the console', lambda: [row['records'] for row in rows(node, 'topics')] == [1, None])
         assert status(node.http_port, '/livez') == 200
