@@ -110,8 +110,8 @@ static int parse_voter(struct slice one, bool with_directory, struct arena *aren
         if (colon == 0 || !uuid_parse(slice_of(rest.data + colon, rest.len - colon), &out->directory) ||
             uuid_is_reserved(out->directory)) {
             return err_set(msg, ERR_INVALID,
-                           "\"" SLICE_FMT "\" is not a voter; write %s, with a directory id of 22 characters "
-                                          "(kraft-format random-uuid makes one)",
+                           "\"" SLICE_FMT "\" is not a voter; write %s, with a directory id of 22 "
+                           "characters (kraft-format random-uuid makes one)",
                            SLICE_ARG(one), form);
         }
         rest.len = colon - 1;

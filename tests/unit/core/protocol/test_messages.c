@@ -169,6 +169,12 @@ static void encoding_what_json_says_gives_the_same_bytes(void **state)
     for_each_line(check_json);
 }
 
+// Kafka made the vectors, so Kraft's own APIs and the header of its backups have none.
+static bool is_kafkas(const struct kp_message_type *type)
+{
+    return type->key < KP_API_EXTENSION_BASE && strcmp(type->name, "MetadataCopyHeader") != 0;
+}
+
 // The vectors leave no message and no version out, so that the three tests above cover the whole codec.
 static void every_version_of_every_message_is_in_the_vectors(void **state)
 {
@@ -188,7 +194,7 @@ static void every_version_of_every_message_is_in_the_vectors(void **state)
     for (unsigned t = 0; t < kp_message_types_count; t++)
         for (int version = kp_message_types[t]->min_version; version <= kp_message_types[t]->max_version;
              version++)
-            if (!seen[t][version] && kp_message_types[t]->key < KP_API_EXTENSION_BASE)
+            if (!seen[t][version] && is_kafkas(kp_message_types[t]))
                 fail_msg("%s v%d has no vector", kp_message_types[t]->name, version);
     free(seen);
 }
