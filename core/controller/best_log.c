@@ -206,9 +206,12 @@ static bool compares_logs(const struct partition_change *b)
 {
     if (b->c->opts->recovery_wait_ms == 0 || b->replicas_count == 1)
         return false;
+    const struct log_survey *survey =
+        log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
     int32_t able = 0, running = 0;
     for (int32_t i = 0; i < b->replicas_count; i++) {
-        able += can_answer(b, b->replicas[i]);
+        // An answer still counts after its broker has been unregistered.
+        able += can_answer(b, b->replicas[i]) || (survey && log_survey_answer(survey, b->replicas[i]));
         running += can_answer(b, b->replicas[i]) && partition_change__acceptable(b, b->replicas[i]);
     }
     if (!b->requested && !has_heir(b))

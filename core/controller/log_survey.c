@@ -36,25 +36,29 @@ void log_surveys_clear(struct log_surveys *all)
     log_surveys_init(all);
 }
 
-static void sweep(struct log_surveys *all, const struct image *img)
+static void sweep(struct log_surveys *all, const struct image *img, mono_us now)
 {
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&all->by_partition, &at)) != NULL;) {
         struct log_survey *s = slot->value;
         const struct image_partition *p = image_partition(img, s->topic_id, s->index);
         if (!p || p->epoch != s->epoch) {
+            if (p && p->leader == LEADER_NONE) // a change of its replicas has raised the epoch: ask again
+                log_surveys_wake_at(all, now);
             (void)hmap_remove(&all->by_partition, key_of(s));
             survey_free(s);
         }
     }
-    if (hmap_count(&all->by_partition) == 0) // gives the table back
-        log_surveys_clear(all);
+    if (hmap_count(&all->by_partition) == 0) { // gives the table back
+        hmap_fini(&all->by_partition);
+        hmap_init(&all->by_partition, HMAP_SLICE);
+    }
 }
 
 bool log_surveys_tick(struct log_surveys *all, const struct image *img, mono_us now)
 {
     if (now >= all->swept + (mono_us)LOG_SURVEY_SWEEP_MS * 1000) {
-        sweep(all, img);
+        sweep(all, img, now);
         all->swept = now;
     }
     if (all->due == 0 || now < all->due)

@@ -51,7 +51,7 @@ struct log_surveys {
 void log_surveys_init(struct log_surveys *all);
 void log_surveys_clear(struct log_surveys *all);
 void log_surveys_fini(struct log_surveys *all);
-// Drops the surveys of partitions that have a leader or are gone. True: a wait has ended.
+// Drops the surveys of partitions that have a leader or are gone. True: elections are due again.
 bool log_surveys_tick(struct log_surveys *all, const struct image *img, mono_us now);
 void log_surveys_wake_at(struct log_surveys *all, mono_us when);
 

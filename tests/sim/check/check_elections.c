@@ -39,7 +39,7 @@ static const struct partition *replica_at_rest(struct elections *e, const struct
 }
 
 // Looks at the logs themselves. Until the wait is over, every replica must have been heard.
-static void check_comparison(struct elections *e, const struct ledger_partition *p,
+static void check_comparison(struct elections *e, const struct image *img, const struct ledger_partition *p,
                              const struct image_partition *elected)
 {
     const struct partition *leader = replica_at_rest(e, p, elected, elected->leader);
@@ -48,7 +48,9 @@ static void check_comparison(struct elections *e, const struct ledger_partition 
         return;
     for (unsigned i = 0; i < elected->replicas_count; i++) {
         const struct partition *other = replica_at_rest(e, p, elected, partition_replicas(elected)[i]);
-        if (other && plog_last_epoch(other->log) == plog_last_epoch(leader->log) &&
+        // Nobody waits for a broker that the operator has unregistered.
+        if (other && image_broker(img, other->state.self) &&
+            plog_last_epoch(other->log) == plog_last_epoch(leader->log) &&
             plog_end_offset(other->log) > plog_end_offset(leader->log))
             sim_fail(e->sim, NAME,
                      "%s-%d: broker %d leads in epoch %d with a log that ends at %lld, but that of "
@@ -82,7 +84,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
                  now->epoch, v.unsafe);
     if (!was_led && now->leader >= 0 && (v.by_logs || v.loss == DAMAGE_UNFLUSHED))
-        check_comparison(e, p, now);
+        check_comparison(e, img, p, now);
     e->sim->transactions_damaged |= v.loss != DAMAGE_NONE && sim_topic_is_reserved(p->topic);
     sim_ledger_elected(ledger, p, now->epoch, v.loss);
 }

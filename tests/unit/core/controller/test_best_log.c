@@ -216,14 +216,58 @@ static void a_replica_that_stopped_cleanly_leads_without_a_question(void **state
     assert_int_equal(leader(), 3);
 }
 
-static void a_last_leader_that_was_unregistered_is_compared_too(void **state)
+static void unregister(broker_id id)
 {
     struct kp_unregister_broker_response out;
-    all_die();
-    controller_unregister_broker(cluster_op(k), &(struct kp_unregister_broker_request){.broker_id = 3}, &out,
+    controller_unregister_broker(cluster_op(k), &(struct kp_unregister_broker_request){.broker_id = id}, &out,
                                  &k->records);
     cluster_commit(k);
     assert_int_equal(out.error_code, KE_NONE);
+}
+
+static void the_answer_of_an_unregistered_broker_still_shows_who_is_behind(void **state)
+{
+    all_die();
+    restart(2, 3);
+    answer(2, (struct log){.end = 100});
+    answer(3, (struct log){.end = 99});
+    cluster_gone(k, 2);
+    unregister(2);
+    unregister(1);
+    pass_ms(2 * WAIT_MS);
+    assert_int_equal(leader(), LEADER_NONE);
+    restart(1, 2);
+    answer(1, (struct log){.end = 99});
+    answer(2, (struct log){.end = 100});
+    assert_int_equal(leader(), 2);
+}
+
+// Cancelling a move plan does that.
+static void a_new_epoch_without_a_leader_does_not_end_the_comparison(void **state)
+{
+    all_die();
+    restart(1, 3);
+    leader_epoch epoch = partition()->epoch;
+    (void)cluster_op(k);
+    struct kp_partition_change_record *change =
+        &record_list_add(&k->records, METADATA_PARTITION_CHANGE, 2)->body.partition_change;
+    change->topic_id = topic();
+    change->partition_id = 0;
+    change->leader = LEADER_NONE;
+    cluster_commit(k);
+    assert_true(partition()->epoch > epoch);
+    pass_ms(LOG_SURVEY_SWEEP_MS);
+    for (broker_id id = 1; id <= 3; id++) {
+        assert_int_equal(wanted_from(id), 1);
+        answer(id, (struct log){.end = id == 2 ? 100 : 99});
+    }
+    assert_int_equal(leader(), 2);
+}
+
+static void a_last_leader_that_was_unregistered_is_compared_too(void **state)
+{
+    all_die();
+    unregister(3);
     restart(1, 3);
     for (broker_id id = 1; id <= 3; id++) {
         assert_int_equal(leader(), LEADER_NONE);
@@ -433,6 +477,8 @@ int main(void)
         cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
         T(a_last_leader_that_was_unregistered_is_compared_too),
+        T(the_answer_of_an_unregistered_broker_still_shows_who_is_behind),
+        T(a_new_epoch_without_a_leader_does_not_end_the_comparison),
         T(the_wait_for_an_absent_replica_is_bounded),
         T(a_replica_known_to_be_behind_does_not_lead),
         T(an_unreadable_log_counts_as_absent_and_is_asked_for_again),
