@@ -242,7 +242,7 @@ static void the_answer_of_an_unregistered_broker_still_shows_who_is_behind(void 
     assert_int_equal(leader(), 2);
 }
 
-// Cancelling a move plan does that.
+// Cancelling a move plan does that, unless a log is marked, as the last one always is without ELR.
 static void a_new_epoch_without_a_leader_does_not_end_the_comparison(void **state)
 {
     all_die();
@@ -478,7 +478,8 @@ int main(void)
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
         T(a_last_leader_that_was_unregistered_is_compared_too),
         T(the_answer_of_an_unregistered_broker_still_shows_who_is_behind),
-        T(a_new_epoch_without_a_leader_does_not_end_the_comparison),
+        cmocka_unit_test_setup_teardown(a_new_epoch_without_a_leader_does_not_end_the_comparison, with_elr,
+                                        stop),
         T(the_wait_for_an_absent_replica_is_bounded),
         T(a_replica_known_to_be_behind_does_not_lead),
         T(an_unreadable_log_counts_as_absent_and_is_asked_for_again),
