@@ -11,6 +11,7 @@
 #define NAME "nothing-leaks"
 #define MORE_BLOCKS 200u      // images are shared in other ways, requests wait, voters changed
 #define KEPT_BLOCKS 4u        // of each thing that goes by itself
+#define KEPT_BYTES 512u       // of each; an entry of the metadata log also has slots in three tables
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
 // From and to another node: Raft 2, controller channels 5, fetchers 2, presence 4, probes 2, roll call 2.
@@ -67,7 +68,8 @@ static void note(void *state, const struct sim_note *n)
     if (l->node == n->node) {
         compare(l, "blocks of memory", l->before.blocks, now->blocks,
                 MORE_BLOCKS + l->before.kept * KEPT_BLOCKS);
-        compare(l, "bytes of memory", l->before.bytes, now->bytes, MORE_BYTES);
+        compare(l, "bytes of memory", l->before.bytes, now->bytes,
+                MORE_BYTES + (uint64_t)l->before.kept * KEPT_BYTES);
         compare(l, "open files", l->before.files, now->files + l->before.segments, MORE_FILES);
     }
     l->node = n->node;

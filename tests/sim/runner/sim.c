@@ -294,7 +294,8 @@ static void rest(struct run *r)
     struct sim *s = &r->sim;
     struct sim_node *n = sim_cluster_node(s->cluster, (unsigned)(s->plan->seed % plan_nodes(s->plan)));
     uint64_t life = n->life, until = run_now_ms(r) + s->plan->settle_ms;
-    if (!n->wanted || s->plan->mode == PLAN_BREAK)
+    // A node may refuse to start on a rotten disk, and no operator is left to replace it.
+    if (!n->wanted || s->plan->mode == PLAN_BREAK || vfs_faulty_rotten(world_host_disk(n->host)) > 0)
         return;
     sim_load_free(s->load);
     s->rest = true;
