@@ -60,7 +60,8 @@ static bool is_well(void *data)
     int leader = cluster_active(c);
     for (unsigned i = 0; i < c->count; i++) {
         const struct quorum *q = c->servers[i].q;
-        if (leader < 0 || !q || q->take.image || q->log_store->busy || q->fetch.state == FETCH_CHECKING)
+        if (leader < 0 || !q || q->take.image || q->log_store->busy || q->fetch.write ||
+            q->fetch.state == FETCH_CHECKING)
             return false;
         if (!is_voter(c, i) || (int)i == leader)
             continue;
