@@ -137,9 +137,10 @@ class Reader(threading.Thread):
         try:
             while not self.load.done.is_set():
                 try:
+                    start = self.load.some_start(self.partition)  # first, so that the leader is no older than the offset
                     s = self.load.leader_of(self.partition)
                     with wire.Client(s.port, timeout=6, host=s.host, connect=self.load.hosts.connect) as c:
-                        self.load.read_all(c, self.partition, self.load.done, self.load.some_start(self.partition))
+                        self.load.read_all(c, self.partition, self.load.done, start)
                     self.rounds += 1
                 except OSError:
                     pass
@@ -157,6 +158,7 @@ class DataLoad:
         self.random = random.Random(seed)
         self.errors, self.lock = {}, threading.Lock()
         self.seen = {}     # (partition, base offset) -> digest of the batch
+        self.epochs = {}   # partition -> highest leader epoch seen
         self.sound = set()  # digests of batches whose checksum was computed
         self.partitions = range(len(brokers))
 
@@ -176,9 +178,16 @@ class DataLoad:
             return c.partitions(self.topic)
 
     def leader_of(self, partition):
-        """The leader according to a random broker, which may be out of date; OSError if it names none."""
-        leader = self.states(random.choice(self.brokers)).get(partition, [-1])[0]
-        if leader < 0:
+        """The leader according to a random broker, which may be out of date; OSError if it names none.
+
+        Like a stock client, it never returns to an older leader epoch: a deposed leader knows neither later sequences nor later offsets.
+        """
+        broker = random.choice(self.brokers)
+        with metadata_clients.Client(broker.port, timeout=1, host=broker.host, connect=self.hosts.connect) as c:
+            leader, epoch = c.leader_and_epoch(self.topic, partition)
+        with self.lock:
+            newest = self.epochs[partition] = max(epoch, self.epochs.get(partition, -1))
+        if leader < 0 or epoch < newest:
             raise OSError(f'partition {partition} has no leader')
         return self.by_id[leader]
 

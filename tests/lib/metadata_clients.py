@@ -133,6 +133,14 @@ class Client(wire.Client):
         r.i32(), r.i32(), r.i16(), r.string(), r.take('b')
         return {p[1]: p[2:] for p in r.array(lambda: (r.i16(), r.i32(), r.i32(), r.array(r.i32), r.array(r.i32)))}
 
+    def leader_and_epoch(self, name, partition):
+        """As Metadata v7 shows them; (-1, -1) for an unknown partition."""
+        r = self.call(wire.METADATA, 7, wire.array([wire.string(name)]) + b'\0')
+        r.i32(), r.array(lambda: (r.i32(), r.string(), r.i32(), r.string())), r.string(), r.i32()
+        r.i32(), r.i16(), r.string(), r.take('b')
+        rows = r.array(lambda: (r.i16(), r.i32(), r.i32(), r.i32(), r.array(r.i32), r.array(r.i32), r.array(r.i32)))
+        return {row[1]: row[2:4] for row in rows}.get(partition, (-1, -1))
+
     def leaders(self, name):
         return {partition: state[0] for partition, state in self.partitions(name).items()}
 
