@@ -226,8 +226,11 @@ def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(broker
     kraft.admin(node.address, 'topics', 'trim', '--topic', 'trimmed', '--partition', '0', '--before', '2')
     last = [write(b'old') for _ in range(BATCHES)][-1]
     kraft.wait_for('compaction', lambda: not glob.glob(os.path.join(node.data, 'trimmed-0', 'damaged-ranges')))
-    offsets = [base for _, base in batches(replicated.log_bytes(node.data, 'trimmed'))]
-    assert offsets[0] == 2 and 3 not in offsets and offsets[-1] == last
+
+    def stored():  # a listing during the cleaner's swap can lack a segment
+        offsets = [base for _, base in batches(replicated.log_bytes(node.data, 'trimmed'))]
+        return offsets[:1] == [2] and 3 not in offsets and offsets[-1] == last
+    kraft.wait_for('log from offset 2 without the superseded record', stored)
     assert b'behind' in fetch(node, 'trimmed', 2)[1]
 
 
