@@ -33,6 +33,7 @@ struct sim_node {
     bool running;                 // `running` was called in this life
     bool stopped;                 // `stopped` was called
     bool superseded;              // a voter from before a recovery; clients and checkers do not see it
+    bool lost_power;              // and has not recovered its logs since
     bool wanted;                  // the plan wants it up
     int create_error;             // of the last start; why in create_message
     struct errmsg create_message;

@@ -172,6 +172,7 @@ void sim_node_start(struct sim_node *n)
         world_crash(n->host, false);
         n->dying = false;
     }
+    n->lost_power &= n->create_error != 0;
     sim_note(n->sim, &note);
 }
 
@@ -184,6 +185,7 @@ void sim_node_gone(struct sim_node *n, enum sim_cause cause)
     n->server = NULL;
     n->config = NULL;
     n->booted = n->running = n->stopping = false;
+    n->lost_power |= cause == CAUSE_MACHINE;
     n->down_since_ms = now_ms(n);
     struct sim_note note = {.kind = NOTE_NODE_DOWN,
                             .node = n,

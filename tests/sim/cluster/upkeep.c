@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node should have done by itself by now, and has not.
+#include <stdlib.h>
 #include <string.h>
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_impl.h"
@@ -76,13 +77,48 @@ static bool clocks_jump(const struct plan *p)
     return false;
 }
 
-// The log reaches back to the older of two snapshots, so it holds up to two snapshot intervals. Large batches
-// can leave segments half full.
+// Besides the segments between the two newest snapshots, the log holds up to one snapshot interval. Large
+// batches can leave segments half full.
 static unsigned segments_max(const struct plan *p)
 {
-    uint64_t retained = 4ull * p->snapshot_bytes;
+    uint64_t retained = 2ull * p->snapshot_bytes;
     return SPARE_SEGMENTS +
            (p->metadata_segment_bytes ? (unsigned)(retained / p->metadata_segment_bytes) : 0);
+}
+
+struct metadata_files {
+    log_offset newest, older; // end offsets of the two newest snapshots; 0 none
+    unsigned between;         // segments that begin between them
+};
+
+static int note_snapshot(void *data, const char *name, bool is_dir)
+{
+    struct metadata_files *f = data;
+    const char *dot = strrchr(name, '.');
+    log_offset end = dot && strcmp(dot, ".checkpoint") == 0 ? strtoll(name, NULL, 10) : 0;
+    if (end > f->older) {
+        f->older = end > f->newest ? f->newest : end;
+        f->newest = end > f->newest ? end : f->newest;
+    }
+    return 0;
+}
+
+static int note_segment(void *data, const char *name, bool is_dir)
+{
+    struct metadata_files *f = data;
+    struct layout_name what = layout_parse(name);
+    f->between += what.kind == LAYOUT_LOG && what.offset >= f->older && what.offset < f->newest;
+    return 0;
+}
+
+// A voter that was away gets everything it missed at once, and then takes one snapshot for all of it.
+static unsigned segments_between_snapshots(const struct sim_node *n)
+{
+    struct vfs *fs = vfs_faulty_fs(world_host_disk(n->host));
+    struct metadata_files files = {0};
+    (void)fs->ops->list(fs, METADATA_DIR, note_snapshot, &files);
+    (void)fs->ops->list(fs, METADATA_DIR, note_segment, &files);
+    return files.between;
 }
 
 static const char *unpruned(const struct sim_node *n)
@@ -90,7 +126,7 @@ static const char *unpruned(const struct sim_node *n)
     if (!n->sim->plan->snapshot_bytes || clocks_jump(n->sim->plan))
         return NULL;
     unsigned snapshots = count_files(n, METADATA_DIR, ".checkpoint"),
-             logs = count_files(n, METADATA_DIR, ".log");
+             logs = count_files(n, METADATA_DIR, ".log") - segments_between_snapshots(n);
     return snapshots > SNAPSHOTS_MAX           ? "old snapshots of the metadata stay on the disk"
            : logs > segments_max(n->sim->plan) ? "the metadata log is not cut"
                                                : NULL;

@@ -40,7 +40,8 @@ static unsigned some_controller(struct client *c)
 static int heartbeat_error(const struct haunt *h, const void *answer)
 {
     struct sim_cluster *cluster = h->client->load->sim->cluster;
-    if (sim_cluster_active(cluster) != sim_cluster_node(cluster, h->node))
+    struct sim_node *n = sim_cluster_node(cluster, h->node);
+    if (sim_cluster_active(cluster) != n || sim_node_quorum(n)->raft.state != RAFT_LEADER)
         return KE_NOT_CONTROLLER;
     return ((const struct kp_broker_heartbeat_response *)answer)->error_code;
 }

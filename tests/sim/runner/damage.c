@@ -5,6 +5,7 @@
 // taken away before the repair. So nothing excuses a loss, and the cluster must heal without an operator.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/base/broker_list.h"
 #include "core/base/hash.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
@@ -143,6 +144,13 @@ static struct slice batch_on(struct sim_node *n, const struct ledger_partition *
                : SLICE_NULL;
 }
 
+// After a power failure, recovery may cut the log in front of the copy. A reassignment deletes it.
+static bool keeps_its_log(struct run *r, const struct sim_node *n, const struct image_partition *ip)
+{
+    return !n->lost_power && !run_node_of(r, n)->new_disk && !run_node_of(r, n)->replace &&
+           !broker_list_has(PARTITION_LIST(ip, removing), n->id);
+}
+
 // The other replicas' page caches are written back, as the kernel would do in a while. Only committed batches
 // are patched, so any other must be on all replicas: then none of them has to fetch it.
 static bool has_copy(struct run *r, const struct run_damage *d, struct slice batch)
@@ -154,7 +162,7 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
         struct sim_node *n = sim_broker(&r->sim, partition_replicas(ip)[i]);
         const struct partition *p = sim_node_replica(n, d->partition->topic_id, d->partition->partition);
         committed |= p && p->state.high_watermark >= batch_next_offset(batch.data);
-        if (n == d->node || run_node_of(r, n)->new_disk || run_node_of(r, n)->replace ||
+        if (n == d->node || !keeps_its_log(r, n, ip) ||
             !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), false), batch))
             continue;
         vfs_faulty_write_back(world_host_disk(n->host));
@@ -255,6 +263,10 @@ void run_damage_before_start(struct run *r, struct sim_node *n)
     for (struct run_damage *d = r->damages; d; d = d->next) {
         if (d->node == n && d->due && !r->faults_over)
             inflict_or_skip(r, d);
+        // Recovery may end the log at what was damaged while the broker ran.
+        if (d->node == n && d->event->b == PLAN_DAMAGE_RUNNING && first_unhealed(r, d) >= 0)
+            replica_set_damage(&d->partition->replicas,
+                               sim_reference_image(sim_checks_reference(r->sim.checks)), n->id, DAMAGE_OLD_DISK);
         d->due = d->due && d->node != n;
     }
 }
