@@ -43,6 +43,15 @@ struct offline_notice {
     struct uuid dir;
 };
 
+// A directory that could not be opened at the start is never reported as offline.
+static uint32_t opened_dirs(const struct server *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        count += s->broker.replicas == NULL || replica_manager_dir(s->broker.replicas, i) != NULL;
+    return count;
+}
+
 static void dir_offline_task(struct node_task *t)
 {
     struct offline_notice *n = (struct offline_notice *)t;
@@ -52,7 +61,7 @@ static void dir_offline_task(struct node_task *t)
         broker_lifecycle_dir_offline(s->lifecycle, n->dir);
     if (s->offline_dirs_count < room)
         s->offline_dirs[s->offline_dirs_count++] = n->dir;
-    if (s->offline_dirs_count >= s->config->log_dirs_count)
+    if (s->offline_dirs_count >= opened_dirs(s))
         node_stop(s->node, "every log directory is offline");
     mem_free(n);
 }

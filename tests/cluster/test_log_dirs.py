@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A broker with several log directories: moves between them, cordons, and a disk that fails and is repaired."""
+import contextlib
 import glob
 import json
 import os
@@ -208,6 +209,23 @@ def test_directories_that_fail_during_the_stop_do_not_crash_it(cluster, lost):
     node.signal(signal.SIGTERM)
     assert node.process.wait(30) in (0, 1), node.log_tail()
     assert 'log directory is offline' in node.log_tail()
+
+
+def test_a_broker_that_started_without_one_directory_stops_when_the_other_fails(cluster):
+    a, b, metadata = (os.path.join(cluster.root, name) for name in ('a', 'b', 'metadata'))
+    node = cluster.single(extra={'log.dirs': f'{a},{b}', 'metadata.log.dir': metadata, 'replica.high.watermark.checkpoint.interval.ms': 50})
+    node.stop()
+    os.remove(os.path.join(a, '.kafka_cleanshutdown'))
+    os.makedirs(os.path.join(a, '.kafka_cleanshutdown', 'not-removable'))
+    node.start()
+    assert 'log directory cannot be used' in node.log_tail(1000)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    os.rename(b, b + '-unplugged')
+    with contextlib.suppress(OSError), wire.Client(node.port) as client:
+        client.produce('t', wire.batch())
+    assert node.process.wait(30) == 1
+    assert 'every log directory is offline' in node.log_tail()
 
 
 def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
