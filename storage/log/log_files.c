@@ -210,7 +210,7 @@ static struct log_file_set *find_set(struct log_files *f, log_offset base)
 
 int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struct errmsg *msg)
 {
-    *out = (struct log_files){0};
+    *out = (struct log_files){.orphan = INT64_MAX};
     struct listing l = {0};
     int rc = fs->ops->list(fs, dir, collect, &l);
     if (rc)
@@ -237,10 +237,12 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
         if (f->what.kind == LAYOUT_OTHER || f->what.kind == LAYOUT_SNAPSHOT)
             continue;
         struct log_file_set *set = find_set(out, f->what.offset);
-        if (set)
+        if (set) {
             set->has[f->what.kind] = true;
-        else
-            rc = remove_file(fs, dir, f, &out->changed, msg); // an index without its log
+        } else { // an index without its log
+            out->orphan = f->what.offset < out->orphan ? f->what.offset : out->orphan;
+            rc = remove_file(fs, dir, f, &out->changed, msg);
+        }
     }
     listing_fini(&l);
     if (rc)

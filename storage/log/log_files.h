@@ -27,6 +27,7 @@ struct log_files {
     bool has_damage;    // there is a LOG_DAMAGE_NAME
     log_offset retired; // highest segment that retention or compaction was just removing; -1 none.
                         // If there is one, the caller removes LOG_UNSETTLED_NAME in the end
+    log_offset orphan;  // lowest segment of which only indexes were left; INT64_MAX none
 };
 
 // Lists `dir`; removes .deleted, .cleaned and .tmp files, finishes a complete swap or drops an incomplete one

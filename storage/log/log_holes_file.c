@@ -236,16 +236,22 @@ static bool continues(const struct partition_log *log, log_offset base)
 }
 
 // Where the log began before its first segments were lost. The manifest has the exact log start. After a
-// crash the checkpoint may be older than a retention step, but the `checksums` file is not.
+// crash the checkpoint may be older than a retention step, but the `checksums` file is not. Without
+// that file, the indexes of a lost segment are the last evidence.
 static log_offset former_start(const struct partition_log *log, const struct log_files *files)
 {
     const struct checksums *recorded = &log->loaded->checksums.recorded;
     log_offset start = plog_start_offset(log), first = log->loaded->segments[0]->base;
     if (plog_end_offset(log) > 0)
         return start;
-    if (!continues(log, first) || files->retired >= recorded->segments[0].base)
+    log_offset base = first;
+    if (continues(log, first))
+        base = recorded->segments[0].base;
+    else if (recorded->count == 0 && !log->dir->used_by_others)
+        base = files->orphan;
+    if (base >= first || files->retired >= base)
         return first;
-    return start > recorded->segments[0].base ? start : recorded->segments[0].base;
+    return start > base ? start : base;
 }
 
 // Whether the `checksums` file shows that a flushed segment was cut short, or that those behind it are gone.

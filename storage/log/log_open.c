@@ -213,22 +213,15 @@ void plog__begin_epoch_due(struct partition_log *log)
     log->epoch_due = -1;
 }
 
-int plog_load(struct partition_log *log, struct errmsg *msg)
+// A failure restores the log's offsets, so that the next attempt still notices what is missing.
+static int load_or_restore(struct partition_log *log, bool clean, struct plog_recovery *report,
+                           struct errmsg *msg)
 {
-    plog__recall(log);
-    if (log->loaded)
-        return 0;
-    log->loaded = loaded_new();
-    if (!log->on_disk) {
-        plog__begin_epoch_due(log);
-        return 0;
-    }
-    struct plog_recovery report = {.scanned = false};
-    // Nobody has written since the log was stopped: what is missing now was on disk, and may be there again
-    // when it is read once more.
     log_offset start = plog__load(&log->start), end = plog__load(&log->end);
     log_offset recovery = plog__load(&log->recovery);
-    int rc = plog__load_files(log, true, end, &report, msg);
+    // Nobody has written since a clean stop: what is missing now was on disk, and may be there again when it
+    // is read once more.
+    int rc = plog__load_files(log, clean, clean ? end : -1, report, msg);
     if (rc) {
         plog__unload(log);
         plog__store(&log->start, start);
@@ -240,19 +233,29 @@ int plog_load(struct partition_log *log, struct errmsg *msg)
     return rc;
 }
 
+int plog_load(struct partition_log *log, struct errmsg *msg)
+{
+    plog__recall(log);
+    if (log->loaded)
+        return 0;
+    log->loaded = loaded_new();
+    if (!log->on_disk) {
+        plog__begin_epoch_due(log);
+        return 0;
+    }
+    struct plog_recovery report = {.scanned = false};
+    return load_or_restore(log, true, &report, msg);
+}
+
 int plog_load_damaged(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg)
 {
     MUST(!log->loaded);
     memset(report, 0, sizeof *report);
     log->loaded = loaded_new();
     log->changed = true;
-    int rc = plog__load_files(log, false, -1, report, msg);
-    if (rc)
-        plog__unload(log);
-    else
-        plog__begin_epoch_due(log);
+    int rc = load_or_restore(log, false, report, msg);
     report->end_offset = plog__load(&log->end);
-    return rc;
+    return rc == ERR_IO ? plog__failed(log, rc, msg, "cannot recover the log") : rc;
 }
 
 bool plog_is_loaded(const struct partition_log *log)

@@ -49,6 +49,16 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
     plog__note_producer(r->log, b, len, &r->aborted);
 }
 
+// Whether the hole takes in the last bytes of the log, and only empty segments follow.
+static bool is_at_the_end(const struct recovery *r, const struct segment *s, const struct batch_hole *hole)
+{
+    const struct log_loaded *l = r->log->loaded;
+    unsigned last = l->count - 1;
+    while (l->segments[last] != s && l->segments[last]->size == 0)
+        last--;
+    return l->segments[last] == s && hole->end == s->size;
+}
+
 // Whether what lies behind the hole belongs to the log. It does not if the hole may be a write that a power
 // failure left unfinished: then it can be the rest of that write, or batches that a truncation had removed.
 static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_walk *w,
@@ -57,7 +67,11 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
     const struct batch_hole *known = plog__hole_from(s, hole->from);
     if (r->log->no_producers || hole->to <= hole->from)
         return false;
-    if (hole->from < r->durable || (known && known->from < hole->to))
+    bool is_known = known && known->from < hole->to;
+    // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
+    if (!is_known && hole->to > r->durable && is_at_the_end(r, s, hole))
+        return false;
+    if (hole->from < r->durable || is_known)
         return hole->pos < hole->end || known || !plog__gap_is_valid(r->log, hole->from, hole->to, w->sparse);
     return segment_walk_is_flipped_bit(w, hole);
 }

@@ -252,9 +252,13 @@ bool segment_walk_is_flipped_bit(const struct segment_walk *w, const struct batc
     if (size < sizeof b || size > FLIP_SEARCH_MAX || !read_exactly(&w->scan, b, sizeof b, hole->pos) ||
         !stream_crc(&w->scan, hole->pos, hole->end, &crc))
         return false;
-    int flipped = __builtin_popcountll((uint64_t)(batch_base_offset(b) ^ hole->from)) +
-                  __builtin_popcount((uint32_t)batch_length(b) ^ (uint32_t)(size - BATCH_OVERHEAD_BYTES)) +
+    int flipped = __builtin_popcount((uint32_t)batch_length(b) ^ (uint32_t)(size - BATCH_OVERHEAD_BYTES)) +
                   __builtin_popcount((uint8_t)batch_magic(b) ^ BATCH_MAGIC);
+    // In a compacted log, the batch may lie behind a gap; then the flipped bit is not in its base offset.
+    log_offset base = batch_base_offset(b);
+    bool follows_gap = (!w->dense || w->sparse) && base > hole->from && base < hole->to;
+    if (!follows_gap || (flipped == 0 && crc == batch_crc(b)))
+        flipped += __builtin_popcountll((uint64_t)(base ^ hole->from));
     if (crc == batch_crc(b))
         return flipped == 1;
     return flipped == 0 && crc32c_differs_by_one_bit(crc, batch_crc(b), size - BATCH_CRC_START);

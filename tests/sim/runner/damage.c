@@ -266,7 +266,8 @@ void run_damage_before_start(struct run *r, struct sim_node *n)
         // Recovery may end the log at what was damaged while the broker ran.
         if (d->node == n && d->event->b == PLAN_DAMAGE_RUNNING && first_unhealed(r, d) >= 0)
             replica_set_damage(&d->partition->replicas,
-                               sim_reference_image(sim_checks_reference(r->sim.checks)), n->id, DAMAGE_OLD_DISK);
+                               sim_reference_image(sim_checks_reference(r->sim.checks)), n->id,
+                               DAMAGE_OLD_DISK);
         d->due = d->due && d->node != n;
     }
 }

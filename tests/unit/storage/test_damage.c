@@ -299,6 +299,65 @@ static void recovery_keeps_unflushed_records_behind_a_flipped_bit(void **state)
     }
 }
 
+static void recovery_keeps_unflushed_records_behind_a_flipped_bit_that_follows_a_gap(void **state)
+{
+    static const size_t bytes[] = {11, 16, 18, 70};
+    for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        r.store.config.cleanup_compact = true;
+        assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+        for (log_offset base = END; base < END + 21; base += 7)
+            store_append_ok(&r.store, r.locks.log,
+                            &(struct batch_spec){.base = base, .count = RECORDS, .epoch = 5});
+        go_down(&r, KILLED);
+        flip(&r, BATCHES + 1, bytes[i], 4);
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), END + 14 + RECORDS);
+        assert_int_equal(only_damage(&r).from, END + RECORDS);
+        replica_fini(&r);
+    }
+}
+
+// A power failure took the unflushed end of a segment, but left the name of the next one.
+static void damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END, .count = 32, .epoch = 5});
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    go_down(&r, KILLED);
+    const char *path = segment_path(END - PER_SEGMENT * RECORDS, ".log");
+    struct slice file = vfs_faulty_peek(r.store.disk, path, false);
+    vfs_faulty_replace(r.store.disk, path, slice_of(file.data, PER_SEGMENT * r.batch_bytes));
+    flip(&r, BATCHES - 1, 70, 4);
+    come_up(&r, KILLED);
+    assert_false(plog_is_damaged(r.locks.log));
+    assert_int_equal(plog_end_offset(r.locks.log), END - RECORDS);
+    replica_fini(&r);
+}
+
+static void a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss(void **state)
+{
+    for (int rc = ERR_IO, call = 1; rc != 0; call++) {
+        struct replica r;
+        struct plog_recovery report;
+        replica_init(&r, NULL, true);
+        go_down(&r, STOPPED);
+        struct slice file = vfs_faulty_peek(r.store.disk, segment_path(64, ".log"), false);
+        vfs_faulty_replace(r.store.disk, segment_path(64, ".log"), slice_of(file.data, r.batch_bytes + 70));
+        come_up(&r, STOPPED);
+        assert_int_equal(plog_load(r.locks.log, NULL), ERR_CORRUPT);
+        vfs_faulty_fail(r.store.disk, VFS_CALL_SYNC_DIR, call, ERR_IO, true, false);
+        rc = plog_load_damaged(r.locks.log, &report, NULL);
+        vfs_faulty_heal(r.store.disk);
+        assert_true(rc != 0 || call > 1);
+        assert_int_equal(plog_end_offset(r.locks.log), rc ? END : 64 + RECORDS);
+        assert_true(rc == 0 || log_dir_is_offline(r.store.dir));
+        replica_fini(&r);
+    }
+}
+
 static void missing_and_shortened_segments_are_damage_even_in_a_compacted_log(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -346,6 +405,20 @@ static void the_first_segment_of_a_log_that_was_never_flushed_is_missed(void **s
     replica_init(&r, NULL, false);
     go_down(&r, KILLED);
     remove_segment(&r, 0);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_start_offset(r.locks.log), 0);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void a_first_segment_is_missed_by_its_indexes_if_the_checksums_are_damaged_too(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    go_down(&r, KILLED);
+    vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), SLICE_NULL);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, "/data/t-0/checksums", 20, 1), 0);
     come_up(&r, KILLED);
     assert_int_equal(plog_start_offset(r.locks.log), 0);
     patch_all(&r);
@@ -830,9 +903,13 @@ int main(void)
         cmocka_unit_test(digests_do_not_depend_on_the_steps),
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
+        cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit_that_follows_a_gap),
+        cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
+        cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
         cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
         cmocka_unit_test(the_first_segment_of_a_log_that_was_never_flushed_is_missed),
+        cmocka_unit_test(a_first_segment_is_missed_by_its_indexes_if_the_checksums_are_damaged_too),
         cmocka_unit_test(a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch),
         cmocka_unit_test(a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies),
         cmocka_unit_test(a_shortened_segment_is_no_sign_that_tombstones_were_removed),
