@@ -121,6 +121,37 @@ static int check_group_bound(const struct config_chain *chain, const struct conf
                    (long long)n);
 }
 
+static int check_heartbeat_interval(const struct config_chain *chain, const char *session,
+                                    const char *heartbeat, struct errmsg *msg)
+{
+    const struct pairs *own = chain->resource.data;
+    if (slice_is_null(pairs_get(own, slice_str(session))) &&
+        slice_is_null(pairs_get(own, slice_str(heartbeat)))) {
+        return 0;
+    }
+    int64_t session_ms = config_resolve_long(chain, CONFIG_KIND_GROUP, session);
+    int64_t heartbeat_ms = config_resolve_long(chain, CONFIG_KIND_GROUP, heartbeat);
+    if (session_ms > heartbeat_ms) {
+        return 0;
+    }
+    return err_set(msg, ERR_INVALID, "%s (%lld) must be greater than %s (%lld)", session,
+                   (long long)session_ms, heartbeat, (long long)heartbeat_ms);
+}
+
+static int check_group(const struct config_chain *chain, struct errmsg *msg)
+{
+    struct slice topic = config_resolve_text(chain, CONFIG_KIND_GROUP, "errors.deadletterqueue.topic.name");
+    if (topic.len >= 2 && memcmp(topic.data, "__", 2) == 0) {
+        return err_set(
+            msg, ERR_INVALID,
+            "errors.deadletterqueue.topic.name must not start with '__', which marks internal topics");
+    }
+    int rc = check_heartbeat_interval(chain, "share.session.timeout.ms", "share.heartbeat.interval.ms", msg);
+    return rc ? rc
+              : check_heartbeat_interval(chain, "consumer.session.timeout.ms",
+                                         "consumer.heartbeat.interval.ms", msg);
+}
+
 // What the table of keys does not say, because Kafka's does not: it checks these beside the table, too.
 static int check_broker_time(const struct config_key *key, struct slice value, struct errmsg *msg)
 {
@@ -177,6 +208,9 @@ int config_check_resource(enum config_kind kind, bool cluster_default, const str
     }
     if (kind == CONFIG_KIND_BROKER) {
         return check_per_ip_limit(chain, &own, msg);
+    }
+    if (kind == CONFIG_KIND_GROUP) {
+        return check_group(&with, msg);
     }
     return kind == CONFIG_KIND_TOPIC ? check_topic(&with, msg) : 0;
 }

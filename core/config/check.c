@@ -14,6 +14,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "core/config/duration.h"
+
 #define NUMBER_BYTES_MAX 64 // longer texts are no numbers
 
 struct slice config_trim(struct slice text)
@@ -128,7 +130,9 @@ static bool is_word(const char *valid, struct slice value)
         const char *colon = memchr(p, ':', len);
         if (colon) { // a word that ends in a duration
             size_t head = (size_t)(colon + 1 - p);
-            if (value.len > head + 1 && memcmp(value.data, p, head) == 0 && value.data[head] == 'P') {
+            int64_t ms;
+            if (value.len > head && memcmp(value.data, p, head) == 0 &&
+                config_read_duration(slice_of(value.data + head, value.len - head), &ms)) {
                 return true;
             }
         } else if (value.len == len && (any_case ? strncasecmp((const char *)value.data, p, len)

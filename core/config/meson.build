@@ -3,6 +3,7 @@ config_lib = static_library('config', files(
     'change.c',
     'check.c',
     'connection_overrides.c',
+    'duration.c',
     'endpoint.c',
     'http_config.c',
     'java_options.c',

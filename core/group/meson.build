@@ -30,6 +30,6 @@ group_sources = files(
   'state.c',
   'summary.c',
 )
-group_deps = [shard_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
+group_deps = [shard_dep, share_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)
 group_dep = declare_dependency(link_with: group_lib, include_directories: root_inc, dependencies: group_deps)

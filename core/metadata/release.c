@@ -24,6 +24,8 @@ static const struct {
     [CAPABILITY_REPAIR] = {RELEASE_REPAIR, false, "verify or repair logs", NULL, NULL},
     [CAPABILITY_DYNAMIC_QUORUM] = {RELEASE_REPAIR, true, "follow a static quorum that becomes dynamic",
                                    FEATURE_KRAFT_VERSION, NULL},
+    [CAPABILITY_SHARE_GROUPS] = {RELEASE_REPAIR, true, "serve share groups", "share.version",
+                                 "__share_group_state"},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -40,6 +40,7 @@ enum capability {
     CAPABILITY_OWN_RECORDS,    // metadata records that only Kraft can replay; stock nodes lack it too
     CAPABILITY_REPAIR,         // requests about a log's end, damage and checksums; stock nodes lack it too
     CAPABILITY_DYNAMIC_QUORUM, // a static quorum becomes dynamic: kraft.version
+    CAPABILITY_SHARE_GROUPS,   // __share_group_state, share.version
     CAPABILITY_COUNT
 };
 

@@ -247,14 +247,18 @@ static int pick_metadata_version(const struct format_options *o, int16_t *out, s
 }
 
 // Features that Kraft implements get Kafka's default for the metadata version, unless --feature names them.
+// If no version is named either, share.version gets its highest level, which needs no newer metadata.
 static void add_default_levels(const struct format_options *o, int16_t metadata_version,
                                struct record_list *out)
 {
     static const char *const default_features[] = {"eligible.leader.replicas.version", "group.version",
-                                                   "transaction.version"};
+                                                   "share.version", "transaction.version"};
+    bool pinned = o->release_version || wanted_level(o, "metadata.version") >= 0;
     for (size_t i = 0; i < sizeof default_features / sizeof *default_features; i++) {
         struct slice name = slice_str(default_features[i]);
         int16_t level = feature_default(name, metadata_version);
+        if (!pinned && slice_equal_str(name, "share.version"))
+            level = feature_default(name, METADATA_VERSION_MAX);
         if (level > 0 && wanted_level(o, default_features[i]) < 0)
             add_level(out, out->arena, name, level);
     }

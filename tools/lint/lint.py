@@ -14,7 +14,7 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'replica', 'shard', 'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'replica', 'shard', 'share', 'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
@@ -34,7 +34,8 @@ ROOMS = {
     'core/controller': (core('planner', *DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
-    'core/group': (core('shard', *DECIDERS), ['pcre2.h']),
+    'core/share': (core('shard', *DECIDERS), []),
+    'core/group': (core('share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
     'net': (core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
