@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Loads libcurl and runs one transfer per request.
+// Runs one libcurl transfer per request.
 #include "net/http_client.h"
 
-#define CURL_DISABLE_DEPRECATION // the successor of CURLOPT_REDIR_PROTOCOLS needs libcurl 7.85
-#include <curl/curl.h>
-#include <pthread.h>
-
-#include "net/library.h"
+#include "net/curl_library.h"
 
 #define REDIRECTS_MAX 5L
 
@@ -14,32 +10,6 @@ struct response {
     struct strbuf *body; // received so far
     size_t bytes_max;    // of `body`
 };
-
-static struct {
-    pthread_once_t once;
-    int err;           // of loading
-    struct errmsg why; // of `err`
-    LIBRARY_FUNCTION(curl, global_init);
-    LIBRARY_FUNCTION(curl, easy_init);
-    LIBRARY_FUNCTION(curl, easy_setopt);
-    LIBRARY_FUNCTION(curl, easy_perform);
-    LIBRARY_FUNCTION(curl, easy_getinfo);
-    LIBRARY_FUNCTION(curl, easy_cleanup);
-} curl = {.once = PTHREAD_ONCE_INIT};
-
-static void load_curl(void)
-{
-    const struct library_symbol symbols[] = {LIBRARY_SYMBOL(curl, global_init),
-                                             LIBRARY_SYMBOL(curl, easy_init),
-                                             LIBRARY_SYMBOL(curl, easy_setopt),
-                                             LIBRARY_SYMBOL(curl, easy_perform),
-                                             LIBRARY_SYMBOL(curl, easy_getinfo),
-                                             LIBRARY_SYMBOL(curl, easy_cleanup),
-                                             {0}};
-    curl.err = library_load("libcurl.so.4", "libcurl4", symbols, &curl.why);
-    if (curl.err == 0 && curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-        curl.err = err_set(&curl.why, ERR_UNSUPPORTED, "libcurl failed to initialize");
-}
 
 static size_t received_cb(char *piece, size_t size, size_t count, void *data)
 {
@@ -73,9 +43,9 @@ static CURLcode trust_only(CURL *transfer, struct slice pem)
 
 int http_client_fetch(const struct http_client_request *request, struct strbuf *out, struct errmsg *msg)
 {
-    (void)pthread_once(&curl.once, load_curl);
-    if (curl.err != 0)
-        return err_set(msg, curl.err, "%s", curl.why.text);
+    int err = curl_library_load(msg);
+    if (err != 0)
+        return err;
     CURL *transfer = curl.easy_init();
     if (!transfer)
         return err_set(msg, ERR_NOMEM, "libcurl is out of memory");

@@ -125,10 +125,10 @@ kraft_admin = executable('kraft-admin',
   install: true)
 
 kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/systemd.c', 'kraft-server/unformatted.c'),
+  files('kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, net_dep, monitor_dep, server_dep, base_dep],
+  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, monitor_dep, server_dep, base_dep],
   install: true)
 
 kraft_format = executable('kraft-format',

@@ -7,10 +7,11 @@
 #define NAME_BYTES_MAX 96 // longer names are near nothing
 
 static const struct config_table *const tables[] = {
-    &config__broker_groups, &config__broker_http,    &config__broker_listeners,    &config__broker_log,
-    &config__broker_node,   &config__broker_quorum,  &config__broker_replication,  &config__broker_security,
-    &config__broker_share,  &config__broker_tiered,  &config__broker_transactions, &config__topic,
-    &config__group,         &config__client_metrics, &config__quota_client,        &config__quota_ip,
+    &config__broker_groups, &config__broker_http,   &config__broker_listeners,   &config__broker_log,
+    &config__broker_node,   &config__broker_quorum, &config__broker_replication, &config__broker_security,
+    &config__broker_share,  &config__broker_store,  &config__broker_tiered,      &config__broker_transactions,
+    &config__topic,         &config__group,         &config__client_metrics,     &config__quota_client,
+    &config__quota_ip,
 };
 #define TABLE_COUNT (sizeof tables / sizeof(const struct config_table *))
 

@@ -16,7 +16,8 @@ struct config_table {
 
 extern const struct config_table config__broker_groups, config__broker_http, config__broker_listeners,
     config__broker_log, config__broker_node, config__broker_quorum, config__broker_replication,
-    config__broker_security, config__broker_share, config__broker_tiered, config__broker_transactions;
+    config__broker_security, config__broker_share, config__broker_store, config__broker_tiered,
+    config__broker_transactions;
 extern const struct config_table config__topic, config__group, config__client_metrics, config__quota_client,
     config__quota_ip;
 

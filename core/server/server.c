@@ -23,6 +23,7 @@
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_foreign.h"
+#include "storage/remote/store.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 
@@ -276,6 +277,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     b->pool_load = node_pool_create(s->node, "load", b->threads.load_threads);
     b->pool_long = s->pool_long;
     b->disk_stats = s->opts.disk_stats;
+    b->store = s->opts.store;
     b->settings = (struct broker_settings){.config = &c->values,
                                            .id = c->id,
                                            .cluster_id = s->cluster_id,
@@ -478,6 +480,8 @@ int server_start(struct server *s, struct errmsg *msg)
 void server_stop(struct server *s)
 {
     server_sasl_stop(s);
+    if (s->opts.store)
+        store_cancel(s->opts.store);
     watchdog_stop(s->watchdog);
     if (s->broker_loop)
         node_loop_post(s->broker_loop, &s->stop_broker);

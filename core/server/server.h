@@ -43,6 +43,7 @@ struct server_opts {
     void *data;                  // first argument
 
     struct disk_stats *disk_stats; // for each of config->log_dirs; may be NULL
+    struct object_store *store; // of tiered storage; may be NULL. Outlives the server; server_stop cancels it
 };
 
 int server_create(const struct server_opts *opts, struct server **out, struct errmsg *msg);

@@ -34,6 +34,7 @@
 #include "tools/kraft-server/options.h"
 #include "tools/kraft-server/permissions.h"
 #include "tools/kraft-server/systemd.h"
+#include "tools/kraft-server/tiering.h"
 #include "tools/kraft-server/unformatted.h"
 
 #define FLUSH_MS 1000       // what is queued for clients gets this long at the end
@@ -42,6 +43,7 @@
 #define MALLOC_MAP_BYTES (4 << 20) // larger allocations go back to the kernel when they are freed
 #define FILES_SHARE 8              // ... and at most this part of the limit of open files
 #define OTHER_FILES 40 // descriptors of loops, pools, logs, the metadata log, files written now and then
+#define STORE_FILES 96 // descriptors of the connections to an object store
 #define LOOP_FILES 5   // descriptors of each further data loop
 // A connection to another node whose bytes nobody takes for this long is closed and dialled again: left to
 // the kernel, a link stays dead for as long again as a cut lasted.
@@ -59,6 +61,7 @@ struct program {
     struct server_config *config;  // configuration
     struct meta_dirs *dirs;        // what the directories say
     struct tls_provider *tls;      // certificates; NULL without TLS
+    struct object_store *store;    // of tiered storage; may be NULL
     struct node *node;             // the world
     struct server *server;         // the assembly
     struct http http;              // metrics, probes and console
@@ -103,6 +106,9 @@ static int check_config(struct program *p, struct errmsg *msg)
     http_warn_if_exposed(p->config, &warnings);
     int err = certificates_load(p->config, &warnings, &p->tls, msg);
     certificates_free(p->tls);
+    if (err == 0)
+        err = tiering_open_store(p->config, &warnings, &p->store, msg);
+    store_close(p->store);
     struct server_opts o = {.config = p->config, .log = &warnings, .sasl = sasl_posix()};
     return err ? err : server_check_sasl(&o, msg);
 }
@@ -226,6 +232,10 @@ static int create(struct program *p, struct errmsg *msg)
         .send_buffer_bytes = c->send_buffer_bytes > 0 ? (uint32_t)c->send_buffer_bytes : 0};
     int err = certificates_load(c, &p->loggers.sink, &p->tls, msg);
     if (err == 0)
+        err = tiering_open_store(c, &p->loggers.sink, &p->store, msg);
+    if (p->store)
+        net.descriptors_kept += STORE_FILES;
+    if (err == 0)
         err = node_create(&net, &p->node, msg);
     if (err == 0)
         err = meta_dirs_complete(vfs_posix(), p->dirs, c->id, make_id, p->node, msg);
@@ -251,6 +261,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .disk_replaced = p->options.disk_replaced,
                             .lookup = net_lookup,
                             .disk_stats = monitor_disk_stats(p->http.monitor),
+                            .store = p->store,
                             .running = on_running,
                             .stopped = on_stopped,
                             .restart = on_restart,
@@ -300,6 +311,7 @@ static int run(struct program *p)
     http_stop(&p->http);
     node_shutdown(p->node, FLUSH_MS);
     server_free(p->server);
+    store_close(p->store);
     certificates_free(p->tls);
     http_fini(&p->http);
     log_info(&p->loggers.sink, "server", "stopped", "node=%d", p->config->id);

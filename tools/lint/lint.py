@@ -20,7 +20,7 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/compaction']
+STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/compaction', 'storage/remote']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -37,7 +37,7 @@ ROOMS = {
     'core/share': (core('shard', *DECIDERS), []),
     'core/group': (core('share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
-    'net': (core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
+    'net': (['storage', 'storage/remote'] + core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not

@@ -6,6 +6,7 @@ foreach t : [
     'compaction',
     'compaction_pairs',
     'damage',
+    'directory_store',
     'epoch_cache',
     'failed_syncs',
     'formats',

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Broker keys for the object store of tiered storage, sorted by name. The rsm.config keys have the names that
+// Aiven's plug-in for Kafka uses.
+#include "core/config/table.h"
+
+#define OURS .kind = CONFIG_KIND_BROKER, .flags = CONFIG_OBEYED | CONFIG_OURS
+
+static const struct config_key keys[] = {
+    {.name = "kraft.store.ca.file",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "PEM file with the certificates to trust for an https endpoint of S3, instead of the system's."},
+    {.name = "kraft.store.credentials.endpoint.url",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Where kraft.store.credentials.lookup asks, instead of the address that AWS uses."},
+    {.name = "kraft.store.credentials.lookup",
+     OURS,
+     .value = "none",
+     .type = CONFIG_STRING,
+     .doc = "Gets S3 credentials over the network: none, web-identity (STS), container (ECS, EKS Pod "
+            "Identity) or instance (IMDSv2)."},
+    {.name = "kraft.store.timeout.ms",
+     OURS,
+     .value = "30000",
+     .valid = "[100,...,3600000]",
+     .type = CONFIG_INT,
+     .doc = "A request to S3 fails if it neither ends nor transfers 64 KiB within this time."},
+    {.name = "rsm.config.key.prefix",
+     OURS,
+     .value = "",
+     .type = CONFIG_STRING,
+     .doc = "The folder within the bucket or the root directory that holds all objects."},
+    {.name = "rsm.config.storage.aws.access.key.id",
+     OURS,
+     .type = CONFIG_PASSWORD,
+     .doc = "Access key for S3. Without it, credentials come from a file, the environment or a lookup."},
+    {.name = "rsm.config.storage.aws.credentials.file",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "File with S3 credentials, as an AWS profile file or as properties. Changes apply without a "
+            "restart."},
+    {.name = "rsm.config.storage.aws.secret.access.key",
+     OURS,
+     .type = CONFIG_PASSWORD,
+     .doc = "Secret of the access key for S3."},
+    {.name = "rsm.config.storage.backend.class",
+     .kind = CONFIG_KIND_BROKER,
+     .type = CONFIG_STRING,
+     .flags = CONFIG_OURS},
+    {.name = "rsm.config.storage.root",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Keeps tiered data in this directory instead of S3. All brokers must see the same files in it."},
+    {.name = "rsm.config.storage.s3.bucket.name",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Keeps tiered data in this S3 bucket, which must exist."},
+    {.name = "rsm.config.storage.s3.endpoint.url",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Address of an S3 server other than AWS, such as http://minio:9000."},
+    {.name = "rsm.config.storage.s3.path.style.access.enabled",
+     OURS,
+     .type = CONFIG_BOOLEAN,
+     .doc = "Puts the bucket in the path rather than the host name. The default is true with an endpoint or "
+            "a dot in the bucket's name."},
+    {.name = "rsm.config.storage.s3.region",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Region of the bucket. The default is AWS_REGION, or else us-east-1."},
+    {.name = "rsm.config.storage.s3.storage.class",
+     OURS,
+     .type = CONFIG_STRING,
+     .doc = "Storage class of new objects, such as INTELLIGENT_TIERING. It must allow immediate reads."},
+};
+
+const struct config_table config__broker_store = CONFIG_TABLE(keys);

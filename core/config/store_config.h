@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// The settings of the object store. They need no other key, so tools can read them from a partial file.
+#ifndef KRAFT_CONFIG_STORE_CONFIG_H
+#define KRAFT_CONFIG_STORE_CONFIG_H
+
+#include "core/config/values.h"
+
+enum store_kind { STORE_KIND_NONE, STORE_KIND_DIRECTORY, STORE_KIND_S3 };
+enum credentials_lookup { LOOKUP_NONE, LOOKUP_WEB_IDENTITY, LOOKUP_CONTAINER, LOOKUP_INSTANCE };
+
+// A text is NULL if its key is missing or empty.
+struct store_config {
+    enum store_kind kind;
+    const char *why_none;           // with STORE_KIND_NONE: what to set
+    const char *prefix;             // rsm.config.key.prefix, without slashes at its ends
+    const char *root;               // rsm.config.storage.root
+    const char *bucket;             // rsm.config.storage.s3.bucket.name
+    const char *region;             // rsm.config.storage.s3.region
+    const char *endpoint;           // rsm.config.storage.s3.endpoint.url, without a slash at its end
+    const char *storage_class;      // rsm.config.storage.s3.storage.class
+    bool path_style;                // rsm.config.storage.s3.path.style.access.enabled
+    const char *access_key;         // rsm.config.storage.aws.access.key.id
+    const char *secret_key;         // rsm.config.storage.aws.secret.access.key
+    const char *credentials_file;   // rsm.config.storage.aws.credentials.file
+    enum credentials_lookup lookup; // kraft.store.credentials.lookup
+    const char *lookup_endpoint;    // kraft.store.credentials.endpoint.url, without a slash at its end
+    const char *ca_file;            // kraft.store.ca.file
+    uint32_t timeout_ms;            // kraft.store.timeout.ms
+};
+
+bool store_config_is_enabled(const struct config_values *values); // remote.log.storage.system.enable
+
+// The texts are copied to `arena`. ERR_INVALID: the message names the key and what to write.
+int store_config_read(const struct config_values *values, struct arena *arena, struct store_config *out,
+                      struct errmsg *msg);
+
+#endif

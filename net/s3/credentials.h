@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds S3 credentials and keeps them fresh.
+//
+// The first of these that is set is the source: the access key in the configuration, the credentials file or
+// the network lookup that the configuration names, AWS_ACCESS_KEY_ID, and the user's AWS profile file.
+#ifndef KRAFT_NET_S3_CREDENTIALS_H
+#define KRAFT_NET_S3_CREDENTIALS_H
+
+#include "core/config/store_config.h"
+#include "net/http_session.h"
+
+#define CREDENTIALS_KEY_BYTES 256
+#define CREDENTIALS_TOKEN_BYTES 8192
+
+struct credentials {
+    char access_key[CREDENTIALS_KEY_BYTES];
+    char secret_key[CREDENTIALS_KEY_BYTES];
+    char token[CREDENTIALS_TOKEN_BYTES]; // of temporary credentials; else empty
+    time_ms expires;                     // 0: unknown
+};
+
+struct credentials_cache;
+
+// Reads nothing yet. `config` has a region and outlives the cache.
+struct credentials_cache *credentials_cache_new(const struct store_config *config);
+void credentials_cache_free(struct credentials_cache *cache);
+const char *credentials_source(const struct credentials_cache *cache); // for messages
+
+// Any thread; may block. If a refresh fails, the old credentials serve until they expire.
+// ERR_LOGIN, ERR_CANCELED.
+int credentials_get(struct credentials_cache *cache, struct http_cancel cancel, struct credentials *out,
+                    struct errmsg *msg);
+// S3 has rejected `used`, so the next call consults the source again.
+void credentials_reject(struct credentials_cache *cache, const struct credentials *used);
+
+// For this folder. Errors are ERR_LOGIN and, from a lookup, ERR_CANCELED.
+int credentials__set(struct credentials *out, struct slice access_key, struct slice secret_key,
+                     struct slice token, struct errmsg *msg);
+int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg); // appends
+const char *credentials__variable(const char *name);                                  // NULL if empty
+int credentials__lookup(const struct store_config *config, struct http_cancel cancel, struct credentials *out,
+                        struct errmsg *msg);
+
+#endif

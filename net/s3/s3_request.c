@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+// Signs and sends a request, repeats it after a brief failure, and explains a refusal to the operator.
+#include "net/s3/s3_request.h"
+
+#include <sys/random.h>
+#include <time.h>
+
+#include "core/base/mem.h"
+#include "net/s3/sigv4.h"
+#include "net/s3/xml.h"
+
+#define ATTEMPTS_MAX 4
+#define BACKOFF_US 100000 // longest pause before the second attempt; doubles for each further one
+
+// How often a request is sent before an error of this kind is returned.
+enum attempts { ONCE = 1, TWICE = 2, OFTEN = ATTEMPTS_MAX };
+
+struct outcome {
+    int err;
+    enum attempts attempts;
+};
+
+static const char check_keys[] = "check the access key and its secret";
+static const char check_endpoint[] = "check that rsm.config.storage.s3.endpoint.url names the S3 API";
+
+static const struct refusal {
+    const char *code;
+    struct outcome outcome;
+    const char *advice; // NULL: the server's message
+} refusals[] = {
+    {"NoSuchKey", {ERR_NOTFOUND, ONCE}, "no such object"},
+    {"InvalidRange", {ERR_RANGE, ONCE}, "the object is shorter than expected"},
+    {"EntityTooLarge", {ERR_TOO_LARGE, ONCE}, NULL},
+    {"NoSuchBucket",
+     {ERR_STATE, ONCE},
+     "the bucket does not exist: create it, or correct rsm.config.storage.s3.bucket.name"},
+    {"InvalidObjectState",
+     {ERR_STATE, ONCE},
+     "the object is archived: restore it, and remove the bucket's lifecycle rule"},
+    {"RequestTimeTooSkewed",
+     {ERR_STATE, ONCE},
+     "the clocks of this machine and the store differ by over 15 minutes"},
+    {"InvalidAccessKeyId", {ERR_LOGIN, TWICE}, "the store does not know the access key"},
+    {"SignatureDoesNotMatch", {ERR_LOGIN, TWICE}, "the secret key is wrong, or a proxy changes the request"},
+    {"ExpiredToken", {ERR_LOGIN, TWICE}, "the session token has expired"},
+    {"TokenRefreshRequired", {ERR_LOGIN, TWICE}, "the session token has expired"},
+    {"InvalidToken", {ERR_LOGIN, TWICE}, "the session token is invalid"},
+    {"RequestTimeout", {ERR_TIMEOUT, OFTEN}, NULL},
+    {"IncompleteBody", {ERR_IO, OFTEN}, NULL},
+    {"BadDigest", {ERR_IO, OFTEN}, "the data was damaged on its way to the store"},
+    {"InvalidDigest", {ERR_IO, OFTEN}, "the data was damaged on its way to the store"},
+    {"XAmzContentSHA256Mismatch", {ERR_IO, OFTEN}, "the data was damaged on its way to the store"},
+    {"OperationAborted", {ERR_AGAIN, OFTEN}, NULL},
+};
+
+static struct outcome outcome_of_status(long status)
+{
+    if (status == 429 || status == 503)
+        return (struct outcome){ERR_AGAIN, OFTEN};
+    if (status == 408 || status == 500 || status == 502 || status == 504)
+        return (struct outcome){ERR_IO, OFTEN};
+    if (status == 401 || status == 403)
+        return (struct outcome){ERR_LOGIN, TWICE};
+    if (status == 416)
+        return (struct outcome){ERR_RANGE, ONCE};
+    return (struct outcome){status == 507 ? ERR_NOSPACE : ERR_STATE, ONCE};
+}
+
+// A missing object counts only if S3 says so. A bare 404 may come from a proxy.
+static struct outcome explain_refusal(const struct s3_request *r, const struct http_response *response,
+                                      struct errmsg *msg)
+{
+    static const char *const rights[STORE_OPERATIONS] = {"s3:PutObject", "s3:GetObject and s3:ListBucket",
+                                                         "s3:ListBucket", "s3:DeleteObject"};
+    struct xml_error e;
+    xml_read_error(strbuf_slice(response->text), &e);
+    struct outcome outcome = outcome_of_status(response->status);
+    const char *advice = e.code[0] || outcome.err != ERR_STATE ? NULL : check_endpoint;
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+        if (strcmp(e.code, refusals[i].code) == 0) {
+            outcome = refusals[i].outcome;
+            advice = refusals[i].advice;
+        }
+    }
+    const char *region = response->bucket_region[0] ? response->bucket_region : e.region;
+    struct strbuf text = {0};
+    strbuf_printf(&text, "HTTP %ld%s%s", response->status, e.code[0] ? " " : "", e.code);
+    if ((response->status / 100 == 3 || strcmp(e.code, "AuthorizationHeaderMalformed") == 0) && region[0] &&
+        strcmp(region, r->s3->config.region) != 0)
+        strbuf_printf(&text, ": the bucket is in another region: set rsm.config.storage.s3.region=%s",
+                      region);
+    else if (advice || e.message[0])
+        strbuf_printf(&text, ": %s", advice ? advice : e.message);
+    if (outcome.err == ERR_LOGIN && !advice)
+        strbuf_printf(&text, "; %s, and that they grant %s", check_keys, rights[r->operation]);
+    if (outcome.err == ERR_LOGIN)
+        strbuf_printf(&text, "; the credentials come from %s", credentials_source(r->s3->credentials));
+    (void)err_set(msg, outcome.err, "%s", text.data);
+    strbuf_fini(&text);
+    return outcome;
+}
+
+static struct outcome explain_transfer(const struct s3_store *s3, int err, struct errmsg *msg)
+{
+    struct errmsg why = *msg;
+    switch (err) {
+    case ERR_TIMEOUT:
+        return (struct outcome){err_set(msg, err, "%s does not respond: %s", s3->origin, why.text), TWICE};
+    case ERR_REFUSED:
+    case ERR_RESOLVE:
+        return (struct outcome){err_set(msg, ERR_IO, "%s is unreachable: %s", s3->origin, why.text), OFTEN};
+    case ERR_RESET:
+        return (struct outcome){err_set(msg, ERR_IO, "the connection to %s failed: %s", s3->origin, why.text),
+                                OFTEN};
+    case ERR_STATE:
+        return (struct outcome){
+            err_set(msg, err, "%s: %s; check the endpoint and kraft.store.ca.file", s3->origin, why.text),
+            ONCE};
+    default:
+        return (struct outcome){err, ONCE};
+    }
+}
+
+static int acquire_session(struct s3_store *s3, struct http_session **out, struct errmsg *msg)
+{
+    mutex_lock(&s3->sessions_lock);
+    *out = s3->idle_count > 0 ? s3->idle[--s3->idle_count] : NULL;
+    mutex_unlock(&s3->sessions_lock);
+    if (*out)
+        return 0;
+    int err = xml_load(msg); // without it, a missing object could not be told from other errors
+    return err != 0 ? err : http_session_open(out, msg);
+}
+
+static void release_session(struct s3_store *s3, struct http_session *session)
+{
+    mutex_lock(&s3->sessions_lock);
+    bool kept = s3->idle_count < S3_IDLE_SESSIONS_MAX;
+    if (kept)
+        s3->idle[s3->idle_count++] = session;
+    mutex_unlock(&s3->sessions_lock);
+    if (!kept)
+        http_session_close(session);
+}
+
+static bool is_canceled(const void *data)
+{
+    const struct s3_request *r = data;
+    return store_is_canceled(&r->s3->store, r->call);
+}
+
+static int read_body(const void *body, uint64_t pos, void *buf, size_t len)
+{
+    return store_read_body(body, pos, buf, len);
+}
+
+static const char *encoded_path(const struct s3_request *r, struct arena *arena)
+{
+    struct strbuf path = {0};
+    strbuf_add_str(&path, r->s3->bucket_path);
+    if (r->key || path.len == 0)
+        strbuf_add_char(&path, '/');
+    if (r->key) {
+        http_encode(&path, r->s3->prefix, "/");
+        strbuf_add_str(&path, r->key);
+    }
+    const char *copy = arena_printf(arena, "%s", path.data);
+    strbuf_fini(&path);
+    return copy;
+}
+
+// Fills in the method, the URL and the headers.
+static bool sign(const struct s3_request *r, const struct credentials *credentials, struct arena *arena,
+                 struct http_request *out)
+{
+    static const char *const methods[STORE_OPERATIONS] = {"PUT", "GET", "GET", "DELETE"};
+    char now[SIGV4_TIME_BYTES];
+    struct tm parts;
+    (void)strftime(now, sizeof now, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &parts));
+    const char *payload_hash = r->body ? r->payload_hash : SIGV4_EMPTY_HASH;
+    const struct sigv4_header possible[] = {
+        {"content-md5", r->content_md5},
+        {"host", r->s3->host},
+        {"range", r->range},
+        {"x-amz-content-sha256", payload_hash},
+        {"x-amz-date", now},
+        {"x-amz-security-token", credentials->token[0] ? credentials->token : NULL},
+        {"x-amz-storage-class", r->body ? r->s3->config.storage_class : NULL}};
+    struct sigv4_header headers[sizeof possible / sizeof *possible];
+    _Static_assert(sizeof possible / sizeof *possible < HTTP_HEADERS_MAX, "room for the signature");
+    unsigned count = 0;
+    for (size_t i = 0; i < sizeof possible / sizeof *possible; i++) {
+        if (!possible[i].value)
+            continue;
+        out->headers[count] = arena_printf(arena, "%s: %s", possible[i].name, possible[i].value);
+        headers[count++] = possible[i];
+    }
+    struct sigv4_request request = {.method = methods[r->operation],
+                                    .path = encoded_path(r, arena),
+                                    .query = r->query ? r->query : "",
+                                    .headers = headers,
+                                    .headers_count = count,
+                                    .payload_hash = payload_hash,
+                                    .time = now,
+                                    .region = r->s3->config.region,
+                                    .access_key = credentials->access_key,
+                                    .secret_key = credentials->secret_key};
+    struct strbuf authorization = {0};
+    bool ok = sigv4_sign(&request, &authorization);
+    out->headers[count] = arena_printf(arena, "authorization: %s", authorization.data);
+    strbuf_fini(&authorization);
+    out->method = request.method;
+    out->url =
+        arena_printf(arena, "%s%s%s%s", r->s3->origin, request.path, r->query ? "?" : "", request.query);
+    return ok;
+}
+
+static int exchange(const struct s3_request *r, const struct credentials *credentials,
+                    struct http_response *response, struct errmsg *msg)
+{
+    struct s3_store *s3 = r->s3;
+    struct http_session *session;
+    int err = acquire_session(s3, &session, msg);
+    if (err != 0)
+        return err;
+    struct http_request request = {.body = r->body,
+                                   .body_len = r->body ? r->body->len : 0,
+                                   .read_body = read_body,
+                                   .bytes_per_second = r->call->bytes_per_second,
+                                   .ca_file = s3->config.ca_file,
+                                   .stall_ms = s3->config.timeout_ms,
+                                   .cancel = {is_canceled, r}};
+    struct arena arena;
+    arena_init(&arena);
+    err = sign(r, credentials, &arena, &request) ? http_session_exchange(session, &request, response, msg)
+                                                 : err_set(msg, ERR_UNSUPPORTED, "OpenSSL offers no SHA-256");
+    arena_fini(&arena);
+    release_session(s3, session);
+    return err;
+}
+
+static struct outcome attempt(const struct s3_request *r, struct http_response *response, struct errmsg *msg)
+{
+    struct credentials credentials;
+    int err = credentials_get(r->s3->credentials, (struct http_cancel){is_canceled, r}, &credentials, msg);
+    if (err != 0)
+        return (struct outcome){err, ONCE};
+    err = exchange(r, &credentials, response, msg);
+    if (err != 0)
+        return explain_transfer(r->s3, err, msg);
+    if (response->status / 100 == 2)
+        return (struct outcome){0, ONCE};
+    struct outcome outcome = explain_refusal(r, response, msg);
+    if (outcome.err == ERR_LOGIN)
+        credentials_reject(r->s3->credentials, &credentials);
+    return outcome;
+}
+
+int s3_request_run(const struct s3_request *r, struct http_response *response, struct errmsg *msg)
+{
+    for (unsigned sent = 1;; sent++) {
+        struct outcome outcome = attempt(r, response, msg);
+        if (sent >= outcome.attempts)
+            return outcome.err;
+        uint32_t jitter = 0, limit_us = BACKOFF_US << (sent - 1);
+        (void)!getrandom(&jitter, sizeof jitter, GRND_NONBLOCK);
+        if (!http_pause(limit_us / 2 + jitter % (limit_us / 2), (struct http_cancel){is_canceled, r}))
+            return err_set(msg, ERR_CANCELED, "canceled");
+        store_count_retry(&r->s3->store, r->operation);
+    }
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// An object store in an S3 bucket.
+#ifndef KRAFT_NET_S3_S3_STORE_H
+#define KRAFT_NET_S3_S3_STORE_H
+
+#include "core/config/store_config.h"
+#include "storage/remote/store.h"
+
+// Sends nothing and loads no library. Takes over `arena`, which holds the texts of `config`.
+struct object_store *s3_store_open(const struct store_config *config, struct arena *arena);
+
+// "http://minio:9000, region us-east-1, credentials from the environment"; NULL for another kind of store.
+const char *s3_store_description(const struct object_store *store);
+
+#endif

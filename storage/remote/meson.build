@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+storage_sources += files(
+  'directory_store.c',
+  'store.c',
+)
