@@ -85,6 +85,12 @@ python_packages() {
         cp tests/requirements.txt build/test-venv/
 }
 
+# MinIO and Garage are not in Debian. Without micromamba, their tests use those on the PATH or are skipped.
+s3_servers() {
+    [ ! -x build/s3-servers/bin/garage ] && command -v micromamba || return 0
+    micromamba create --quiet --yes --prefix "$PWD/build/s3-servers" --override-channels --channel conda-forge minio-server garage
+}
+
 # ---- tests
 
 unit() { meson test -C "$1" --suite "$2" --no-rebuild --print-errorlogs --timeout-multiplier 10; }
@@ -152,6 +158,7 @@ default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not s
     ;;
 --extended)
     stage build-tests ninja -C build || finish
+    stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
     stage planted-bugs "$python" tests/planted/run.py
     ;;

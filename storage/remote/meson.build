@@ -2,4 +2,5 @@
 storage_sources += files(
   'directory_store.c',
   'store.c',
+  'store_check.c',
 )

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/tier.h"
 
 static const struct admin_verb *const groups[] = {health_verbs,
                                                   cluster_verbs,
@@ -15,6 +16,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   log_dirs_drain_verbs,
                                                   log_dirs_retry_verbs,
                                                   log_dirs_remove_verbs,
+                                                  tier_check_verbs,
                                                   groups_verbs,
                                                   txn_verbs,
                                                   configs_verbs,
