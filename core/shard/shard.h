@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The inputs and outputs of a coordinator's state machine for one partition of an internal topic.
 //
-// A state machine (core/group, core/txn) has no clock, thread or file. Its driver (core/server/coordinator,
+// A state machine (core/group, core/txn, core/share) has no clock, thread or file. Its driver (core/server/coordinator,
 // or a test) sets the inputs, runs a step, and then takes the outputs: records, answers, timers, jobs,
 // actions. A step changes the state at once; the driver holds back its answers until its records are
 // committed.
@@ -83,6 +83,10 @@ struct shard {
     struct list jobs;            // jobs to start
     struct shard_timer **timers; // binary heap by `due`
     uint32_t timers_count, timers_cap;
+    struct {
+        uint64_t position;    // the log up to here may be dropped; 0: nothing new
+        uint64_t replaced_at; // once this position is committed
+    } obsolete;
 
     struct arena scratch; // reset after each step
 };
@@ -125,6 +129,13 @@ void shard_resume(struct shard *s, const void *awaits, int16_t error); // an err
 // Starts the action once everything written so far is committed.
 void shard_act(struct shard *s, struct shard_action *action);
 struct request_context shard_copy_context(const struct request_context *ctx, struct arena *arena);
+
+// For a log that is not compacted: what was written since `position` replaces all records up to it.
+static inline void shard_drop_log(struct shard *s, uint64_t position)
+{
+    s->obsolete.position = position;
+    s->obsolete.replaced_at = s->journal.position;
+}
 
 // Sets the call's message and returns `error`.
 static inline int16_t shard_refuse(struct shard_call *call, int16_t error, const char *message)

@@ -1,6 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 share_sources = files(
   'settings.c',
+  'state_key.c',
+  'state_merge.c',
+  'state_records.c',
+  'state_requests.c',
+  'state_table.c',
+  'state_upkeep.c',
 )
 share_deps = [shard_dep, config_dep, metadata_dep, security_dep]
 share_lib = static_library('share', share_sources, include_directories: root_inc, dependencies: share_deps)

@@ -145,6 +145,7 @@ void host_end_step(struct host *h)
     for (struct list_node *n; (n = list_pop(&s->jobs));)
         start_job(h, LIST_ENTRY(n, struct shard_job, link));
     host_start_actions(h);
+    host_trim(h);
     if (s->journal.position > h->written && !h->stalled)
         host_flush_soon(h);
     host_arm_timer(h);
@@ -259,7 +260,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     // The end of the loaded log may not be committed yet, so it is awaited like a write.
     h->committed = h->awaited = h->sync_position = 0;
     h->written = SHARD_POSITION_LOADED;
-    h->log_end = log_end;
+    h->log_end = h->loaded_end = log_end;
     host_begin_step(h);
     h->loop->coordinator->type->activate(loaded);
     loaded->loaded_bytes = loaded->bytes;

@@ -84,6 +84,12 @@ struct host {
         int err;                            // the job's result
         struct list visits;                 // that must see the journal in the log before they are admitted
     } files;                                // creates the files that the journal's next batch needs
+    log_offset loaded_end; // the log end at SHARD_POSITION_LOADED
+    struct {
+        log_offset offset;       // the new log start
+        struct commit_wait wait; // for the disk
+        struct waiter waiter;    // woken by `wait`
+    } trim;
     struct log_limit failures;              // of log lines about failed loads
 };
 
@@ -120,6 +126,9 @@ void host_retry_after(struct host *h, int64_t ms);
 
 // host_load.c
 void host_load(struct host *h);
+
+// host_trim.c
+void host_trim(struct host *h); // does nothing unless the shard has an obsolete part of the log
 
 // host_write.c
 void host_init_writer(struct host *h);

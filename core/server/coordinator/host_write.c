@@ -58,6 +58,7 @@ static void release_committed(struct host *h)
             visit_finish(v, v->call.error);
     }
     host_start_actions(h);
+    host_trim(h);
 }
 
 // Returns the error of a wait that has ended.
@@ -103,6 +104,7 @@ static void wake_cb(struct waiter *w)
 void host_cancel_wait(struct host *h)
 {
     commit_wait_cancel(&h->wait);
+    commit_wait_cancel(&h->trim.wait);
 }
 
 // ---- appending

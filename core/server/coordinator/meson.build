@@ -4,6 +4,7 @@ server_sources += files(
   'dispatch.c',
   'host.c',
   'host_load.c',
+  'host_trim.c',
   'host_write.c',
   'shared_deltas.c',
   'txn_markers.c',

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+// The share coordinator's five operations, with their checks and fencing.
+#include "core/metadata/image.h"
+#include "core/protocol/gen/errors.h"
+#include "core/share/state_table.h"
+
+#define GROUP_BYTES_MAX INT16_MAX // the length field of a record's key
+
+static int16_t refuse_growth(struct shard_call *call)
+{
+    return shard_refuse(call, KE_COORDINATOR_NOT_AVAILABLE,
+                        "The broker's memory for groups is used up; raise kraft.memory.budget.bytes.");
+}
+
+static int16_t refuse_state_epoch(struct shard_call *call)
+{
+    return shard_refuse(call, KE_FENCED_STATE_EPOCH, "The share partition has been initialized again.");
+}
+
+static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
+                          struct share_entry *e, const struct share_state *in)
+{
+    if (in->start < SHARE_UNSET)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The start offset must be -1 or an offset.");
+    if (e && in->state_epoch < e->state.state_epoch)
+        return refuse_state_epoch(call);
+    // A request that was repeated and arrives late must not undo what members have done since.
+    if (e && in->state_epoch == e->state.state_epoch && in->start == SHARE_UNSET)
+        return KE_NONE;
+    if (!e && !shard_may_grow(s, 0, share_entry__bytes(key->group.len, 0)))
+        return refuse_growth(call);
+    e = e ? e : share_table__add(s, key);
+    share_entry__set(s, e,
+                     &(struct share_state){.state_epoch = in->state_epoch,
+                                           .leader_epoch = e->state.leader_epoch,
+                                           .start = in->start,
+                                           .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
+    e->changed = s->wall;
+    share_records__snapshot(s, e);
+    return KE_NONE;
+}
+
+static void record_change(struct shard *s, struct share_entry *e, struct share_batches changed)
+{
+    if (e->updates < share_table_of(s)->updates_per_snapshot) {
+        share_records__update(s, e, changed);
+    } else {
+        e->changed = s->wall;
+        share_records__snapshot(s, e);
+    }
+}
+
+static int16_t check_leader(struct shard_call *call, const struct share_entry *e, leader_epoch epoch)
+{
+    if (!e)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The share partition has not been initialized.");
+    if (epoch < e->state.leader_epoch)
+        return shard_refuse(call, KE_FENCED_LEADER_EPOCH, "The partition has a newer leader.");
+    return KE_NONE;
+}
+
+static int16_t read_state(struct shard *s, struct shard_call *call, struct share_entry *e, struct share_state *state)
+{
+    int16_t error = check_leader(call, e, state->leader_epoch);
+    if (error != KE_NONE)
+        return error;
+    if (state->leader_epoch > e->state.leader_epoch) {
+        e->state.leader_epoch = state->leader_epoch;
+        record_change(s, e, (struct share_batches){0});
+    }
+    *state = e->state;
+    if (state->batches_count > 0)
+        state->batches = arena_dup(call->arena, state->batches, (size_t)state->batches_count * sizeof *state->batches);
+    return KE_NONE;
+}
+
+static bool has_valid_batches(const struct share_state *in)
+{
+    for (int32_t i = 0; i < in->batches_count; i++) {
+        const struct share_batch *b = &in->batches[i];
+        if (!share_batch_is_range(b) || b->state < SHARE_AVAILABLE || b->state > SHARE_ARCHIVED)
+            return false;
+    }
+    return in->batches_count <= SHARE_STATE_BATCHES_MAX;
+}
+
+// A write that timed out may arrive after a newer one, so neither number goes back.
+static struct share_state update_for(struct shard *s, const struct share_state *stored, const struct share_state *in)
+{
+    struct share_state update = *in;
+    if (in->start < stored->start || (in->start == stored->start && in->complete < stored->complete)) {
+        update.start = stored->start;
+        update.complete = stored->complete;
+    }
+    struct share_batches sorted = share_batches_sort(share_state_batches(in), &s->scratch);
+    struct share_batches kept = share_batches_merge(sorted, (struct share_batches){0}, update.start, &s->scratch);
+    update.batches = kept.items;
+    update.batches_count = kept.count;
+    return update;
+}
+
+static int16_t write_state(struct shard *s, struct shard_call *call, const struct share_key *key,
+                           struct share_entry *e, const struct share_state *in)
+{
+    int16_t error = check_leader(call, e, in->leader_epoch);
+    if (error != KE_NONE)
+        return error;
+    if (in->state_epoch < e->state.state_epoch)
+        return refuse_state_epoch(call);
+    if (!has_valid_batches(in))
+        return shard_refuse(call, KE_INVALID_REQUEST, "The state batches are malformed or too many.");
+    struct share_state update = update_for(s, &e->state, in);
+    struct share_state next = share_entry__updated(s, e, &update);
+    if (next.batches_count > SHARE_STATE_BATCHES_MAX && next.batches_count > e->state.batches_count)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The share partition has too many state batches.");
+    int64_t bytes = share_entry__bytes(key->group.len, e->state.batches_count);
+    if (!shard_may_grow(s, bytes, share_entry__bytes(key->group.len, next.batches_count) - bytes))
+        return refuse_growth(call);
+    share_entry__set(s, e, &next);
+    record_change(s, e, share_state_batches(&update));
+    return KE_NONE;
+}
+
+static void summarize(const struct shard *s, struct shard_call *call, const struct share_entry *e,
+                      struct share_state *out)
+{
+    *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
+    out->batches = NULL;
+    out->batches_count = 0;
+    call->position = s->journal.position;
+}
+
+static int16_t check_request(const struct shard *s, struct shard_call *call, enum share_state_op op,
+                             const struct share_key *key, const struct share_state *in)
+{
+    if (key->group.len == 0 || key->group.len > GROUP_BYTES_MAX)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The group id must have 1 to 32767 bytes.");
+    if (key->partition < 0)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The partition must not be negative.");
+    if ((op == SHARE_STATE_READ || op == SHARE_STATE_WRITE) && in->leader_epoch < 0)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The leader epoch must not be negative.");
+    if ((op == SHARE_STATE_INITIALIZE || op == SHARE_STATE_WRITE) && in->state_epoch < 0)
+        return shard_refuse(call, KE_INVALID_REQUEST, "The state epoch must not be negative.");
+    if (!image_partition(s->image, key->topic_id, key->partition))
+        return shard_refuse(call, KE_UNKNOWN_TOPIC_OR_PARTITION, "The coordinator knows no such partition.");
+    return KE_NONE;
+}
+
+int16_t share_state_run(struct shard *s, struct shard_call *call, enum share_state_op op,
+                        const struct share_key *key, struct share_state *state)
+{
+    int16_t error = check_request(s, call, op, key, state);
+    if (error != KE_NONE)
+        return error;
+    struct share_entry *e = share_table__find(s, key);
+    if (op == SHARE_STATE_WRITE)
+        error = write_state(s, call, key, e, state);
+    else if (op == SHARE_STATE_READ)
+        error = read_state(s, call, e, state);
+    else if (op == SHARE_STATE_INITIALIZE)
+        error = initialize(s, call, key, e, state);
+    else if (op == SHARE_STATE_SUMMARIZE)
+        summarize(s, call, e, state);
+    else if (e)
+        share_records__delete(s, e);
+    share_upkeep__schedule(s);
+    return error;
+}
