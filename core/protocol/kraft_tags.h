@@ -37,6 +37,8 @@
 #define KP_TAG_CONTROLLER_LISTENER 10000
 // DescribeCluster response of a controller that follows the quorum without being a voter. Empty.
 #define KP_TAG_OBSERVER 10010
+// WriteShareGroupState request and response, per topic: its group id, in a request for several groups.
+#define KP_TAG_SHARE_GROUP 10000
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

@@ -18,6 +18,7 @@
 #include "core/server/partition/replica_retention.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/share/state_service.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -28,6 +29,14 @@ static void op_auto_create(struct broker *b, struct request *rq, const struct sl
 {
     struct server *s = b->ops_data;
     auto_topics_create(s->forwarder, s->config, rq, names, count, done);
+}
+
+static void op_create_own_topic(struct broker *b, struct node_loop *loop,
+                                const struct kp_create_topics_request_creatable_topic *topic, void *data,
+                                void (*done)(void *data, int16_t error))
+{
+    struct server *s = b->ops_data;
+    auto_topics_create_own(s->forwarder, loop, topic, data, done);
 }
 
 static void op_producer_id(struct broker *b, struct node_loop *loop, void *data,
@@ -110,6 +119,7 @@ static node_id op_controller(struct broker *b)
 }
 
 static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
+                                      .create_own_topic = op_create_own_topic,
                                       .next_producer_id = op_producer_id,
                                       .log_dir_offline = op_dir_offline,
                                       .assign_replica_dir = op_assign_dir,
@@ -438,6 +448,7 @@ static void on_left(void *data)
     image_applier_stop(s->applier);
     coordinator_stop(s->broker.groups);
     txn_service_stop(&s->broker);
+    share_state_service_stop(&s->broker);
     broker_stop(&s->broker);
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }

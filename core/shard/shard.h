@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The inputs and outputs of a coordinator's state machine for one partition of an internal topic.
 //
-// A state machine (core/group, core/txn, core/share) has no clock, thread or file. Its driver (core/server/coordinator,
-// or a test) sets the inputs, runs a step, and then takes the outputs: records, answers, timers, jobs,
-// actions. A step changes the state at once; the driver holds back its answers until its records are
-// committed.
+// A state machine (core/group, core/txn, core/share) has no clock, thread or file. Its driver
+// (core/server/coordinator, or a test) sets the inputs, runs a step, and then takes the outputs: records,
+// answers, timers, jobs, actions. A step changes the state at once; the driver holds back its answers until
+// its records are committed.
 #ifndef KRAFT_SHARD_SHARD_H
 #define KRAFT_SHARD_SHARD_H
 

@@ -17,10 +17,10 @@ struct share_key {
 };
 
 struct share_state {
-    int32_t state_epoch;               // rises whenever the group coordinator initializes the state
-    leader_epoch leader_epoch;         // of the partition's newest leader that has read the state
-    log_offset start;                  // everything below it is finished
-    int32_t complete;                  // finished offsets from `start` on
+    int32_t state_epoch;       // rises whenever the group coordinator initializes the state
+    leader_epoch leader_epoch; // of the partition's newest leader that has read the state
+    log_offset start;          // everything below it is finished
+    int32_t complete;          // finished offsets from `start` on
     int32_t batches_count;
     const struct share_batch *batches; // ascending and disjoint, possibly with holes
 };

@@ -6,7 +6,13 @@
 #include "core/base/types.h"
 
 // The numbers are those of Kafka's records and APIs.
-enum share_delivery_state { SHARE_AVAILABLE, SHARE_ACQUIRED, SHARE_ACKNOWLEDGED, SHARE_ARCHIVING, SHARE_ARCHIVED };
+enum share_delivery_state {
+    SHARE_AVAILABLE,
+    SHARE_ACQUIRED,
+    SHARE_ACKNOWLEDGED,
+    SHARE_ARCHIVING,
+    SHARE_ARCHIVED
+};
 
 struct share_batch {
     log_offset first, last; // inclusive

@@ -23,7 +23,8 @@ static log_offset first_from(const struct share_batch *b, log_offset offset)
 }
 
 // The next stretch from `offset` on in which one batch wins. One of the two may be NULL.
-static struct share_batch next_piece(const struct share_batch *a, const struct share_batch *b, log_offset offset)
+static struct share_batch next_piece(const struct share_batch *a, const struct share_batch *b,
+                                     log_offset offset)
 {
     log_offset from_a = first_from(a, offset);
     log_offset from_b = first_from(b, offset);
@@ -81,7 +82,8 @@ struct share_batches share_batches_sort(struct share_batches any, struct arena *
     struct arena halves;
     arena_init(&halves);
     struct share_batches low = share_batches_sort((struct share_batches){any.items, half}, &halves);
-    struct share_batches high = share_batches_sort((struct share_batches){any.items + half, any.count - half}, &halves);
+    struct share_batches high =
+        share_batches_sort((struct share_batches){any.items + half, any.count - half}, &halves);
     struct share_batches all = share_batches_merge(low, high, 0, arena);
     arena_fini(&halves);
     return all;

@@ -28,9 +28,15 @@ struct share_batches share_batches_merge(struct share_batches a, struct share_ba
                                          struct arena *arena);
 
 // From and to any of the generated structs for a state batch.
-#define SHARE_BATCH_FROM_WIRE(w) \
-    {.first = (w).first_offset, .last = (w).last_offset, .state = (w).delivery_state, .count = (w).delivery_count}
-#define SHARE_BATCH_TO_WIRE(b) \
-    {.first_offset = (b).first, .last_offset = (b).last, .delivery_state = (b).state, .delivery_count = (b).count}
+#define SHARE_BATCH_FROM_WIRE(w)                                                                             \
+    {                                                                                                        \
+        .first = (w).first_offset, .last = (w).last_offset, .state = (w).delivery_state,                     \
+        .count = (w).delivery_count                                                                          \
+    }
+#define SHARE_BATCH_TO_WIRE(b)                                                                               \
+    {                                                                                                        \
+        .first_offset = (b).first, .last_offset = (b).last, .delivery_state = (b).state,                     \
+        .delivery_count = (b).count                                                                          \
+    }
 
 #endif

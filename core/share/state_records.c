@@ -17,10 +17,12 @@ static void add_record(struct shard *s, const struct journal_record *record)
     share_table_of(s)->log_records++;
 }
 
-static void add_snapshot(struct shard *s, const struct share_entry *e, const struct kp_share_snapshot_value *value)
+static void add_snapshot(struct shard *s, const struct share_entry *e,
+                         const struct kp_share_snapshot_value *value)
 {
     struct share_key k = share_entry__key(e);
-    struct kp_share_snapshot_key key = {.group_id = k.group, .topic_id = k.topic_id, .partition = k.partition};
+    struct kp_share_snapshot_key key = {
+        .group_id = k.group, .topic_id = k.topic_id, .partition = k.partition};
     add_record(s, &(struct journal_record){.key_type = &kp_share_snapshot_key_type,
                                            .value_type = &kp_share_snapshot_value_type,
                                            .key = &key,
@@ -74,7 +76,8 @@ void share_records__delete(struct shard *s, struct share_entry *e)
 
 // ---- replaying
 
-static void take_batches(struct shard *s, struct share_state *state, const struct share_batch *batches, int32_t count)
+static void take_batches(struct shard *s, struct share_state *state, const struct share_batch *batches,
+                         int32_t count)
 {
     struct share_batches sorted = share_batches_sort((struct share_batches){batches, count}, &s->scratch);
     state->batches = sorted.items;
@@ -92,15 +95,17 @@ static void replay_snapshot(struct shard *s, const struct kp_share_snapshot_key 
         return;
     }
     e = e ? e : share_table__add(s, &key);
-    struct share_batch *batches = arena_alloc(&s->scratch, (size_t)value->state_batches_count * sizeof *batches);
+    struct share_batch *batches =
+        arena_alloc(&s->scratch, (size_t)value->state_batches_count * sizeof *batches);
     for (int32_t i = 0; i < value->state_batches_count; i++)
         batches[i] = (struct share_batch)SHARE_BATCH_FROM_WIRE(value->state_batches[i]);
     // Kafka stores leader epoch 0 when it resets a share partition, but goes on fencing older leaders.
-    struct share_state state = {
-        .state_epoch = value->state_epoch,
-        .leader_epoch = value->leader_epoch > e->state.leader_epoch ? value->leader_epoch : e->state.leader_epoch,
-        .start = value->start_offset,
-        .complete = value->delivery_complete_count};
+    struct share_state state = {.state_epoch = value->state_epoch,
+                                .leader_epoch = value->leader_epoch > e->state.leader_epoch
+                                                    ? value->leader_epoch
+                                                    : e->state.leader_epoch,
+                                .start = value->start_offset,
+                                .complete = value->delivery_complete_count};
     take_batches(s, &state, batches, value->state_batches_count);
     share_entry__set(s, e, &state);
     e->snapshot_epoch = value->snapshot_epoch;
@@ -115,11 +120,13 @@ static void replay_update(struct shard *s, const struct kp_share_update_key *k,
     struct share_key key = {k->group_id, k->topic_id, k->partition};
     struct share_entry *e = share_table__find(s, &key);
     e = e ? e : share_table__add(s, &key);
-    struct share_batch *batches = arena_alloc(&s->scratch, (size_t)value->state_batches_count * sizeof *batches);
+    struct share_batch *batches =
+        arena_alloc(&s->scratch, (size_t)value->state_batches_count * sizeof *batches);
     for (int32_t i = 0; i < value->state_batches_count; i++)
         batches[i] = (struct share_batch)SHARE_BATCH_FROM_WIRE(value->state_batches[i]);
-    struct share_state update = {
-        .leader_epoch = value->leader_epoch, .start = value->start_offset, .complete = value->delivery_complete_count};
+    struct share_state update = {.leader_epoch = value->leader_epoch,
+                                 .start = value->start_offset,
+                                 .complete = value->delivery_complete_count};
     take_batches(s, &update, batches, value->state_batches_count);
     struct share_state next = share_entry__updated(s, e, &update);
     share_entry__set(s, e, &next);

@@ -59,7 +59,8 @@ static int16_t check_leader(struct shard_call *call, const struct share_entry *e
     return KE_NONE;
 }
 
-static int16_t read_state(struct shard *s, struct shard_call *call, struct share_entry *e, struct share_state *state)
+static int16_t read_state(struct shard *s, struct shard_call *call, struct share_entry *e,
+                          struct share_state *state)
 {
     int16_t error = check_leader(call, e, state->leader_epoch);
     if (error != KE_NONE)
@@ -70,7 +71,8 @@ static int16_t read_state(struct shard *s, struct shard_call *call, struct share
     }
     *state = e->state;
     if (state->batches_count > 0)
-        state->batches = arena_dup(call->arena, state->batches, (size_t)state->batches_count * sizeof *state->batches);
+        state->batches =
+            arena_dup(call->arena, state->batches, (size_t)state->batches_count * sizeof *state->batches);
     return KE_NONE;
 }
 
@@ -85,7 +87,8 @@ static bool has_valid_batches(const struct share_state *in)
 }
 
 // A write that timed out may arrive after a newer one, so neither number goes back.
-static struct share_state update_for(struct shard *s, const struct share_state *stored, const struct share_state *in)
+static struct share_state update_for(struct shard *s, const struct share_state *stored,
+                                     const struct share_state *in)
 {
     struct share_state update = *in;
     if (in->start < stored->start || (in->start == stored->start && in->complete < stored->complete)) {
@@ -93,7 +96,8 @@ static struct share_state update_for(struct shard *s, const struct share_state *
         update.complete = stored->complete;
     }
     struct share_batches sorted = share_batches_sort(share_state_batches(in), &s->scratch);
-    struct share_batches kept = share_batches_merge(sorted, (struct share_batches){0}, update.start, &s->scratch);
+    struct share_batches kept =
+        share_batches_merge(sorted, (struct share_batches){0}, update.start, &s->scratch);
     update.batches = kept.items;
     update.batches_count = kept.count;
     return update;

@@ -6,7 +6,8 @@
 #include "core/shard/shard.h"
 #include "core/share/state.h"
 
-#define SHARE_STATE_BATCHES_MAX 500000 // of one share partition, so that its snapshot fits a batch of the journal
+#define SHARE_STATE_BATCHES_MAX                                                                              \
+    500000 // of one share partition, so that its snapshot fits a batch of the journal
 
 extern const struct shard_type share_shard_type;
 

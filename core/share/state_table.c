@@ -18,7 +18,8 @@ static struct slice write_name(uint8_t *name, const struct share_key *key)
 
 struct share_key share_entry__key(const struct share_entry *e)
 {
-    struct share_key key = {.group = slice_of(e->name + NAME_PREFIX_BYTES, e->name_bytes - NAME_PREFIX_BYTES)};
+    struct share_key key = {.group =
+                                slice_of(e->name + NAME_PREFIX_BYTES, e->name_bytes - NAME_PREFIX_BYTES)};
     memcpy(&key.topic_id, e->name, sizeof key.topic_id);
     memcpy(&key.partition, e->name + sizeof key.topic_id, sizeof key.partition);
     return key;
@@ -78,8 +79,8 @@ struct share_state share_entry__updated(struct shard *s, const struct share_entr
     if (update->start != SHARE_UNSET)
         next.start = update->start;
     next.complete = update->complete;
-    struct share_batches merged =
-        share_batches_merge(share_state_batches(&e->state), share_state_batches(update), next.start, &s->scratch);
+    struct share_batches merged = share_batches_merge(share_state_batches(&e->state),
+                                                      share_state_batches(update), next.start, &s->scratch);
     next.batches = merged.items;
     next.batches_count = merged.count;
     return next;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The share partitions of one shard of the share coordinator. Private to core/share.
 //
-// Invariant: replaying the log from its start gives this table. The log is not compacted, because updates share
-// a key. Instead the shard takes a new snapshot of every entry from time to time and then drops all that is older.
+// Invariant: replaying the log from its start gives this table. The log is not compacted, because updates
+// share a key. Instead the shard takes a new snapshot of every entry from time to time and then drops all
+// that is older.
 #ifndef KRAFT_SHARE_STATE_TABLE_H
 #define KRAFT_SHARE_STATE_TABLE_H
 

@@ -2,7 +2,8 @@
 // Keeps the share coordinator's log short, and drops the state of deleted topics.
 //
 // Both are done by a pass over all entries. A pass that prunes takes a snapshot of each, after which the log
-// before the pass is obsolete. It runs only when more than half of the log would go, so an idle shard writes nothing.
+// before the pass is obsolete. It runs only when more than half of the log would go, so an idle shard writes
+// nothing.
 #include "core/config/resolve.h"
 #include "core/metadata/delta.h"
 #include "core/share/state_table.h"
@@ -81,8 +82,8 @@ void share_upkeep__activate(struct shard *s)
 {
     struct share_table *t = share_table_of(s);
     struct config_chain chain = {.file = s->config};
-    t->updates_per_snapshot =
-        config_resolve_long(&chain, CONFIG_KIND_BROKER, "share.coordinator.snapshot.update.records.per.snapshot");
+    t->updates_per_snapshot = config_resolve_long(&chain, CONFIG_KIND_BROKER,
+                                                  "share.coordinator.snapshot.update.records.per.snapshot");
     t->prune_interval_ms =
         config_resolve_long(&chain, CONFIG_KIND_BROKER, "share.coordinator.state.topic.prune.interval.ms");
     if (t->log_records > 0)

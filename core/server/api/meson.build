@@ -7,6 +7,7 @@ server_sources += files(
 subdir('data')
 subdir('group')
 subdir('txn')
+subdir('share')
 subdir('config')
 subdir('security')
 subdir('cluster')

@@ -64,17 +64,23 @@ static void creation_done(struct request *rq, int16_t error, struct slice answer
     mem_free(c);
 }
 
-static bool not_controller(struct slice body)
+// The error of the first topic in a response.
+static int16_t first_error(struct slice body)
 {
     struct arena arena;
     struct kp_reader reader;
     struct kp_create_topics_response a;
     arena_init(&arena);
     kp_reader_init(&reader, body, &arena, NULL);
-    bool refused = kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0 && a.topics_count > 0 &&
-                   a.topics[0].error_code == KE_NOT_CONTROLLER;
+    bool has_topic = kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0 && a.topics_count > 0;
+    int16_t error = (int16_t)(has_topic ? a.topics[0].error_code : KE_UNKNOWN_SERVER_ERROR);
     arena_fini(&arena);
-    return refused;
+    return error;
+}
+
+static bool not_controller(struct slice body)
+{
+    return first_error(body) == KE_NOT_CONTROLLER;
 }
 
 static const struct own_request own_creation = {KP_API_CREATE_TOPICS, CREATE_VERSION, not_controller};
@@ -131,9 +137,37 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
         err = rope_flatten(&bytes, flat);
     size_t len = err == 0 ? bytes.len : 0; // an empty one is refused by the controller
     if (c->as_broker)
-        forward_as_broker(fw, rq, &own_creation, slice_of(flat, len), creation_done, c);
+        forward_as_broker(fw, rq->loop->loop, rq, &own_creation, slice_of(flat, len), creation_done, c);
     else
         forward_bytes(fw, rq, slice_of(flat, len), creation_done, c);
     rope_clear(&bytes);
     arena_fini(&arena);
+}
+
+struct own_topic {
+    void (*done)(void *data, int16_t error);
+    void *data;
+};
+
+static void own_topic_done(struct request *rq, int16_t error, struct slice answer, void *data)
+{
+    struct own_topic asker = *(struct own_topic *)data;
+    mem_free(data);
+    asker.done(asker.data, (int16_t)(error != KE_NONE ? error : first_error(answer)));
+}
+
+void auto_topics_create_own(struct forwarder *fw, struct node_loop *loop,
+                            const struct kp_create_topics_request_creatable_topic *topic, void *data,
+                            void (*done)(void *data, int16_t error))
+{
+    struct kp_create_topics_request_creatable_topic only = *topic;
+    struct kp_create_topics_request q = {.topics = &only, .topics_count = 1, .timeout_ms = CREATE_TIMEOUT_MS};
+    size_t size = kp_create_topics_request_size(&q, CREATE_VERSION);
+    uint8_t *body = mem_alloc(size);
+    if (kp_message_encode_into(&kp_create_topics_request_type, &q, body, CREATE_VERSION) != 0)
+        size = 0; // an empty one is refused by the controller
+    struct own_topic asker = {done, data};
+    forward_as_broker(fw, loop, NULL, &own_creation, slice_of(body, size), own_topic_done,
+                      mem_dup(&asker, sizeof asker));
+    mem_free(body);
 }

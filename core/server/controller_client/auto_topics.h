@@ -12,5 +12,9 @@ struct server_config;
 void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,
                         const struct slice *names, unsigned count,
                         void (*done)(struct request *rq, const int16_t *errors, unsigned count));
+// broker_ops.create_own_topic.
+void auto_topics_create_own(struct forwarder *fw, struct node_loop *loop,
+                            const struct kp_create_topics_request_creatable_topic *topic, void *data,
+                            void (*done)(void *data, int16_t error));
 
 #endif

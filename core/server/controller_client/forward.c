@@ -34,7 +34,8 @@ struct forwarded {
     struct node_task hop;           // brings it there and back
     struct image_barrier barrier;   // holds the answer back
     struct forwarder *fw;           // whose
-    struct request *rq;             // on its own loop
+    struct node_loop *home;         // where `done` is called
+    struct request *rq;             // on that loop; may be NULL with `own`
     struct slice envelope;          // encoded body of the Envelope
     const struct own_request *own;  // if set, `envelope` is the body of this request instead
     int16_t api, version;           // of the request inside; -1 if it has no header
@@ -112,7 +113,7 @@ static void send_back(struct image_barrier *b)
 {
     struct forwarded *f = LIST_ENTRY(b, struct forwarded, barrier);
     f->hop.run = come_back;
-    node_loop_post(f->rq->loop->loop, &f->hop);
+    node_loop_post(f->home, &f->hop);
 }
 
 // The answer must not overtake metadata that arrived before it: the client's next request expects the change.
@@ -199,6 +200,7 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
     (void)kp_message_encode_into(&kp_envelope_request_type, &e, f->bytes, 0);
     f->envelope = slice_of(f->bytes, size);
     f->fw = fw;
+    f->home = rq->loop->loop;
     f->rq = rq;
     f->api = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data) : -1);
     f->version = (int16_t)(bytes.len >= 4 ? bytes_load_be16(bytes.data + 2) : -1);
@@ -212,13 +214,14 @@ void forward_bytes(struct forwarder *fw, struct request *rq, struct slice bytes,
     node_loop_post(fits ? fw->loop : rq->loop->loop, &f->hop);
 }
 
-void forward_as_broker(struct forwarder *fw, struct request *rq, const struct own_request *type,
-                       struct slice body,
+void forward_as_broker(struct forwarder *fw, struct node_loop *loop, struct request *rq,
+                       const struct own_request *type, struct slice body,
                        void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
                        void *data)
 {
     struct forwarded *f = mem_alloc(sizeof *f + body.len);
-    *f = (struct forwarded){.hop.run = go_out, .fw = fw, .rq = rq, .own = type, .done = done, .data = data};
+    *f = (struct forwarded){
+        .hop.run = go_out, .fw = fw, .home = loop, .rq = rq, .own = type, .done = done, .data = data};
     f->envelope = slice_of(memcpy(f->bytes, body.data, body.len), body.len);
     node_loop_post(fw->loop, &f->hop);
 }

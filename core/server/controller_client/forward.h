@@ -36,9 +36,10 @@ struct own_request {
     int16_t api, version;
     bool (*not_controller)(struct slice body); // whether a response says NOT_CONTROLLER
 };
-// Like forward_bytes, but the request and the answer are bodies without a header.
-void forward_as_broker(struct forwarder *fw, struct request *rq, const struct own_request *type,
-                       struct slice body,
+// Like forward_bytes, but the request and the answer are bodies without a header. `done` is called on `loop`,
+// with `rq`, which may be NULL.
+void forward_as_broker(struct forwarder *fw, struct node_loop *loop, struct request *rq,
+                       const struct own_request *type, struct slice body,
                        void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
                        void *data);
 

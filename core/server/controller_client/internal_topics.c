@@ -4,12 +4,14 @@
 
 #include "core/config/resolve.h"
 #include "core/metadata/topic_name.h"
+#include "core/protocol/gen/errors.h"
 
-#define CONFIGS_MAX 5
+#define CONFIGS_MAX 6
 #define FACTOR_GROWING (-1) // the controller uses the brokers there are and adds replicas as more join
 
 static const struct internal_topic {
     const char *name;
+    const char *feature;                     // what needs it
     const char *partitions_key, *factor_key; // broker keys
     struct {
         const char *name;
@@ -19,6 +21,7 @@ static const struct internal_topic {
 } topics[] = {
     {
         .name = TOPIC_CONSUMER_OFFSETS,
+        .feature = "consumer groups",
         .partitions_key = "offsets.topic.num.partitions",
         .factor_key = "offsets.topic.replication.factor",
         .configs = {{"cleanup.policy", .value = "compact"},
@@ -27,6 +30,7 @@ static const struct internal_topic {
     },
     {
         .name = TOPIC_TRANSACTION_STATE,
+        .feature = "transactions",
         .partitions_key = "transaction.state.log.num.partitions",
         .factor_key = "transaction.state.log.replication.factor",
         .configs = {{"cleanup.policy", .value = "compact"},
@@ -35,13 +39,26 @@ static const struct internal_topic {
                     {"segment.bytes", .broker_key = "transaction.state.log.segment.bytes"},
                     {"unclean.leader.election.enable", .value = "false"}},
     },
+    {
+        .name = TOPIC_SHARE_GROUP_STATE,
+        .feature = "share groups",
+        .partitions_key = "share.coordinator.state.topic.num.partitions",
+        .factor_key = "share.coordinator.state.topic.replication.factor",
+        // Only the coordinator knows which records are obsolete.
+        .configs = {{"cleanup.policy", .value = "delete"},
+                    {"compression.type", .value = "producer"},
+                    {"min.insync.replicas", .broker_key = "share.coordinator.state.topic.min.isr"},
+                    {"retention.bytes", .value = "-1"},
+                    {"retention.ms", .value = "-1"},
+                    {"segment.bytes", .broker_key = "share.coordinator.state.topic.segment.bytes"}},
+    },
 };
 
 static void configure(const struct internal_topic *t, struct kp_create_topics_request_creatable_topic *out,
                       const struct config_values *config, struct arena *arena)
 {
     struct config_chain chain = {.file = config};
-    bool factor_set = !slice_is_null(config_values_get(config, t->factor_key));
+    bool factor_set = config && !slice_is_null(config_values_get(config, t->factor_key));
     out->num_partitions = (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, t->partitions_key);
     out->replication_factor =
         (int16_t)(factor_set ? config_resolve_long(&chain, CONFIG_KIND_BROKER, t->factor_key)
@@ -59,10 +76,30 @@ static void configure(const struct internal_topic *t, struct kp_create_topics_re
     }
 }
 
+static const struct internal_topic *find(struct slice name)
+{
+    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
+        if (slice_equal_str(name, topics[i].name))
+            return &topics[i];
+    return NULL;
+}
+
 void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
                               const struct config_values *config, struct arena *arena)
 {
-    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
-        if (slice_equal_str(topic->name, topics[i].name))
-            configure(&topics[i], topic, config, arena);
+    const struct internal_topic *t = find(topic->name);
+    if (t)
+        configure(t, topic, config, arena);
+}
+
+const char *internal_topic_explain(const char *name, int16_t error, struct arena *arena)
+{
+    const struct internal_topic *t = find(slice_str(name));
+    const char *why = kafka_error_name(error);
+    if (t && error == KE_INVALID_REPLICATION_FACTOR)
+        why = arena_printf(arena, "%s exceeds the number of brokers; add brokers, lower it or unset it",
+                           t->factor_key);
+    if (t && error == KE_POLICY_VIOLATION)
+        why = arena_printf(arena, "a node runs a release without %s; finish the upgrade", t->feature);
+    return arena_printf(arena, "%s cannot be created: %s.", name, why);
 }

@@ -10,5 +10,7 @@
 // broker's settings.
 void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
                               const struct config_values *config, struct arena *arena);
+// Tells an operator why the controller has refused the internal topic `name` with `error`.
+const char *internal_topic_explain(const char *name, int16_t error, struct arena *arena);
 
 #endif

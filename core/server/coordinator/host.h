@@ -84,13 +84,13 @@ struct host {
         int err;                            // the job's result
         struct list visits;                 // that must see the journal in the log before they are admitted
     } files;                                // creates the files that the journal's next batch needs
-    log_offset loaded_end; // the log end at SHARD_POSITION_LOADED
+    log_offset loaded_end;                  // the log end at SHARD_POSITION_LOADED
     struct {
         log_offset offset;       // the new log start
         struct commit_wait wait; // for the disk
         struct waiter waiter;    // woken by `wait`
     } trim;
-    struct log_limit failures;              // of log lines about failed loads
+    struct log_limit failures; // of log lines about failed loads
 };
 
 static inline struct node_loop *host_loop(const struct host *h)

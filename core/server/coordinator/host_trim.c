@@ -2,7 +2,8 @@
 // Moves the log start past the records that a shard has replaced by newer ones (shard_drop_log).
 //
 // The newer records must be committed and on this broker's disk first. Otherwise a power failure could take
-// them too, and with them state that is much older than the failure. A failed attempt is left to the next one.
+// them too, and with them state that is much older than the failure. A failed attempt is left to the next
+// one.
 #include "core/server/coordinator/host.h"
 
 static void end_wait(struct host *h)
@@ -35,9 +36,11 @@ void host_trim(struct host *h)
     s->obsolete.position = 0;
     h->trim.waiter.home = h->loop->data->data;
     h->trim.waiter.wake = wake_cb;
-    h->trim.wait = (struct commit_wait){
-        .ack = {.waiter = &h->trim.waiter, .partition = h->partition, .last_offset = h->log_end - 1, .epoch = h->epoch},
-        .flush = true};
+    h->trim.wait = (struct commit_wait){.ack = {.waiter = &h->trim.waiter,
+                                                .partition = h->partition,
+                                                .last_offset = h->log_end - 1,
+                                                .epoch = h->epoch},
+                                        .flush = true};
     commit_wait_start(&h->trim.wait);
     end_wait(h);
 }

@@ -14,6 +14,7 @@
 #define LANES 3       // connections of one loop to a broker, at most
 #define NODE_LANES 12 // that the loops share; each may have one in any case
 #define CALLS_PER_REQUEST 256
+#define SKIPS_PER_REQUEST 1024 // calls that do not fit it, before the search for others ends
 #define CONNECT_TIMEOUT_MS 5000
 #define RESPONSE_TIMEOUT_MS 30000
 #define RESPONSE_BYTES_MAX (64U << 20)
@@ -67,11 +68,15 @@ static void send_request(struct lane *lane)
     const struct broker_api *api = lane->peer->owner->api;
     struct broker_call *calls[CALLS_PER_REQUEST];
     int32_t count = 0;
+    int32_t skipped = 0;
     LIST_FOR_EACH_SAFE(it, &lane->peer->queued)
     {
         struct broker_call *call = LIST_ENTRY(it, struct broker_call, link);
-        if (hmap_get(&lane->sent, call->key))
+        if (count > 0 && (!slice_equal(call->scope, calls[0]->scope) || hmap_get(&lane->sent, call->key))) {
+            if (++skipped == SKIPS_PER_REQUEST)
+                break;
             continue;
+        }
         list_remove(it);
         hmap_put(&lane->sent, call->key, call);
         calls[count++] = call;
@@ -204,8 +209,9 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     kp_reader_init(&reader, body, &arena, NULL);
     void *response = arena_alloc(&arena, type->size);
     int err = kp_message_decode(type, response, &reader, lane->version);
+    const struct broker_api *kind = lane->peer->owner->api;
     if (err == 0)
-        deliver(lane, response);
+        deliver(lane, kind->unpack ? kind->unpack(api, response, &arena) : response);
     arena_fini(&arena);
     return err;
 }

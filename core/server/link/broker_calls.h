@@ -11,7 +11,8 @@
 
 struct broker_call {
     struct list_node link;
-    struct slice key; // identifies its result; calls with equal keys go in different requests
+    struct slice key;   // identifies its result; calls with equal keys go in different requests
+    struct slice scope; // only calls with equal scopes share a request; may be null
 };
 
 struct broker_api {
@@ -19,6 +20,8 @@ struct broker_api {
     int16_t key, version_min, version_max;
     // Fills the initialized request message.
     void (*build)(void *request, struct broker_call *const *calls, int32_t count, struct arena *arena);
+    // Optional: turns a response into what `result` takes in its place.
+    const void *(*unpack)(int16_t api, const void *response, struct arena *arena);
     // One result of a response, and its key; NULL past the last.
     const void *(*result)(const void *response, int32_t index, struct slice *key);
     // Ends a call, never inside broker_calls_send. `result` is NULL if the broker gave none.

@@ -25,6 +25,7 @@ struct replica_manager; // core/server/partition/replica_manager.h: this broker'
 struct fetch_sessions;  // core/server/partition/fetch_session.h: incremental fetch sessions (KIP-227)
 struct data_plane;      // core/server/partition/data_plane.h: appends and parked requests of one loop
 struct forwarder;
+struct kp_create_topics_request_creatable_topic;
 struct partition;
 struct server_config;
 struct stall_guard;
@@ -69,6 +70,11 @@ struct broker_ops {
     void (*auto_create_topics)(struct broker *b, struct request *rq, const struct slice *names,
                                unsigned count,
                                void (*done)(struct request *rq, const int16_t *errors, unsigned count));
+    // Asks for a topic (copied) under the broker's own principal. done: an enum kafka_error; the topic may
+    // not yet be in the loop's image.
+    void (*create_own_topic)(struct broker *b, struct node_loop *loop,
+                             const struct kp_create_topics_request_creatable_topic *topic, void *data,
+                             void (*done)(void *data, int16_t error));
     // One producer id of our block (KIP-730). done: error is an enum kafka_error,
     // COORDINATOR_LOAD_IN_PROGRESS while no block is there.
     void (*next_producer_id)(struct broker *b, struct node_loop *loop, void *data,
@@ -101,6 +107,9 @@ struct broker_loop {
     struct data_plane *data;           // appends to flush and requests that wait, of this loop
     struct partition_cache partitions; // refreshed together with the image
     struct txn_loop *txn;              // verifications and markers under way
+    struct share_client *share_client; // calls to share coordinators under way
+    struct letter_queue *dead_letters; // writes of dead letters under way
+    struct end_offsets *end_offsets;   // lookups of log ends under way
     struct node_task image_task;       // brings a newer image
     atomic_bool image_task_posted;     // it is under way
 };
@@ -133,6 +142,7 @@ struct broker {
     atomic_bool loopback_checked;     // a remote client has asked for metadata; see loopback_warning.h
     struct coordinator *groups;       // the group coordinator
     struct coordinator *transactions; // the transaction coordinator
+    struct coordinator *share_states; // the share coordinator
     struct log_limit internal_topic_warnings; // of failures to create one
     struct mutex image_lock;                  // guards `image`
     const struct image *image;                // newest published image; one reference
