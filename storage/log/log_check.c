@@ -25,11 +25,15 @@ struct check {
     struct anchor anchors[ANCHORS_MAX];
     unsigned anchors_count;
     log_offset from;        // args->from, or the first offset that the log has
+    log_offset start;       // of the log
     uint64_t good_from;     // the bytes from here to the walk's position are good
     uint64_t stop_after;    // do not stop before this position, so that a known hole is read whole
     bool found;             // `hole` is valid
     bool at_gap;            // the segment's batches end before the next segment begins
     struct batch_hole hole; // what was found
+    // Spans the damage below the log start, if its `to` is above 0. It needs no repair, but reads must skip
+    // it.
+    struct batch_hole deleted;
 };
 
 static void choose_anchors(struct check *c, struct partition_log *log, unsigned i)
@@ -86,7 +90,8 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
-    c->out->next = c->from = c->from > plog_start_offset(log) ? c->from : plog_start_offset(log);
+    c->start = plog_start_offset(log);
+    c->out->next = c->from = c->from > c->start ? c->from : c->start;
     if (l->count == 0 || c->from >= plog_end_offset(log) || c->from >= c->args->bound)
         return ERR_NOTFOUND;
     unsigned i = plog__segment_index(log, c->from);
@@ -133,6 +138,16 @@ static uint64_t digest_of(const uint8_t *batch)
     return hash_bytes(batch, BATCH_HEADER_BYTES); // the header has the checksum of the rest
 }
 
+static void note_deleted(struct check *c)
+{
+    if (c->hole.to > c->start || c->hole.to <= c->hole.from)
+        return;
+    if (c->deleted.to == 0)
+        c->deleted = c->hole;
+    c->deleted.to = c->hole.to;
+    c->deleted.end = c->hole.end;
+}
+
 static void walk(struct check *c)
 {
     struct segment_walk *w = &c->walk;
@@ -160,6 +175,7 @@ static void walk(struct check *c)
             c->found = c->hole.to > c->from && c->hole.to > c->hole.from;
             if (c->found || w->scan.pos == w->scan.end)
                 return;
+            note_deleted(c);
             c->good_from = w->scan.pos;
         }
     }
@@ -190,6 +206,8 @@ static bool record(struct check *c, struct partition_log *log)
     if (c->found && c->at_gap && !known && plog__gap_is_valid(log, c->hole.from, c->hole.to, c->walk.sparse))
         c->found = false;
     bool changed = forget_good_holes(c, log, i);
+    if (c->deleted.to > 0)
+        changed |= plog__hole_add(log, s, c->deleted);
     c->out->next = c->walk.next;
     if (!c->found)
         return changed;

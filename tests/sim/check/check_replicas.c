@@ -66,14 +66,21 @@ static struct replica_files files_of(struct sim *s, const struct ledger_partitio
     return f;
 }
 
+// Damage below the log start is not repaired, and may stop a walk from the beginning of the segment.
+static struct slice find_batch(struct replica_files *f, log_offset offset)
+{
+    struct slice batch = disk_log_find(f->disk, f->dir, offset, false, &f->cursor);
+    return slice_is_null(batch) ? disk_log_search(f->disk, f->dir, offset, &f->cursor) : batch;
+}
+
 static void compare(struct sim *s, struct replica_files leader, struct replica_files follower)
 {
     log_offset at = leader.state->log_start;
     if (follower.state->log_start > at)
         at = follower.state->log_start;
     while (at < leader.state->high_watermark) {
-        struct slice want = disk_log_find(leader.disk, leader.dir, at, false, &leader.cursor);
-        struct slice have = disk_log_find(follower.disk, follower.dir, at, false, &follower.cursor);
+        struct slice want = find_batch(&leader, at);
+        struct slice have = find_batch(&follower, at);
         if (slice_is_null(want) || !slice_equal(want, have))
             sim_fail(s, EQUAL,
                      "%s of broker %d differs from leader %d at offset %lld (batches of %zu and %zu bytes)",

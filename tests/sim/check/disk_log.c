@@ -31,16 +31,38 @@ static struct slice batch_at(struct slice file, size_t pos)
     return batch_parse(rest, &size, NULL) == 0 ? slice_of(rest.data, size) : SLICE_NULL;
 }
 
+// The bytes of the segment that holds p->offset; SLICE_NULL: there is none.
+static struct slice pick_segment(const struct vfs_faulty *disk, const char *dir, bool durable, struct pick *p)
+{
+    char path[1024];
+    vfs_faulty_peek_names(disk, dir, durable, note_segment, p);
+    if (p->base < 0)
+        return SLICE_NULL;
+    (void)snprintf(path, sizeof path, "%s/%020lld.log", dir, (long long)p->base);
+    return vfs_faulty_peek(disk, path, durable);
+}
+
+struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log_offset offset,
+                             struct disk_log_cursor *cursor)
+{
+    struct pick p = {-1, offset};
+    struct slice file = pick_segment(disk, dir, false, &p);
+    for (size_t pos = 0; pos < file.len; pos++) {
+        struct slice b = batch_at(file, pos);
+        if (!slice_is_null(b) && batch_base_offset(b.data) <= offset && batch_last_offset(b.data) >= offset &&
+            batch_check_crc(b.data, NULL) == 0) {
+            *cursor = (struct disk_log_cursor){p.base, batch_base_offset(b.data), pos};
+            return b;
+        }
+    }
+    return SLICE_NULL;
+}
+
 struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_offset offset, bool durable,
                            struct disk_log_cursor *cursor)
 {
     struct pick p = {-1, offset};
-    char path[1024];
-    vfs_faulty_peek_names(disk, dir, durable, note_segment, &p);
-    if (p.base < 0)
-        return SLICE_NULL;
-    (void)snprintf(path, sizeof path, "%s/%020lld.log", dir, (long long)p.base);
-    struct slice file = vfs_faulty_peek(disk, path, durable);
+    struct slice file = pick_segment(disk, dir, durable, &p);
     size_t pos = 0;
     if (cursor->segment == p.base && cursor->offset <= offset) {
         struct slice b = batch_at(file, cursor->pos);

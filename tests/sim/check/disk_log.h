@@ -16,6 +16,9 @@ struct disk_log_cursor {
 // disk changes.
 struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_offset offset, bool durable,
                            struct disk_log_cursor *cursor);
+// The same, but tries every position of the segment, so that it finds a batch behind damage.
+struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log_offset offset,
+                             struct disk_log_cursor *cursor);
 // The directory of a node's replica, found by its name and topic id. False: it has none.
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size);
 // End offset of the newest durable snapshot of the metadata log in `dir`; 0: none.

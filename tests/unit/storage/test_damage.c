@@ -629,6 +629,23 @@ static void damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading(void
 }
 
 // ---- patches ----------------------------------------------------------------------------------------------
+// A read begins at the index entry in front of its offset, which may lie below the log start.
+static void damage_below_the_log_start_does_not_block_the_records_behind_it(void **state)
+{
+    for (int batch = 0; batch < PER_SEGMENT - 1; batch++) {
+        struct replica r;
+        log_offset next, start = (log_offset)(batch + 1) * RECORDS;
+        replica_init(&r, NULL, true);
+        assert_int_equal(plog_advance_start(r.locks.log, start, NULL), 0);
+        flip(&r, batch, 10, 1); // its length
+        (void)check_all(&r, UINT64_MAX);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(read_at(&r, start, &next), 0);
+        assert_true(next > start);
+        replica_fini(&r);
+    }
+}
+
 static void a_patch_refuses_batches_that_do_not_fit(void **state)
 {
     static const struct batch_spec wrong[] = {{.base = 22, .count = 2, .epoch = 3},  // too early
@@ -921,6 +938,7 @@ int main(void)
         cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
         cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
+        cmocka_unit_test(damage_below_the_log_start_does_not_block_the_records_behind_it),
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
