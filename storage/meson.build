@@ -12,6 +12,6 @@ subdir('log')
 subdir('compaction')
 subdir('remote')
 
-storage_lib = static_library('storage', storage_sources, include_directories: root_inc, dependencies: [base_dep, record_dep])
+storage_lib = static_library('storage', storage_sources, include_directories: root_inc, dependencies: [base_dep, protocol_dep, record_dep])
 storage_dep = declare_dependency(link_with: storage_lib, include_directories: root_inc,
-  dependencies: [base_dep, record_dep])
+  dependencies: [base_dep, protocol_dep, record_dep])

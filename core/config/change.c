@@ -7,6 +7,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/config/connection_overrides.h"
+#include "core/config/tier_config.h"
 
 #define NAME_BYTES_MAX 128 // longest name of a broker key that bounds a group key
 
@@ -89,14 +90,7 @@ static int check_topic(const struct config_chain *chain, struct errmsg *msg)
             "conflict topic config setting min.compaction.lag.ms (%lld) > max.compaction.lag.ms (%lld)",
             (long long)min_lag, (long long)max_lag);
     }
-    if (config_resolve_bool(chain, CONFIG_KIND_TOPIC, "remote.storage.enable") &&
-        !config_resolve_bool(chain, CONFIG_KIND_BROKER, "remote.log.storage.system.enable")) {
-        return err_set(
-            msg, ERR_INVALID,
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with "
-            "remote log storage.");
-    }
-    return 0;
+    return tier_config_check(chain, msg);
 }
 
 // A group key lies within the broker's group.TYPE.min.X and group.TYPE.max.X, where there are such.

@@ -29,6 +29,7 @@ config_lib = static_library('config', files(
     'server_listeners.c',
     'store_config.c',
     'thread_plan.c',
+    'tier_config.c',
     'topic_config.c',
     'values.c',
   ),

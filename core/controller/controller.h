@@ -66,6 +66,7 @@ struct controller_opts {
     int32_t min_insync_replicas; // min.insync.replicas of the file, where no config says otherwise
     bool unclean_election;       // unclean.leader.election.enable of the file
     bool delete_topics;          // delete.topic.enable
+    bool has_object_store;       // this node has a store for tiered topics
     uint32_t session_timeout_ms; // broker.session.timeout.ms
     uint32_t balance_grace_ms;   // a broker gets no leaders back for this long after it was unfenced
     uint32_t recovery_wait_ms;   // kraft.election.recovery.wait.ms; 0: logs are not compared

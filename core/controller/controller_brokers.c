@@ -7,6 +7,7 @@
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
+#include "core/controller/tier_store.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
 #include "core/protocol/gen/controller_registration_request.h"
@@ -70,6 +71,14 @@ static struct refusal check_features(struct controller *c, const struct kp_broke
                 in->broker_id, min, max, SLICE_ARG(name), level);
     }
     return NO_REFUSAL;
+}
+
+static int16_t release_asking(const struct kp_broker_registration_request *in)
+{
+    for (int32_t i = 0; i < in->features_count; i++)
+        if (slice_equal_str(in->features[i].name, FEATURE_RELEASE))
+            return in->features[i].max_supported_version;
+    return RELEASE_FIRST; // or Apache Kafka
 }
 
 static bool has_dir(const struct image_broker *b, struct uuid dir)
@@ -170,6 +179,8 @@ static struct refusal check_registration(struct controller *c,
         no = check_features(c, in);
     if (no.code == KE_NONE)
         no = check_dirs(c, in);
+    if (no.code == KE_NONE)
+        no = tier_store__check_broker(c, in->broker_id, release_asking(in));
     return no;
 }
 

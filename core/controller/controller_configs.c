@@ -3,7 +3,9 @@
 // written.
 #include "core/config/normalize.h"
 #include "core/config/resolve.h"
+#include "core/config/tier_config.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/tier_store.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
@@ -233,8 +235,8 @@ static struct refusal check_resource(struct controller *c, int8_t type, struct s
     }
 }
 
-struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
-                                         const struct image_config_entry *entries, int32_t count)
+static struct refusal validate(struct controller *c, int8_t type, struct slice name,
+                               const struct image_config_entry *entries, int32_t count)
 {
     const struct config_validator *v = c->opts->configs;
     struct errmsg msg = {{0}};
@@ -245,22 +247,43 @@ struct refusal controller__check_configs(struct controller *c, int8_t type, stru
                               msg.text); // Kafka has a code of its own for a broker's configs, too
 }
 
-// An older Kafka may have stored keys or values that are refused today. They block no change of another key.
+struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
+                                         const struct image_config_entry *entries, int32_t count)
+{
+    struct refusal no = validate(c, type, name, entries, count);
+    return no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC
+               ? tier_store__check_configs(c, name, entries, count)
+               : no;
+}
+
+static bool sets_other_tier_keys(const struct entries *a, const struct entries *b)
+{
+    for (const struct image_config_entry *e = a->items; e < a->items + a->count; e++)
+        if (tier_config_is_checked(e->key) && !slice_equal(value_of(b, e->key), e->value))
+            return true;
+    return false;
+}
+
+// An older Kafka or Kraft may have stored keys, values or combinations that are refused today. They block no
+// change of another key.
 static struct refusal check_changed(struct controller *c, int8_t type, struct slice name,
                                     const struct image_config *now, const struct entries *next)
 {
-    struct refusal no = controller__check_configs(c, type, name, next->items, next->count);
+    struct refusal no = validate(c, type, name, next->items, next->count);
     if (no.code == KE_NONE || !now)
         return no;
     struct entries before = entries_of(c, now, 0), judged = entries_of(c, NULL, next->count);
+    bool same_tier_keys = type == CONFIG_RESOURCE_TOPIC && !sets_other_tier_keys(&before, next) &&
+                          !sets_other_tier_keys(next, &before);
     for (const struct image_config_entry *e = next->items; e < next->items + next->count; e++) {
         struct errmsg ignored;
+        if (same_tier_keys && slice_equal_str(e->key, TIER_ENABLE_KEY))
+            continue;
         if (!slice_equal(value_of(&before, e->key), e->value) ||
             config_check_entry((enum config_kind)type, name.len == 0, e->key, e->value, &ignored) == 0)
             judged.items[judged.count++] = *e;
     }
-    return judged.count == next->count ? no
-                                       : controller__check_configs(c, type, name, judged.items, judged.count);
+    return judged.count == next->count ? no : validate(c, type, name, judged.items, judged.count);
 }
 
 // With ELR on, the minimum ISR is the cluster's or the topic's; a change of it makes the eligible replicas
@@ -348,6 +371,8 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     hmap_fini(&seen);
     if (no.code == KE_NONE)
         no = check_changed(c, type, name, now, &next);
+    if (no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC)
+        no = tier_store__check_configs(c, name, next.items, next.count);
     uint32_t before = records->count;
     if (no.code == KE_NONE)
         no = check_min_isr(c, type, name, now, &next, records);

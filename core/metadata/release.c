@@ -26,6 +26,7 @@ static const struct {
                                    FEATURE_KRAFT_VERSION, NULL},
     [CAPABILITY_SHARE_GROUPS] = {RELEASE_REPAIR, true, "serve share groups", "share.version",
                                  "__share_group_state"},
+    [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().
@@ -81,10 +82,15 @@ bool release_needs_stock_mark(const struct image_feature_range *features, int32_
     return false;
 }
 
+bool release_can(int16_t level, enum capability what)
+{
+    return level == RELEASE_STOCK ? capabilities[what].stock : level >= capabilities[what].since;
+}
+
 static bool node_can(const char *role, node_id id, int16_t level, enum capability what, struct errmsg *why)
 {
     bool stock = level == RELEASE_STOCK;
-    if (stock ? capabilities[what].stock : level >= capabilities[what].since)
+    if (release_can(level, what))
         return true;
     if (why)
         (void)err_set(why, ERR_UNSUPPORTED,

@@ -41,6 +41,7 @@ enum capability {
     CAPABILITY_REPAIR,         // requests about a log's end, damage and checksums; stock nodes lack it too
     CAPABILITY_DYNAMIC_QUORUM, // a static quorum becomes dynamic: kraft.version
     CAPABILITY_SHARE_GROUPS,   // __share_group_state, share.version
+    CAPABILITY_TIERING,        // logs whose oldest records are in the object store; stock nodes lack it too
     CAPABILITY_COUNT
 };
 
@@ -51,6 +52,7 @@ int16_t release_of(const struct image_feature_range *features, int32_t count);
 bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
                               struct slice client_id);
 
+bool release_can(int16_t level, enum capability what);
 bool release_broker_can(const struct image_broker *broker, enum capability what);
 // Whether every registered broker and controller, running or not, has the capability. If not, `why` (may be
 // NULL) names the first node that lacks it and the remedy. Decide on the controller: stock controllers do

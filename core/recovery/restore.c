@@ -7,6 +7,7 @@
 #include "core/base/hmap.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/private_state.h"
+#include "core/controller/tier_store.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
@@ -337,6 +338,15 @@ static int restore_topic(struct restore *r, const struct candidate *c)
     return err;
 }
 
+// A head without its topic would order the deletion of its objects, but a restore deletes nothing.
+static int drop_heads(struct restore *r, const struct candidate *c)
+{
+    for (partition_id index = 0; c->old && index < topic_partition_count(c->old); index++)
+        if (tier_section(r->backup, c->id, index))
+            tier_head_set(&r->records, c->id, index, NULL);
+    return replay_records(r);
+}
+
 int restore_topics(const struct founding *f, struct image_builder *b, struct errmsg *msg)
 {
     struct restore r = {.f = f, .backup = f->source->image, .builder = b, .msg = msg};
@@ -349,9 +359,9 @@ int restore_topics(const struct founding *f, struct image_builder *b, struct err
     gather_candidates(&r);
     int err = 0;
     for (const struct candidate *c = r.candidates; err == 0 && c < r.candidates + r.candidates_count; c++) {
-        if (hmap_get(&r.by_name, c->name) == c)
-            err = restore_topic(&r, c);
-        else if (c->logs_count > 0)
+        bool restored = hmap_get(&r.by_name, c->name) == c;
+        err = restored ? restore_topic(&r, c) : drop_heads(&r, c);
+        if (!restored && c->logs_count > 0)
             strbuf_printf(f->notes,
                           SLICE_FMT ": the logs of an older topic of this name will be kept as strays\n",
                           SLICE_ARG(c->name));

@@ -319,6 +319,7 @@ static void fill_controller(struct server *s)
                                                   .min_insync_replicas = c->min_insync_replicas,
                                                   .unclean_election = c->unclean_election,
                                                   .delete_topics = c->delete_topics,
+                                                  .has_object_store = s->opts.store != NULL,
                                                   .session_timeout_ms = c->broker_session_ms,
                                                   .balance_grace_ms = grace_seconds * 1000,
                                                   .recovery_wait_ms = c->recovery_wait_ms,

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/topic_config.h"
 #include "core/metadata/image.h"
+#include "core/metadata/topic_name.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/image_configs.h"
 
@@ -53,6 +54,8 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     struct topic_rules *r = mem_zalloc(sizeof *r);
     atomic_init(&r->refs, 1);
     r->log = log_config_new(&log);
+    tier_config_resolve(&chain, &r->tier);
+    r->tier.enabled = r->tier.enabled && !topic_name_is_internal(topic);
     r->min_isr = c.min_insync_replicas;
     r->throttled_leaders = throttled(image, topic, "leader.replication.throttled.replicas", s->id);
     r->throttled_followers = throttled(image, topic, "follower.replication.throttled.replicas", s->id);

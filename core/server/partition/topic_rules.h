@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 #include "core/base/slice.h"
+#include "core/config/tier_config.h"
 #include "core/record/validate.h"
 #include "core/server/partition/throttle.h"
 #include "storage/log/log.h"
@@ -20,6 +21,7 @@ struct topic_rules {
     int32_t min_isr; // min.insync.replicas
     struct throttled_partitions throttled_leaders;   // on this broker
     struct throttled_partitions throttled_followers; // on this broker
+    struct tier_config tier;                         // says nothing of whether there is a store or a head
 };
 
 // Effective configuration of a topic in this image over the broker's own configuration. One reference, the

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// CommitRemoteHeads (Kraft only): a leader commits what it has uploaded to, or expired from, the object
+// store.
+#include "core/server/api/controller_api.h"
+
+#include "core/controller/tier_store.h"
+#include "core/protocol/gen/commit_remote_heads_request.h"
+#include "core/protocol/gen/commit_remote_heads_response.h"
+
+CONTROLLER_API_DECIDE(commit_remote_heads, controller_commit_remote_heads)
+CONTROLLER_API_FAIL(commit_remote_heads)
+CONTROLLER_API(commit_remote_heads)
+
+const struct request_api api_commit_remote_heads = {.key = KP_API_COMMIT_REMOTE_HEADS,
+                                                    .version_max = 0,
+                                                    .flags = REQUEST_CLUSTER_ACTION,
+                                                    .on_controller = handle_on_controller};

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Writes and reads the keys of a tiered topic's objects.
+#include "storage/remote/keys.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "storage/format/text_scan.h"
+
+#define SEQUENCE_DIGITS 20
+#define HEX_DIGITS 16
+#define ID_BYTES (SEQUENCE_DIGITS + 1 + HEX_DIGITS)
+#define ID_FORMAT "%020" PRId64 "-%016" PRIx64
+#define SHARED_PREFIX "shared-"
+
+static const char *const suffixes[REMOTE_MARKER] = {
+    [REMOTE_SEGMENT] = ".segment", [REMOTE_PAGE] = ".page", [REMOTE_MANIFEST] = ".manifest"};
+
+__attribute__((format(printf, 3, 4))) static const char *
+below_topic(const struct remote_place *at, char out[REMOTE_KEY_BYTES], const char *format, ...)
+{
+    char topic[UUID_TEXT_BYTES];
+    uuid_format(at->topic, topic);
+    int n = snprintf(out, REMOTE_KEY_BYTES, "%s/%s/", at->cluster, topic);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(out + n, REMOTE_KEY_BYTES - (size_t)n, format, args);
+    va_end(args);
+    return out;
+}
+
+const char *remote_key(const struct remote_ref *ref, partition_id partition, enum remote_kind kind,
+                       char out[REMOTE_KEY_BYTES])
+{
+    if (kind == REMOTE_MARKER)
+        return below_topic(&ref->place, out, "%d/head/" ID_FORMAT "-%016" PRIx64, partition, ref->id.sequence,
+                           ref->id.nonce, ref->place.branch);
+    return below_topic(&ref->place, out, "%d/%016" PRIx64 "/" ID_FORMAT "%s", partition, ref->place.branch,
+                       ref->id.sequence, ref->id.nonce, suffixes[kind]);
+}
+
+const char *remote_shared_key(const struct remote_place *at, partition_id partition,
+                              char out[REMOTE_KEY_BYTES])
+{
+    return below_topic(at, out, "%d/head/" SHARED_PREFIX "%016" PRIx64, partition, at->branch);
+}
+
+const char *remote_branch_directory(const struct remote_place *at, partition_id partition,
+                                    char out[REMOTE_KEY_BYTES])
+{
+    return below_topic(at, out, "%d/%016" PRIx64 "/", partition, at->branch);
+}
+
+const char *remote_marker_directory(const struct remote_place *at, partition_id partition,
+                                    char out[REMOTE_KEY_BYTES])
+{
+    return below_topic(at, out, "%d/head/", partition);
+}
+
+const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_BYTES])
+{
+    return below_topic(at, out, "topic");
+}
+
+static const char *last_name(const char *key)
+{
+    const char *slash = strrchr(key, '/');
+    return slash ? slash + 1 : key;
+}
+
+// What follows the id; NULL if the name does not begin with one.
+static const char *after_id(const char *name, struct remote_id *id)
+{
+    bool good = strlen(name) >= ID_BYTES && text_number(slice_of(name, SEQUENCE_DIGITS), &id->sequence) &&
+                id->sequence > 0 && id->sequence <= REMOTE_NUMBER_MAX && name[SEQUENCE_DIGITS] == '-' &&
+                remote_hex_parse(slice_of(name + SEQUENCE_DIGITS + 1, HEX_DIGITS), &id->nonce);
+    return good ? name + ID_BYTES : NULL;
+}
+
+bool remote_object_name_parse(const char *key, struct remote_id *id, enum remote_kind *kind)
+{
+    const char *rest = after_id(last_name(key), id);
+    for (*kind = 0; rest && *kind < REMOTE_MARKER; (*kind)++)
+        if (strcmp(rest, suffixes[*kind]) == 0)
+            return true;
+    return false;
+}
+
+bool remote_marker_name_parse(const char *key, struct remote_id *id, uint64_t *branch)
+{
+    const char *rest = after_id(last_name(key), id);
+    return rest && rest[0] == '-' && remote_hex_parse(slice_str(rest + 1), branch);
+}
+
+bool remote_shared_name_parse(const char *key, uint64_t *branch)
+{
+    const char *name = last_name(key);
+    return strncmp(name, SHARED_PREFIX, strlen(SHARED_PREFIX)) == 0 &&
+           remote_hex_parse(slice_str(name + strlen(SHARED_PREFIX)), branch);
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+// The keys of a tiered topic's objects.
+//
+//   CLUSTER/TOPIC-ID/topic                                    name, partitions and configs
+//   CLUSTER/TOPIC-ID/PARTITION/head/SEQUENCE-NONCE-BRANCH     marker: a copy of a committed head
+//   CLUSTER/TOPIC-ID/PARTITION/head/shared-BRANCH             two histories use the branch: delete nothing
+//   CLUSTER/TOPIC-ID/PARTITION/BRANCH/SEQUENCE-NONCE.KIND     segment, page or manifest
+//
+// SEQUENCE has 20 decimal digits; NONCE and BRANCH have 16 hex digits.
+#ifndef KRAFT_STORAGE_REMOTE_KEYS_H
+#define KRAFT_STORAGE_REMOTE_KEYS_H
+
+#include "core/protocol/remote_head.h"
+
+#define REMOTE_KEY_BYTES 160 // longest key, with its NUL
+
+enum remote_kind { REMOTE_SEGMENT, REMOTE_PAGE, REMOTE_MANIFEST, REMOTE_MARKER, REMOTE_KINDS };
+
+// Each of these writes to `out` and returns it.
+const char *remote_key(const struct remote_ref *ref, partition_id partition, enum remote_kind kind,
+                       char out[REMOTE_KEY_BYTES]);
+const char *remote_shared_key(const struct remote_place *at, partition_id partition,
+                              char out[REMOTE_KEY_BYTES]);
+const char *remote_branch_directory(const struct remote_place *at, partition_id partition,
+                                    char out[REMOTE_KEY_BYTES]);
+// These two ignore the branch.
+const char *remote_marker_directory(const struct remote_place *at, partition_id partition,
+                                    char out[REMOTE_KEY_BYTES]);
+const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_BYTES]);
+
+// The parsers read the last name of a listed key. False: Kraft does not write such a name.
+bool remote_object_name_parse(const char *key, struct remote_id *id, enum remote_kind *kind);
+bool remote_marker_name_parse(const char *key, struct remote_id *id, uint64_t *branch);
+bool remote_shared_name_parse(const char *key, uint64_t *branch);
+
+#endif
