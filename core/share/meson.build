@@ -7,6 +7,10 @@ share_sources = files(
   'state_requests.c',
   'state_table.c',
   'state_upkeep.c',
+  'window.c',
+  'window_acknowledge.c',
+  'window_acquire.c',
+  'window_store.c',
 )
 share_deps = [shard_dep, config_dep, metadata_dep, security_dep]
 share_lib = static_library('share', share_sources, include_directories: root_inc, dependencies: share_deps)
