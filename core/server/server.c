@@ -20,6 +20,7 @@
 #include "core/server/request/limits.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
@@ -410,6 +411,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
                 coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms", NULL);
             txn_service_create(&s->broker);
             share_state_service_create(&s->broker);
+            share_leader_create(&s->broker);
         }
     }
     if (err == 0 && c->is_controller) {
@@ -494,6 +496,7 @@ void server_stop(struct server *s)
 
 void server_free(struct server *s)
 {
+    share_leader_free(&s->broker);
     share_state_service_free(&s->broker);
     txn_service_free(&s->broker);
     coordinator_free(s->broker.groups);

@@ -18,6 +18,7 @@
 #include "core/server/partition/replica_retention.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
@@ -446,6 +447,7 @@ static void on_left(void *data)
         if (!s->listeners[i].request.controller && s->listeners[i].socket)
             node_listener_close(s->listeners[i].socket);
     image_applier_stop(s->applier);
+    share_leader_stop(&s->broker);
     coordinator_stop(s->broker.groups);
     txn_service_stop(&s->broker);
     share_state_service_stop(&s->broker);

@@ -139,6 +139,7 @@ struct broker {
     unsigned loops_count;             // number of them
     struct replica_manager *replicas; // this broker's partitions
     struct fetch_sessions *sessions;  // incremental fetch sessions
+    struct share_leader *share_leader; // share sessions and share partitions
     atomic_bool loopback_checked;     // a remote client has asked for metadata; see loopback_warning.h
     struct coordinator *groups;       // the group coordinator
     struct coordinator *transactions; // the transaction coordinator

@@ -157,6 +157,13 @@ bool quota_meter_charge_fetch(struct request *rq, int64_t bytes)
     return !m->withheld;
 }
 
+bool quota_meter_charge_sent(struct request *rq, int64_t bytes)
+{
+    int32_t ms = quota_usage_record(rq->conn->meter->usages[QUOTA_FETCH], (double)bytes, now_of(rq));
+    throttle(rq, ms);
+    return ms == 0;
+}
+
 // ---- controller mutations
 
 // The first version whose clients understand THROTTLING_QUOTA_EXCEEDED; -1 for APIs that are not charged.

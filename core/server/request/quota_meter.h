@@ -19,12 +19,14 @@ void quota_meter_free(struct quota_meter *m); // accepts NULL
 // Called by the handler: this request does not count as request time (replication, acks=0).
 void quota_meter_exempt(struct request *rq);
 
-// Whether a quota may throttle this consumer's Fetch. The next two functions require it.
+// Whether a quota may throttle this consumer's Fetch. The next three functions require it.
 bool quota_meter_limits_fetch(const struct request *rq);
 // Lowers a Fetch's size limit to what the quota allows at once.
 int64_t quota_meter_fetch_bytes(const struct request *rq, int64_t max_bytes);
 // Charges a Fetch response. False: nothing was charged, and the response must be empty.
 bool quota_meter_charge_fetch(struct request *rq, int64_t bytes);
+// Charges a response that is sent in any case. False: the client is over its quota.
+bool quota_meter_charge_sent(struct request *rq, int64_t bytes);
 
 // The budget of a request on the active controller. `refund` is what an abandoned attempt has spent.
 struct mutation_budget quota_meter_mutations(const struct request *rq, int64_t refund);

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a share partition leaves to a pool: loading the log, reading ahead and searching by time.
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "core/server/request/error_map.h"
+#include "core/server/share/share_partition_priv.h"
+
+struct share_job {
+    struct node_job job;
+    struct share_partition *owner;
+    void (*finish)(struct share_job *j, struct wake_list *wl); // under the owner's lock
+    log_offset offset;                                         // to read from, or found
+    size_t bytes;
+    bool committed;
+    struct partition_read cold;
+    time_ms timestamp;
+    int16_t error;
+};
+
+static void done(struct node_job *job)
+{
+    struct share_job *j = LIST_ENTRY(job, struct share_job, job);
+    struct share_partition *sp = j->owner;
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&sp->lock);
+    sp->job = NULL;
+    j->finish(j, &wl);
+    share_partition__wake_loading(sp, &wl);
+    share_partition__kick(sp);
+    share_partition__unlock(sp, &wl);
+    share_partition__free_job(j);
+}
+
+static void start(struct share_partition *sp, struct node_pool *pool, const struct share_job *job)
+{
+    MUST(!sp->job);
+    sp->job = mem_dup(job, sizeof *job);
+    sp->job->owner = sp;
+    sp->job->job.done = done;
+    sp->job->job.loop = share_partition__loop(sp);
+    node_pool_run(pool, &sp->job->job);
+}
+
+void share_partition__free_job(struct share_job *job)
+{
+    if (job)
+        plog_range_release(&job->cold.range);
+    mem_free(job);
+}
+
+// ---- loading
+
+static void load_work(struct node_job *job)
+{
+    (void)partition_load(LIST_ENTRY(job, struct share_job, job)->owner->partition); // the next look sees the error
+}
+
+static void loaded(struct share_job *j, struct wake_list *wl)
+{
+    j->owner->load_tried = true;
+}
+
+void share_partition__load_log(struct share_partition *sp)
+{
+    start(sp, sp->leader->broker->pool_failover, &(struct share_job){.job.work = load_work, .finish = loaded});
+}
+
+// ---- reading ahead
+
+static void read_work(struct node_job *job)
+{
+    struct share_job *j = LIST_ENTRY(job, struct share_job, job);
+    partition_read_ahead(j->owner->partition, j->offset, j->bytes, j->committed, &j->cold);
+}
+
+static void was_read(struct share_job *j, struct wake_list *wl)
+{
+    j->owner->read_ahead = true;
+}
+
+void share_partition__read_ahead(struct share_partition *sp, log_offset offset, size_t bytes,
+                                 struct partition_read *cold)
+{
+    start(sp, sp->leader->broker->pool_read,
+          &(struct share_job){.job.work = read_work,
+                              .finish = was_read,
+                              .offset = offset,
+                              .bytes = bytes,
+                              .committed = sp->committed,
+                              .cold = *cold});
+    cold->range.file = NULL;
+}
+
+// ---- searching
+
+void share_partition__start_at(struct share_partition *sp, log_offset offset)
+{
+    window_load(&sp->window, offset, NULL, 0, &sp->rules);
+    sp->window.unwritten = true;
+    sp->phase = SHARE_RUNNING;
+}
+
+static void search_work(struct node_job *job)
+{
+    struct share_job *j = LIST_ENTRY(job, struct share_job, job);
+    struct partition *p = j->owner->partition;
+    struct plog_timestamp found = {.offset = -1};
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    j->error = partition_check_locked(p, -1, true);
+    struct plog_time_search search = {.timestamp = j->timestamp, .bound = j->offset};
+    if (j->error == KE_NONE)
+        j->error = (int16_t)error_map(plog_search_time(p->log, &search, &p->lock, &found, NULL));
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    if (found.offset >= 0 && found.offset < j->offset)
+        j->offset = found.offset;
+}
+
+static void searched(struct share_job *j, struct wake_list *wl)
+{
+    if (j->error == KE_NONE)
+        share_partition__start_at(j->owner, j->offset);
+    else
+        share_partition__retire(j->owner, j->error, NULL, wl);
+}
+
+// If every record is older, the group starts at the end.
+void share_partition__search(struct share_partition *sp, time_ms timestamp)
+{
+    start(sp, sp->leader->broker->pool_read,
+          &(struct share_job){
+              .job.work = search_work, .finish = searched, .offset = sp->high_watermark, .timestamp = timestamp});
+}

@@ -1,0 +1,389 @@
+// SPDX-License-Identifier: Apache-2.0
+// What ShareFetch delivers and ShareAcknowledge changes, over all kinds of logs and failures of the coordinator.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/record/builder.h"
+#include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/core/server/share_fixture.h"
+
+#define LOCK_MS 30000
+#define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
+
+static void append_at(time_ms timestamp, size_t value_bytes)
+{
+    struct builder b;
+    struct slice batch;
+    builder_init(&b, &BUILDER_OPTIONS_DEFAULT);
+    builder_append(&b, timestamp, SLICE_NULL, slice_of(arena_zalloc(&f.arena, value_bytes), value_bytes), NULL, 0);
+    assert_int_equal(builder_finish(&b, &batch, NULL), 0);
+    share_append_batch(0, batch);
+    builder_fini(&b);
+}
+
+static struct member *member_holding(int32_t records)
+{
+    struct member *m = member_connect(0, 1);
+    share_append(0, records);
+    assert_true(member_fetch(m)[0] == '0');
+    return m;
+}
+
+static void the_two_acquire_modes(void **unused)
+{
+    struct member *m = member_connect(0, 1);
+    for (int i = 0; i < 4; i++)
+        share_append(0, 10);
+    m->request.max_records = 3;
+    assert_string_equal(member_fetch(m), "0-9x1");
+    m->request.share_acquire_mode = 1;
+    assert_string_equal(member_fetch(m), "10-12x1");
+    m->request.max_records = 9;
+    assert_string_equal(member_fetch(m), "13-21x1");
+    m->request.share_acquire_mode = 0;
+    m->request.batch_size = 5;
+    assert_string_equal(member_fetch(m), "22-29x1 30-39x1");
+    assert_int_equal(coordinator.writes, 0);
+}
+
+static void only_released_records_come_again(void **unused)
+{
+    struct member *m = member_holding(6);
+    share_append(0, 2);
+    member_add_ack(m, 0, 5, "arrxgr");
+    assert_string_equal(member_fetch(m), "1-2x2 5-5x2 6-7x1");
+    assert_int_equal(coordinator.states[0].start, 1);
+    assert_int_equal(coordinator.states[0].complete, 2);
+    struct share_figures figures = share_figures();
+    assert_int_equal(figures.partitions->lag, 5);
+    assert_int_equal(figures.partitions->acquired, 5);
+    assert_int_equal(figures.partitions->oldest_offset, 1);
+    assert_true(slice_equal_str(figures.partitions->oldest_member, "m0"));
+    assert_int_equal(figures.counters.redelivered, 3);
+}
+
+static void a_bad_acknowledgement_changes_nothing(void **unused)
+{
+    static const struct {
+        log_offset first, last;
+        const char *types;
+        int16_t error;
+    } bad[] = {{7, 5, "a", KE_INVALID_REQUEST},          {0, 0, "a", KE_INVALID_REQUEST},
+               {5, 7, "aa", KE_INVALID_REQUEST},         {5, 7, "", KE_INVALID_REQUEST},
+               {5, 7, "?", KE_INVALID_REQUEST},          {5, 7, "n", KE_INVALID_REQUEST},
+               {5, 20, "a", KE_INVALID_REQUEST},         {5, INT64_MAX, "a", KE_INVALID_REQUEST},
+               {INT64_MIN, 5, "a", KE_INVALID_REQUEST},  {4, 5, "a", KE_INVALID_RECORD_STATE},
+               {5, 10, "a", KE_INVALID_RECORD_STATE}};
+    struct member *m = member_holding(10);
+    share_append(0, 10);
+    assert_string_equal(member_fetch(member_connect(1, 1)), "10-19x1");
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        member_add_ack(m, 0, 4, "r");
+        assert_int_equal(member_ack(m, bad[i].first, bad[i].last, bad[i].types), bad[i].error);
+    }
+    assert_int_equal(coordinator.writes, 0);
+    assert_int_equal(member_ack(m, 1, 9, "a"), KE_NONE);
+    assert_int_equal(member_ack(m, 1, 9, "a"), KE_INVALID_RECORD_STATE);
+    assert_int_equal(member_ack(m, 0, 0, "a"), KE_NONE);
+    assert_int_equal(member_ack(m, 0, 9, "r"), KE_NONE); // below the start offset
+    assert_string_equal(member_fetch(m), "");
+}
+
+static void a_lock_expires_unless_it_is_renewed(void **unused)
+{
+    struct member *m = member_holding(4);
+    struct member *other = member_connect(1, 1);
+    world_run(f.world, LOCK_MS / 2);
+    m->request.is_renew_ack = true;
+    assert_int_equal(member_ack(m, 0, 1, "n"), KE_NONE);
+    member_send_fetch(other, LOCK_MS);
+    assert_string_equal(member_receive(other), "2-3x2");
+    assert_int_equal(member_ack(m, 2, 3, "a"), KE_INVALID_RECORD_STATE);
+    share_set_group("share.renew.acknowledge.enable", "false");
+    assert_int_equal(member_ack(m, 0, 1, "n"), KE_INVALID_RECORD_STATE);
+    member_send_fetch(other, LOCK_MS);
+    assert_string_equal(member_receive(other), "0-1x2");
+    assert_string_equal(member_fetch(m), "INVALID_REQUEST"); // it renews and asks for records
+}
+
+static void failing_records_come_in_smaller_parts_and_end_as_dead_letters(void **unused)
+{
+    static const struct {
+        log_offset first, last;
+        const char *fetched;
+    } deliveries[] = {{0, 3, "0-3x1"}, {0, 3, "0-3x2"}, {0, 3, "0-3x3"}, {0, 1, "0-1x4"}, {0, 0, "0-0x5"},
+                      {1, 1, "1-1x5"}, {2, 3, "2-3x4"}, {2, 2, "2-2x5"}, {3, 3, "3-3x5"}};
+    struct member *m = member_connect(0, 1);
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    share_append(0, 4);
+    for (size_t i = 0; i < sizeof deliveries / sizeof *deliveries; i++) {
+        assert_string_equal(member_fetch(m), deliveries[i].fetched);
+        member_add_ack(m, deliveries[i].first, deliveries[i].last, "r");
+    }
+    assert_string_equal(member_fetch(m), "");
+    assert_string_equal(coordinator.letters, "0-0x5! 1-1x5! 2-2x5! 3-3x5!");
+    assert_int_equal(coordinator.states[0].start, 4);
+}
+
+static void a_rejected_record_is_kept_until_its_dead_letter_is_written(void **unused)
+{
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    coordinator.letter_error = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    struct member *m = member_holding(4);
+    assert_int_equal(member_ack(m, 0, 3, "xxax"), KE_NONE);
+    member_disconnect(m);
+    share_trim(4);
+    world_run(f.world, 120000);
+    assert_int_equal(coordinator.states[0].start, 0);
+    assert_int_equal(coordinator.batches[0][0].state, SHARE_ARCHIVING);
+    assert_int_equal(share_figures().partitions->archiving, 3);
+    assert_int_equal(share_figures().partitions->dead_letter_error, KE_UNKNOWN_TOPIC_OR_PARTITION);
+    coordinator.letter_error = KE_NONE;
+    world_run(f.world, 120000);
+    assert_string_equal(coordinator.letters, "0-1x1 3-3x1");
+    assert_int_equal(coordinator.states[0].start, 4);
+    assert_int_equal(share_figures().partitions_count, 0);
+    assert_int_equal(share_figures().counters.dead_lettered, 3);
+}
+
+static void removing_the_dead_letter_topic_frees_stuck_records(void **unused)
+{
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    coordinator.letter_error = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    assert_int_equal(member_ack(member_holding(4), 0, 3, "x"), KE_NONE);
+    share_set_group(DEAD_LETTER_TOPIC, NULL);
+    world_run(f.world, 60000);
+    assert_int_equal(coordinator.states[0].start, 4);
+}
+
+static void acknowledgements_share_a_write_and_are_answered_after_it(void **unused)
+{
+    struct member *members[3];
+    for (unsigned i = 0; i < 3; i++) {
+        share_append(0, 1);
+        members[i] = member_connect(i, 1);
+        assert_int_equal(member_fetch(members[i])[0], '0' + i);
+    }
+    coordinator.holds = true;
+    for (unsigned i = 0; i < 3; i++) {
+        member_add_ack(members[i], i, i, "a");
+        member_send_acks(members[i]);
+        assert_false(client_has_reply(members[i]->client));
+    }
+    share_release_calls();
+    assert_int_equal(member_receive_acks(members[0]), KE_NONE);
+    assert_false(client_has_reply(members[1]->client));
+    share_release_calls();
+    assert_int_equal(member_receive_acks(members[1]), KE_NONE);
+    assert_int_equal(member_receive_acks(members[2]), KE_NONE);
+    assert_int_equal(coordinator.writes, 2);
+    assert_int_equal(coordinator.states[0].start, 3);
+}
+
+static void a_failed_write_rolls_its_acknowledgements_back(void **unused)
+{
+    struct member *m = member_holding(4);
+    coordinator.error = KE_COORDINATOR_NOT_AVAILABLE;
+    member_add_ack(m, 0, 3, "aarr");
+    assert_string_equal(member_fetch(m), "ack:COORDINATOR_NOT_AVAILABLE");
+    assert_int_equal(member_ack(m, 0, 1, "a"), KE_COORDINATOR_NOT_AVAILABLE);
+    coordinator.error = KE_NONE;
+    assert_int_equal(member_ack(m, 0, 3, "rrra"), KE_NONE);
+    assert_string_equal(member_fetch(m), "0-2x2");
+}
+
+// KAFKA-18494, KAFKA-19954: holes in the stored state, and a start offset inside a batch.
+static void a_new_leader_delivers_the_holes_of_the_stored_state(void **unused)
+{
+    static const struct share_batch stored[] = {{5, 7, SHARE_ACKNOWLEDGED, 1},
+                                                {10, 11, SHARE_AVAILABLE, 2},
+                                                {12, 12, SHARE_ARCHIVING, 5},
+                                                {15, 16, SHARE_ARCHIVED, 1}};
+    memcpy(coordinator.batches[0], stored, sizeof stored);
+    coordinator.states[0] = (struct share_state){.start = 3, .batches_count = 4};
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    share_append(0, 10);
+    share_append(0, 10);
+    assert_string_equal(member_fetch(member_connect(0, 1)), "3-4x1 8-9x1 10-11x3 13-14x1 17-19x1");
+    assert_string_equal(coordinator.letters, "12-12x5!");
+}
+
+// KAFKA-17351: released records that compaction has removed must not hold the start offset.
+static void offsets_that_compaction_removed_are_archived(void **unused)
+{
+    coordinator.batches[0][0] = (struct share_batch){2, 4, SHARE_AVAILABLE, 1};
+    coordinator.states[0].batches_count = 1;
+    share_append(0, 2);
+    share_append_after_gap(1000000, 2);
+    struct member *m = member_connect(0, 1);
+    assert_string_equal(member_fetch(m), "0-1x1");
+    member_add_ack(m, 0, 1, "a");
+    assert_string_equal(member_fetch(m), "1000002-1000003x1");
+    assert_int_equal(coordinator.states[0].start, 1000002);
+}
+
+static void a_trim_takes_the_start_offset_along(void **unused)
+{
+    share_set_group("share.partition.max.record.locks", "100");
+    struct member *m = member_holding(100);
+    struct member *other = member_connect(1, 1);
+    share_append(0, 100);
+    member_send_fetch(other, LOCK_MS / 2);
+    share_trim(150);
+    assert_string_equal(member_receive(other), "150-199x1");
+    assert_int_equal(member_ack(m, 0, 99, "r"), KE_NONE);
+    assert_string_equal(member_fetch(m), "");
+    assert_int_equal(coordinator.states[0].start, 150);
+}
+
+static void read_committed_archives_aborted_records(void **unused)
+{
+    share_set_group("share.isolation.level", "read_committed");
+    struct member *m = member_connect(0, 1);
+    share_append_transactional(7, 0, 3); // 0-2, aborted
+    share_append_transactional(8, 0, 2); // 3-4
+    share_end_transaction(8, true);      // 5
+    assert_string_equal(member_fetch(m), "");
+    share_end_transaction(7, false);     // 6
+    share_append_transactional(7, 3, 2); // 7-8
+    share_end_transaction(7, true);      // 9
+    share_append_transactional(7, 5, 2); // 10-11, aborted
+    share_end_transaction(7, false);     // 12
+    share_append_transactional(8, 2, 1); // open
+    assert_string_equal(member_fetch(m), "3-9x1 12-12x1");
+    member_add_ack(m, 3, 9, "aaggaag");
+    assert_int_equal(member_ack(m, 12, 12, "g"), KE_NONE);
+    assert_int_equal(coordinator.states[0].start, 13);
+}
+
+// KAFKA-19227, KAFKA-19808: the window ends inside a batch, and the acknowledgement comes with the fetch.
+static void the_lock_limit_holds_until_the_oldest_record_is_finished(void **unused)
+{
+    share_set_group("share.partition.max.record.locks", "100");
+    struct member *m = member_connect(0, 1);
+    m->request.share_acquire_mode = 1;
+    share_append(0, 250);
+    assert_string_equal(member_fetch(m), "0-99x1");
+    member_add_ack(m, 1, 99, "a");
+    assert_string_equal(member_fetch(m), "");
+    member_add_ack(m, 0, 0, "r");
+    assert_string_equal(member_fetch(m), "0-0x2");
+    member_add_ack(m, 0, 0, "a");
+    m->request.share_acquire_mode = 0;
+    member_send_fetch(m, LOCK_MS);
+    assert_true(client_has_reply(m->client));
+    assert_string_equal(member_receive(m), "100-249x1");
+}
+
+// KAFKA-18936, KAFKA-19823.
+static void a_fetch_gets_one_batch_however_few_bytes_it_allows(void **unused)
+{
+    struct member *m = member_connect(0, SHARE_PARTITIONS);
+    assert_string_equal(member_fetch(m), "");
+    for (int i = 0; i < 2 * SHARE_PARTITIONS; i++)
+        share_append(i / 2, 5);
+    m->request.max_bytes = 2;
+    assert_string_equal(member_fetch(m), "0-4x1");
+    assert_string_equal(member_fetch(m), "1: 0-4x1");
+    assert_string_equal(member_fetch(m), "2: 0-4x1");
+    m->request.max_bytes = INT32_MAX;
+    assert_string_equal(member_fetch(m), "5-9x1 1: 5-9x1 2: 5-9x1");
+}
+
+static void large_and_small_batches_are_read_ahead_and_delivered_whole(void **unused)
+{
+    struct member *m = member_connect(0, 1);
+    for (int i = 0; i < 300; i++)
+        append_at(1000, i % 100 < 10 ? 40000 : 700);
+    vfs_faulty_set_cached(world_host_disk(f.host), false);
+    m->request.max_records = 150;
+    int64_t next = 0;
+    while (next < 300) {
+        assert_string_not_equal(member_fetch(m), "");
+        const share_fetched *p = m->response->responses->partitions;
+        assert_int_equal(p->acquired_records->first_offset, next);
+        next = p->acquired_records->last_offset + 1;
+    }
+    member_add_ack(m, 5, 5, "r");
+    member_add_ack(m, 250, 251, "r");
+    vfs_faulty_set_cached(world_host_disk(f.host), true);
+    assert_string_equal(member_fetch(m), "5-5x2 250-251x2");
+}
+
+// A leader that took over before anything was stored would start at the end again, and skip records.
+static void the_latest_offset_is_stored_before_the_first_delivery(void **unused)
+{
+    struct member *m = member_connect(0, 1);
+    coordinator.states[0].start = SHARE_UNSET;
+    coordinator.holds = true;
+    share_append(0, 5);
+    member_send_fetch(m, LOCK_MS);
+    share_release_calls();
+    share_append(0, 5);
+    coordinator.error = KE_COORDINATOR_NOT_AVAILABLE;
+    coordinator.holds = false;
+    share_release_calls();
+    world_run(f.world, 1000);
+    assert_false(client_has_reply(m->client));
+    coordinator.error = KE_NONE;
+    assert_string_equal(member_receive(m), "5-9x1");
+    assert_int_equal(coordinator.states[0].start, 5);
+}
+
+static void a_reset_is_noticed_when_a_member_joins(void **unused)
+{
+    static const struct {
+        const char *reset, *fetched;
+    } cases[] = {{"earliest", "1-3x1"}, {"by_duration:PT90M", "2-3x1"}, {"by_duration:PT1S", ""}};
+    for (int hours = 3; hours >= 0; hours--)
+        append_at(world_host_wall(f.host) - hours * 3600000LL - 60000, 1);
+    share_trim(1);
+    struct member *m = member_connect(0, 1);
+    assert_string_equal(member_fetch(m), "1-3x1");
+    for (unsigned i = 0; i < 3; i++) {
+        share_set_group("share.auto.offset.reset", cases[i].reset);
+        coordinator.states[0] = (struct share_state){.state_epoch = (int32_t)i + 1, .start = SHARE_UNSET};
+        assert_string_equal(member_fetch(member_connect(i + 1, 1)), cases[i].fetched);
+    }
+    assert_int_equal(coordinator.states[0].start, 4);
+}
+
+static void a_reset_fences_the_acknowledgements_of_an_old_member(void **unused)
+{
+    struct member *m = member_holding(10);
+    coordinator.states[0] = (struct share_state){.state_epoch = 1, .start = 7};
+    member_add_ack(m, 0, 9, "a");
+    assert_string_equal(member_fetch(m), "ack:NOT_LEADER_OR_FOLLOWER 7-9x1");
+}
+
+#define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_start, share_stop)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SHARE_TEST(the_two_acquire_modes),
+        SHARE_TEST(only_released_records_come_again),
+        SHARE_TEST(a_bad_acknowledgement_changes_nothing),
+        SHARE_TEST(a_lock_expires_unless_it_is_renewed),
+        SHARE_TEST(failing_records_come_in_smaller_parts_and_end_as_dead_letters),
+        SHARE_TEST(a_rejected_record_is_kept_until_its_dead_letter_is_written),
+        SHARE_TEST(removing_the_dead_letter_topic_frees_stuck_records),
+        SHARE_TEST(acknowledgements_share_a_write_and_are_answered_after_it),
+        SHARE_TEST(a_failed_write_rolls_its_acknowledgements_back),
+        SHARE_TEST(a_new_leader_delivers_the_holes_of_the_stored_state),
+        SHARE_TEST(offsets_that_compaction_removed_are_archived),
+        SHARE_TEST(a_trim_takes_the_start_offset_along),
+        SHARE_TEST(read_committed_archives_aborted_records),
+        SHARE_TEST(the_lock_limit_holds_until_the_oldest_record_is_finished),
+        SHARE_TEST(a_fetch_gets_one_batch_however_few_bytes_it_allows),
+        SHARE_TEST(large_and_small_batches_are_read_ahead_and_delivered_whole),
+        SHARE_TEST(the_latest_offset_is_stored_before_the_first_delivery),
+        SHARE_TEST(a_reset_is_noticed_when_a_member_joins),
+        SHARE_TEST(a_reset_fences_the_acknowledgements_of_an_old_member),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
