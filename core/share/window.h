@@ -23,7 +23,13 @@
 #define WINDOW_NO_DEADLINE UINT64_MAX
 
 // The acknowledge types of the protocol.
-enum window_ack_type { WINDOW_ACK_GAP, WINDOW_ACK_ACCEPT, WINDOW_ACK_RELEASE, WINDOW_ACK_REJECT, WINDOW_ACK_RENEW };
+enum window_ack_type {
+    WINDOW_ACK_GAP,
+    WINDOW_ACK_ACCEPT,
+    WINDOW_ACK_RELEASE,
+    WINDOW_ACK_REJECT,
+    WINDOW_ACK_RENEW
+};
 
 typedef uint64_t window_holder; // stands for a member
 
@@ -40,13 +46,13 @@ struct window_run {
     log_offset first, last; // inclusive
     mono_us deadline;       // ACQUIRED: when the lock expires
     window_holder holder;   // ACQUIRED: who holds it
-    int32_t span;           // records that were first delivered together; throttled deliveries are parts of it
-    int16_t count;          // deliveries so far
-    uint8_t state;          // enum share_delivery_state
-    uint8_t change;         // enum window_change; why it is pending, or 0
-    uint8_t next;           // pending: the state after the write
-    bool sent;              // pending: the write in flight has it
-    bool exhausted;         // on its way to ARCHIVED because of the delivery limit
+    int32_t span;   // records that were first delivered together; throttled deliveries are parts of it
+    int16_t count;  // deliveries so far
+    uint8_t state;  // enum share_delivery_state
+    uint8_t change; // enum window_change; why it is pending, or 0
+    uint8_t next;   // pending: the state after the write
+    bool sent;      // pending: the write in flight has it
+    bool exhausted; // on its way to ARCHIVED because of the delivery limit
 };
 
 struct window {
@@ -74,14 +80,14 @@ struct window_range {
     int16_t count; // deliveries, this one included
 };
 
-// One fetch from one window. Fill the first part, call window_acquire and window_skip for batches in ascending
-// order until `done`, and then window_claim_end.
+// One fetch from one window. Fill the first part, call window_acquire and window_skip for batches in
+// ascending order until `done`, and then window_claim_end.
 struct window_claim {
     const struct window_rules *rules;
     struct arena *arena; // for `ranges`
     window_holder holder;
     mono_us now;
-    int64_t records_left; // that the member still wants; below 0 if a batch was larger
+    int64_t records_left;  // that the member still wants; below 0 if a batch was larger
     int32_t range_records; // a range that has this many ends with its batch
     bool exact;            // never exceed records_left or the lock limit, even within a batch
 
@@ -118,8 +124,9 @@ struct window_verdict {
 // Checks the form of a partition's acknowledgements. `renewing`: the request says that it renews locks.
 struct window_verdict window_check_acks(const struct window_ack *acks, int32_t count, bool renewing);
 // Applies acknowledgements that have passed window_check_acks: all of them or none.
-struct window_verdict window_acknowledge(struct window *w, window_holder holder, const struct window_ack *acks,
-                                         int32_t count, const struct window_rules *rules, mono_us now);
+struct window_verdict window_acknowledge(struct window *w, window_holder holder,
+                                         const struct window_ack *acks, int32_t count,
+                                         const struct window_rules *rules, mono_us now);
 // Releases a member's records when its session ends. Returns whether that made anything pending.
 bool window_abandon(struct window *w, window_holder holder, const struct window_rules *rules);
 // Releases the records whose lock has expired, and returns the next deadline.

@@ -126,8 +126,9 @@ static bool apply(struct window *w, const struct window_ack *a, const struct win
     return pending;
 }
 
-struct window_verdict window_acknowledge(struct window *w, window_holder holder, const struct window_ack *acks,
-                                         int32_t count, const struct window_rules *rules, mono_us now)
+struct window_verdict window_acknowledge(struct window *w, window_holder holder,
+                                         const struct window_ack *acks, int32_t count,
+                                         const struct window_rules *rules, mono_us now)
 {
     struct window_verdict verdict = {0};
     for (int32_t i = 0; i < count && verdict.error == KE_NONE; i++) {
@@ -142,7 +143,8 @@ struct window_verdict window_acknowledge(struct window *w, window_holder holder,
         return verdict;
     for (int32_t i = 0; i < count; i++) {
         // Until a trim is stored, a leader with an older log start could deliver those records again.
-        verdict.pending |= acks[i].last >= w->start && acks[i].first < w->log_start && w->start < w->log_start;
+        verdict.pending |=
+            acks[i].last >= w->start && acks[i].first < w->log_start && w->start < w->log_start;
         verdict.pending |= apply(w, &acks[i], rules, now);
     }
     w->unwritten |= verdict.pending;

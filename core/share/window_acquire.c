@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Hands a window's records to a member, and archives offsets that have none.
 //
-// A record that has failed often is delivered in ever smaller company, and alone the last time. One bad record
-// then does not take its neighbours to the dead-letter topic.
+// A record that has failed often is delivered in ever smaller company, and alone the last time. One bad
+// record then does not take its neighbours to the dead-letter topic.
 #include <string.h>
 
 #include "core/base/assert.h"
@@ -105,7 +105,8 @@ static int64_t allowance(struct window_claim *c, const struct window_run *r, log
 
 static void acquire_again(struct window *w, struct window_claim *c, log_offset first, log_offset last)
 {
-    for (uint32_t i = window__find(w, first); i < w->runs_count && w->runs[i].first <= last && !c->done; i++) {
+    for (uint32_t i = window__find(w, first); i < w->runs_count && w->runs[i].first <= last && !c->done;
+         i++) {
         if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE))
             continue;
         log_offset from = w->runs[i].first > first ? w->runs[i].first : first;

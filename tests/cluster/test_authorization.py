@@ -46,7 +46,7 @@ def is_refused(listener, api, version, answer):
 @pytest.mark.parametrize('listener', ['broker', 'controller'])
 def test_every_served_api_refuses_a_user_without_rights(node, listener):
     samples = {'string': 'secret', 'uuid': node.topic_id, 'acks': 1, 'resourceType': 2, 'replicaId': -1, 'forgottenTopicsData': [],
-               'records': base64.b64encode(wire.batch()).decode(), 'protocolType': 'consumer', 'protocolName': 'range'}
+               'records': base64.b64encode(wire.batch()).decode(), 'protocolType': 'consumer', 'protocolName': 'range', 'groupId': 'secret'}
     served = node.served(listener)
     table = Path(kraft.TOP, 'core/server/api/api_list.h').read_text()
     assert len(node.served('broker') | node.served('controller')) == table.count('\nAPI(')

@@ -127,23 +127,23 @@ struct broker {
     struct failure_detector *detector;        // which brokers are silent; NULL when turned off
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
-    const struct broker_ops *ops;     // actions of the assembly
-    void *ops_data;                   // the assembly's own
-    struct thread_plan threads;       // sizes of loops, fetchers and pools
-    struct node_pool *pool_short;     // syncs and checkpoints
-    struct node_pool *pool_read;      // cold reads and searches by time
-    struct node_pool *pool_failover;  // log loads, truncation and the ISR review
-    struct node_pool *pool_load;      // coordinator loads
-    struct node_pool *pool_long;      // recovery, deletion
-    struct broker_loop *loops;        // one per data loop
-    unsigned loops_count;             // number of them
-    struct replica_manager *replicas; // this broker's partitions
-    struct fetch_sessions *sessions;  // incremental fetch sessions
+    const struct broker_ops *ops;      // actions of the assembly
+    void *ops_data;                    // the assembly's own
+    struct thread_plan threads;        // sizes of loops, fetchers and pools
+    struct node_pool *pool_short;      // syncs and checkpoints
+    struct node_pool *pool_read;       // cold reads and searches by time
+    struct node_pool *pool_failover;   // log loads, truncation and the ISR review
+    struct node_pool *pool_load;       // coordinator loads
+    struct node_pool *pool_long;       // recovery, deletion
+    struct broker_loop *loops;         // one per data loop
+    unsigned loops_count;              // number of them
+    struct replica_manager *replicas;  // this broker's partitions
+    struct fetch_sessions *sessions;   // incremental fetch sessions
     struct share_leader *share_leader; // share sessions and share partitions
-    atomic_bool loopback_checked;     // a remote client has asked for metadata; see loopback_warning.h
-    struct coordinator *groups;       // the group coordinator
-    struct coordinator *transactions; // the transaction coordinator
-    struct coordinator *share_states; // the share coordinator
+    atomic_bool loopback_checked;      // a remote client has asked for metadata; see loopback_warning.h
+    struct coordinator *groups;        // the group coordinator
+    struct coordinator *transactions;  // the transaction coordinator
+    struct coordinator *share_states;  // the share coordinator
     struct log_limit internal_topic_warnings; // of failures to create one
     struct mutex image_lock;                  // guards `image`
     const struct image *image;                // newest published image; one reference

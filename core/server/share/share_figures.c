@@ -8,8 +8,8 @@
 // Holder -> the member id as a slice in the arena.
 static void list_members(struct share_leader *leader, struct hmap *members, struct arena *arena)
 {
-    for (struct share_session_stripe *stripe = leader->stripes; stripe < leader->stripes + SHARE_SESSION_STRIPES;
-         stripe++) {
+    for (struct share_session_stripe *stripe = leader->stripes;
+         stripe < leader->stripes + SHARE_SESSION_STRIPES; stripe++) {
         size_t at = 0;
         mutex_lock(&stripe->lock);
         for (const struct hmap_slot *slot; (slot = hmap_next(&stripe->sessions, &at));) {
@@ -46,7 +46,8 @@ static void describe(const struct share_partition *sp, const struct hmap *member
     out->oldest_offset = summary.oldest->first;
     out->oldest_member = member ? *member : SLICE_LIT("");
     out->oldest_delivery_count = summary.oldest->count;
-    out->oldest_lock_left_ms = summary.oldest->deadline > now ? (int64_t)(summary.oldest->deadline - now) / 1000 : 0;
+    out->oldest_lock_left_ms =
+        summary.oldest->deadline > now ? (int64_t)(summary.oldest->deadline - now) / 1000 : 0;
 }
 
 // Seats keep the share partitions alive. The counters of each are either in the table or in `unloaded`.

@@ -277,7 +277,8 @@ static void ignore_change(void *data, struct partition_watch *w) {}
 static void follow_log_locked(struct share_partition *sp, bool watch)
 {
     struct partition *p = sp->partition;
-    log_offset end = sp->committed ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
+    log_offset end =
+        sp->committed ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
     sp->changes += end != sp->readable_end;
     sp->readable_end = end;
     sp->epoch = p->state.epoch;

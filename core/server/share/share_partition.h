@@ -2,8 +2,8 @@
 // A share partition on its leader: the delivery window, the fetches that wait for it and its stored state.
 //
 // A monitor that members use from any data loop. Its lock comes before the partition's. Whatever takes time
-// (state reads and writes, dead letters, the disk, the timer) is started by its home loop, the one that loaded
-// it: see share_partition_home.c.
+// (state reads and writes, dead letters, the disk, the timer) is started by its home loop, the one that
+// loaded it: see share_partition_home.c.
 //
 // Waiting fetches form a queue. Only the first is woken, and it wakes the next if it leaves records behind.
 #ifndef KRAFT_SERVER_SHARE_PARTITION_H
@@ -27,8 +27,8 @@ struct fetch_seat {
     atomic_bool signalled;             // the fetch was woken for this partition
 };
 
-// Attaches a seat, and loads the share partition unless it is loaded. Either way the stored state is read before
-// the seat gets records, since the group's offsets may have been reset.
+// Attaches a seat, and loads the share partition unless it is loaded. Either way the stored state is read
+// before the seat gets records, since the group's offsets may have been reset.
 void share_partition_attach(struct fetch_seat *seat, struct broker_loop *loop, struct share_key key,
                             struct partition *p);
 // Attaches only to one that is loaded, for acknowledgements. False: there is none.

@@ -4,7 +4,7 @@
 #include "core/server/partition/traffic.h"
 #include "core/server/share/share_partition_priv.h"
 
-#define READS_MAX 32    // of one visit, so that it does not hold up its loop
+#define READS_MAX 32   // of one visit, so that it does not hold up its loop
 #define DRY_US 1000000 // a read that gave nothing is repeated after this long, unless the partition changes
 
 // Neighbouring batches of the current reader that are not in the response yet.
@@ -45,7 +45,8 @@ static void release_read(struct partition_read *read)
 }
 
 // An empty read says nothing about the offsets that it did not reach: they may be on their way from a store.
-static void note_dry(struct share_partition *sp, const struct share_visit *v, const struct partition_read *read)
+static void note_dry(struct share_partition *sp, const struct share_visit *v,
+                     const struct partition_read *read)
 {
     sp->dry_until = v->claim.now + (read->throttled_ms > 0 ? (mono_us)read->throttled_ms * 1000 : DRY_US);
     share_partition__kick(sp);
@@ -99,7 +100,8 @@ static log_offset take_batch(struct share_partition *sp, struct share_visit *v, 
 static bool keeps_reader(const struct share_partition *sp)
 {
     const struct budget_share *budget = sp->leader->budget;
-    return share_reader_covers(sp->reader, sp->window.end) && (!budget || budget_has_room(budget, budget->limit / 2));
+    return share_reader_covers(sp->reader, sp->window.end) &&
+           (!budget || budget_has_room(budget, budget->limit / 2));
 }
 
 static void acquire(struct share_partition *sp, struct share_visit *v, struct wake_list *wl)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a share partition's home loop does for it: state reads and writes, dead letters, expiry and unloading.
 //
-// Happy path: load the log; read the stored state, which fences the previous leader; if it has no start offset,
-// choose one and store it. From then on one write is in flight at most, and takes all that has become pending.
+// Happy path: load the log; read the stored state, which fences the previous leader; if it has no start
+// offset, choose one and store it. From then on one write is in flight at most, and takes all that has become
+// pending.
 //
 // Failures:
 //   - a read fails: it is repeated, and fetches wait;
@@ -15,8 +16,8 @@
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
 
-#define LINGER_US 30000000     // a share partition without sessions is unloaded after this long
-#define LETTER_RANGES_MAX 256  // of one attempt
+#define LINGER_US 30000000    // a share partition without sessions is unloaded after this long
+#define LETTER_RANGES_MAX 256 // of one attempt
 #define WARNING_PERIOD_US 10000000
 
 struct share_letters {
@@ -49,8 +50,9 @@ static void note_failure(struct share_partition *sp, struct wake_list *wl)
     if (sp->call.error == KE_FENCED_LEADER_EPOCH) {
         share_partition__retire(sp, KE_NOT_LEADER_OR_FOLLOWER, "The partition has a newer leader.", wl);
     } else if (sp->call.error == KE_INVALID_REQUEST && sp->call.op == SHARE_STATE_READ) {
-        share_partition__retire(sp, KE_UNKNOWN_TOPIC_OR_PARTITION,
-                                "The group has no state for the partition. Join the group and subscribe first.", wl);
+        share_partition__retire(
+            sp, KE_UNKNOWN_TOPIC_OR_PARTITION,
+            "The group has no state for the partition. Join the group and subscribe first.", wl);
     } else if (sp->call.error == KE_FENCED_STATE_EPOCH || sp->call.error == KE_INVALID_REQUEST) {
         share_partition__retire(sp, KE_NONE, "The group's offsets were reset or deleted.", wl);
     } else if (!sp->retired) {
@@ -99,7 +101,8 @@ static void finish_write(struct share_partition *sp, struct wake_list *wl)
         share_partition__settle(&sp->sent, KE_NOT_LEADER_OR_FOLLOWER, sp->message, wl);
     } else {
         share_partition__settle(&sp->sent, KE_COORDINATOR_NOT_AVAILABLE,
-                                "The share coordinator did not confirm that it stored the acknowledgement.", wl);
+                                "The share coordinator did not confirm that it stored the acknowledgement.",
+                                wl);
     }
     sp->window.unwritten |= sp->stored_start == SHARE_UNSET;
     sp->dry_until = 0;
@@ -124,7 +127,8 @@ static void call_done(struct share_state_call *call)
 // Reads and writes take turns, so that neither starves. Returns whether there is a call to send.
 static bool prepare_call(struct share_partition *sp)
 {
-    bool reads = sp->phase == SHARE_READING || (share_partition__is_ready(sp) && sp->reads_wanted > sp->reads_done);
+    bool reads =
+        sp->phase == SHARE_READING || (share_partition__is_ready(sp) && sp->reads_wanted > sp->reads_done);
     bool writes = sp->window.unwritten && (!reads || sp->call.op == SHARE_STATE_READ);
     if (sp->calling || sp->retry_at != 0 || (!reads && !writes))
         return false;
@@ -156,7 +160,8 @@ static void choose_start(struct share_partition *sp, const struct share_settings
         share_partition__start_at(sp, sp->high_watermark);
     } else {
         time_ms wall = node_wall(sp->leader->broker->node);
-        share_partition__search(sp, wall > settings->reset_duration_ms ? wall - settings->reset_duration_ms : 0);
+        share_partition__search(sp,
+                                wall > settings->reset_duration_ms ? wall - settings->reset_duration_ms : 0);
     }
 }
 
@@ -176,8 +181,8 @@ static void letters_done(struct dead_letter_write *write)
     for (int32_t i = 0; i < write->ranges_count && write->error == KE_NONE; i++) {
         const struct dead_letter_range *r = &write->ranges[i];
         if (r->first <= write->written_last)
-            window_letters_done(&sp->window, r->first, r->last < write->written_last ? r->last : write->written_last,
-                                true);
+            window_letters_done(&sp->window, r->first,
+                                r->last < write->written_last ? r->last : write->written_last, true);
     }
     share_partition__kick(sp);
     share_partition__unlock(sp, &wl);
@@ -197,10 +202,12 @@ static bool prepare_letters(struct share_partition *sp)
     uint32_t room = sp->window.runs_count < LETTER_RANGES_MAX ? sp->window.runs_count : LETTER_RANGES_MAX;
     struct share_letters *letters = mem_alloc(sizeof *letters + room * sizeof *letters->ranges);
     letters->owner = sp;
-    letters->write = (struct dead_letter_write){.key = sp->key, .ranges = letters->ranges, .done = letters_done};
-    for (; r && (uint32_t)letters->write.ranges_count < room; r = window_next_letters(&sp->window, r->last + 1))
-        letters->ranges[letters->write.ranges_count++] =
-            (struct dead_letter_range){.first = r->first, .last = r->last, .count = r->count, .exhausted = r->exhausted};
+    letters->write =
+        (struct dead_letter_write){.key = sp->key, .ranges = letters->ranges, .done = letters_done};
+    for (; r && (uint32_t)letters->write.ranges_count < room;
+         r = window_next_letters(&sp->window, r->last + 1))
+        letters->ranges[letters->write.ranges_count++] = (struct dead_letter_range){
+            .first = r->first, .last = r->last, .count = r->count, .exhausted = r->exhausted};
     sp->letters = letters;
     return true;
 }
@@ -245,7 +252,8 @@ static void set_timer(struct share_partition *sp, mono_us lock_deadline)
     if (due >= sp->timer_due)
         return;
     sp->timer_due = due;
-    node_timer_start(share_partition__loop(sp), &sp->timer, due > now_of(sp) ? (due - now_of(sp) + 999) / 1000 : 1);
+    node_timer_start(share_partition__loop(sp), &sp->timer,
+                     due > now_of(sp) ? (due - now_of(sp) + 999) / 1000 : 1);
 }
 
 // ---- running
@@ -272,7 +280,8 @@ static void wind_up(struct share_partition *sp)
 void share_partition__run(struct share_partition *sp)
 {
     struct broker_loop *data = sp->home->data;
-    struct share_settings settings = share_settings_for(&share_leader_loop(data)->settings, data->image, sp->key.group);
+    struct share_settings settings =
+        share_settings_for(&share_leader_loop(data)->settings, data->image, sp->key.group);
     struct wake_list wl = {.count = 0};
     bool call = false;
     bool letters = false;

@@ -52,7 +52,8 @@ void share_partition__free_job(struct share_job *job)
 
 static void load_work(struct node_job *job)
 {
-    (void)partition_load(LIST_ENTRY(job, struct share_job, job)->owner->partition); // the next look sees the error
+    (void)partition_load(
+        LIST_ENTRY(job, struct share_job, job)->owner->partition); // the next look sees the error
 }
 
 static void loaded(struct share_job *j, struct wake_list *wl)
@@ -62,7 +63,8 @@ static void loaded(struct share_job *j, struct wake_list *wl)
 
 void share_partition__load_log(struct share_partition *sp)
 {
-    start(sp, sp->leader->broker->pool_failover, &(struct share_job){.job.work = load_work, .finish = loaded});
+    start(sp, sp->leader->broker->pool_failover,
+          &(struct share_job){.job.work = load_work, .finish = loaded});
 }
 
 // ---- reading ahead
@@ -129,6 +131,8 @@ static void searched(struct share_job *j, struct wake_list *wl)
 void share_partition__search(struct share_partition *sp, time_ms timestamp)
 {
     start(sp, sp->leader->broker->pool_read,
-          &(struct share_job){
-              .job.work = search_work, .finish = searched, .offset = sp->high_watermark, .timestamp = timestamp});
+          &(struct share_job){.job.work = search_work,
+                              .finish = searched,
+                              .offset = sp->high_watermark,
+                              .timestamp = timestamp});
 }

@@ -40,8 +40,8 @@ struct share_partition {
     bool committed;            // read_committed
     mono_us used_at;           // of the last visit
 
-    leader_epoch epoch;          // -1 until the partition has been looked at
-    log_offset log_start;        // these three as of the last look
+    leader_epoch epoch;   // -1 until the partition has been looked at
+    log_offset log_start; // these three as of the last look
     log_offset high_watermark;
     log_offset readable_end;     // the high watermark, or the last stable offset
     bool knows_end;              // the high watermark has caught up with the previous leader's
@@ -64,10 +64,10 @@ struct share_partition {
     struct share_batch *written; // of the write in flight
     log_offset written_start;
     int32_t state_epoch;
-    log_offset stored_start;                      // as last confirmed; SHARE_UNSET none
+    log_offset stored_start;                        // as last confirmed; SHARE_UNSET none
     uint32_t reads_wanted, reads_begun, reads_done; // of the stored state
-    mono_us retry_at;                             // no call before this
-    struct list unsent, sent;                     // of share_receipt: for the next write, for the one in flight
+    mono_us retry_at;                               // no call before this
+    struct list unsent, sent; // of share_receipt: for the next write, for the one in flight
 
     struct share_letters *letters; // being written; NULL none
     uint32_t letter_failures;      // in a row

@@ -45,8 +45,9 @@ static bool is_aborted(struct partition_read *read, const uint8_t *header)
 static bool is_plausible(const struct share_reader *r, const struct partition_read *read,
                          const uint8_t *header, size_t bytes_left)
 {
-    if (batch_magic(header) != BATCH_MAGIC || batch_length(header) < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES ||
-        batch_size(header) > bytes_left || batch_last_offset_delta(header) < 0)
+    if (batch_magic(header) != BATCH_MAGIC ||
+        batch_length(header) < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES || batch_size(header) > bytes_left ||
+        batch_last_offset_delta(header) < 0)
         return false;
     log_offset bound = r->range.next_offset > r->from ? r->range.next_offset : read->bound;
     log_offset first = batch_base_offset(header);

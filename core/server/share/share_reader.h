@@ -24,10 +24,11 @@ struct share_reader {
 // How much to read at a time. Small batches are copied to look at them, large ones are not.
 size_t share_reader_read_bytes(bool large_batches);
 bool share_reader_has_large_batches(const struct share_reader *r);
-// Takes over what a read from `offset` has found, which must be something. NULL with *error if that is damaged.
+// Takes over what a read from `offset` has found, which must be something. NULL with *error if that is
+// damaged.
 struct share_reader *share_reader_open(struct partition *p, log_offset offset, struct partition_read *read,
                                        int16_t *error);
-void share_reader_close(struct share_reader *r); // NULL is allowed
+void share_reader_close(struct share_reader *r);          // NULL is allowed
 size_t share_reader_memory(const struct share_reader *r); // NULL is allowed
 
 static inline bool share_reader_covers(const struct share_reader *r, log_offset offset)

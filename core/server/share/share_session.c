@@ -10,7 +10,8 @@
 #define ITEM_KEY_BYTES (sizeof(struct uuid) + sizeof(partition_id))
 #define ITEM_BYTES ((int64_t)(sizeof(struct session_item) + 2 * sizeof(struct hmap_slot)))
 
-_Static_assert(offsetof(struct session_item_key, index) == sizeof(struct uuid), "the key has no padding inside");
+_Static_assert(offsetof(struct session_item_key, index) == sizeof(struct uuid),
+               "the key has no padding inside");
 
 static void charge(struct share_session *s, int64_t bytes)
 {
@@ -20,7 +21,8 @@ static void charge(struct share_session *s, int64_t bytes)
 
 // ---- items
 
-struct session_item *share_session_find(const struct share_session *s, struct uuid topic_id, partition_id index)
+struct session_item *share_session_find(const struct share_session *s, struct uuid topic_id,
+                                        partition_id index)
 {
     struct session_item_key key = {topic_id, index};
     return hmap_get(&s->by_key, slice_of(&key, ITEM_KEY_BYTES));
@@ -145,7 +147,8 @@ static bool take_slot(struct request *rq, size_t key_bytes)
         budget_count_refusal(leader->budget);
         return false;
     }
-    if (atomic_fetch_add(&leader->sessions_count, 1) < share_leader_loop(rq->loop->data)->settings.sessions_max)
+    if (atomic_fetch_add(&leader->sessions_count, 1) <
+        share_leader_loop(rq->loop->data)->settings.sessions_max)
         return true;
     atomic_fetch_sub(&leader->sessions_count, 1);
     return false;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Share sessions: the partitions that a member of a share group fetches from this broker.
 //
-// A session belongs to a group and member, and ends with the connection that opened it. One request uses it at
-// a time, between share_session_begin and share_session_end, and needs no lock for its items.
+// A session belongs to a group and member, and ends with the connection that opened it. One request uses it
+// at a time, between share_session_begin and share_session_end, and needs no lock for its items.
 #ifndef KRAFT_SERVER_SHARE_SESSION_H
 #define KRAFT_SERVER_SHARE_SESSION_H
 
@@ -61,7 +61,8 @@ void share_session_end(struct share_session *s);
 // While it is in use. Its records are released at share_session_end.
 void share_session_close(struct share_session *s);
 
-struct session_item *share_session_find(const struct share_session *s, struct uuid topic_id, partition_id index);
+struct session_item *share_session_find(const struct share_session *s, struct uuid topic_id,
+                                        partition_id index);
 // Finds or adds an item. NULL if the memory budget is used up.
 struct session_item *share_session_add(struct share_session *s, struct uuid topic_id, partition_id index);
 void share_session_remove(struct share_session *s, struct session_item *item);

@@ -31,9 +31,10 @@ static int encode(struct request *rq, const struct share_result *r)
     for (int32_t i = 0; i < r->answers_count; i++)
         partitions[i] = describe(r->answers[i]);
     for (int32_t i = 0; i < r->answers_count; i += out.responses[out.responses_count++].partitions_count)
-        out.responses[out.responses_count] = (topic_answer){.topic_id = r->answers[i]->key.topic_id,
-                                                            .partitions = &partitions[i],
-                                                            .partitions_count = share_result_topic_length(r, i)};
+        out.responses[out.responses_count] =
+            (topic_answer){.topic_id = r->answers[i]->key.topic_id,
+                           .partitions = &partitions[i],
+                           .partitions_count = share_result_topic_length(r, i)};
     for (int32_t i = 0; i < r->leaders_count; i++) {
         const struct share_leader_address *l = &r->leaders[i];
         out.node_endpoints[i] = (struct kp_share_acknowledge_response_node_endpoint){
@@ -45,11 +46,13 @@ static int encode(struct request *rq, const struct share_result *r)
 static struct share_named name_partition(struct arena *arena, struct uuid topic_id, const named_partition *p)
 {
     struct share_named n = {.key = {topic_id, p->partition_index},
-                            .acks = arena_alloc(arena, (size_t)p->acknowledgement_batches_count * sizeof *n.acks),
+                            .acks =
+                                arena_alloc(arena, (size_t)p->acknowledgement_batches_count * sizeof *n.acks),
                             .acks_count = p->acknowledgement_batches_count};
     for (int32_t i = 0; i < n.acks_count; i++) {
         const struct kp_share_acknowledge_request_acknowledgement_batch *b = &p->acknowledgement_batches[i];
-        n.acks[i] = (struct window_ack){b->first_offset, b->last_offset, b->acknowledge_types, b->acknowledge_types_count};
+        n.acks[i] = (struct window_ack){b->first_offset, b->last_offset, b->acknowledge_types,
+                                        b->acknowledge_types_count};
     }
     return n;
 }
@@ -72,12 +75,13 @@ static void handle(struct request *rq)
                             .encode = encode};
     for (int32_t i = 0; i < in->topics_count; i++)
         for (int32_t k = 0; k < in->topics[i].partitions_count; k++)
-            op->named[op->named_count++] = name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
+            op->named[op->named_count++] =
+                name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
     share_op_start(op);
 }
 
 const struct request_api api_share_acknowledge = {.key = KP_API_SHARE_ACKNOWLEDGE,
-    .version_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
-    .version_max = KP_SHARE_ACKNOWLEDGE_REQUEST_MAX_VERSION,
-    .advertised_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
-    .on_broker = handle};
+                                                  .version_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
+                                                  .version_max = KP_SHARE_ACKNOWLEDGE_REQUEST_MAX_VERSION,
+                                                  .advertised_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
+                                                  .on_broker = handle};

@@ -11,19 +11,21 @@ typedef struct kp_share_fetch_response_partition_data partition_answer;
 
 static partition_answer describe(struct arena *arena, const struct share_answer *a)
 {
-    partition_answer out = {
-        .partition_index = a->key.index,
-        .error_code = a->error,
-        .error_message = slice_str(a->message),
-        .acknowledge_error_code = a->receipt.error,
-        .acknowledge_error_message = slice_str(a->receipt.message),
-        .current_leader = {.leader_id = a->leader, .leader_epoch = a->epoch},
-        .records = {.bytes = SLICE_LIT(""), .rope = a->records},
-        .acquired_records = arena_alloc(arena, (size_t)a->ranges_count * sizeof *out.acquired_records),
-        .acquired_records_count = a->ranges_count};
+    partition_answer out = {.partition_index = a->key.index,
+                            .error_code = a->error,
+                            .error_message = slice_str(a->message),
+                            .acknowledge_error_code = a->receipt.error,
+                            .acknowledge_error_message = slice_str(a->receipt.message),
+                            .current_leader = {.leader_id = a->leader, .leader_epoch = a->epoch},
+                            .records = {.bytes = SLICE_LIT(""), .rope = a->records},
+                            .acquired_records =
+                                arena_alloc(arena, (size_t)a->ranges_count * sizeof *out.acquired_records),
+                            .acquired_records_count = a->ranges_count};
     for (int32_t i = 0; i < a->ranges_count; i++)
-        out.acquired_records[i] = (struct kp_share_fetch_response_acquired_records){
-            .first_offset = a->ranges[i].first, .last_offset = a->ranges[i].last, .delivery_count = a->ranges[i].count};
+        out.acquired_records[i] =
+            (struct kp_share_fetch_response_acquired_records){.first_offset = a->ranges[i].first,
+                                                              .last_offset = a->ranges[i].last,
+                                                              .delivery_count = a->ranges[i].count};
     return out;
 }
 
@@ -41,9 +43,10 @@ static int encode(struct request *rq, const struct share_result *r)
     for (int32_t i = 0; i < r->answers_count; i++)
         partitions[i] = describe(&rq->arena, r->answers[i]);
     for (int32_t i = 0; i < r->answers_count; i += out.responses[out.responses_count++].partitions_count)
-        out.responses[out.responses_count] = (topic_answer){.topic_id = r->answers[i]->key.topic_id,
-                                                            .partitions = &partitions[i],
-                                                            .partitions_count = share_result_topic_length(r, i)};
+        out.responses[out.responses_count] =
+            (topic_answer){.topic_id = r->answers[i]->key.topic_id,
+                           .partitions = &partitions[i],
+                           .partitions_count = share_result_topic_length(r, i)};
     for (int32_t i = 0; i < r->leaders_count; i++) {
         const struct share_leader_address *l = &r->leaders[i];
         out.node_endpoints[i] = (struct kp_share_fetch_response_node_endpoint){
@@ -55,11 +58,13 @@ static int encode(struct request *rq, const struct share_result *r)
 static struct share_named name_partition(struct arena *arena, struct uuid topic_id, const named_partition *p)
 {
     struct share_named n = {.key = {topic_id, p->partition_index},
-                            .acks = arena_alloc(arena, (size_t)p->acknowledgement_batches_count * sizeof *n.acks),
+                            .acks =
+                                arena_alloc(arena, (size_t)p->acknowledgement_batches_count * sizeof *n.acks),
                             .acks_count = p->acknowledgement_batches_count};
     for (int32_t i = 0; i < n.acks_count; i++) {
         const struct kp_share_fetch_request_acknowledgement_batch *b = &p->acknowledgement_batches[i];
-        n.acks[i] = (struct window_ack){b->first_offset, b->last_offset, b->acknowledge_types, b->acknowledge_types_count};
+        n.acks[i] = (struct window_ack){b->first_offset, b->last_offset, b->acknowledge_types,
+                                        b->acknowledge_types_count};
     }
     return n;
 }
@@ -79,16 +84,17 @@ static void handle(struct request *rq)
                             .epoch = in->share_session_epoch,
                             .renewing = in->is_renew_ack,
                             .named = arena_alloc(&rq->arena, count * sizeof *op->named),
-.fetch = in,
+                            .fetch = in,
                             .encode = encode};
     for (int32_t i = 0; i < in->topics_count; i++)
         for (int32_t k = 0; k < in->topics[i].partitions_count; k++)
-            op->named[op->named_count++] = name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
+            op->named[op->named_count++] =
+                name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
     share_op_start(op);
 }
 
 const struct request_api api_share_fetch = {.key = KP_API_SHARE_FETCH,
-    .version_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
-    .version_max = KP_SHARE_FETCH_REQUEST_MAX_VERSION,
-    .advertised_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
-    .on_broker = handle};
+                                            .version_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
+                                            .version_max = KP_SHARE_FETCH_REQUEST_MAX_VERSION,
+                                            .advertised_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
+                                            .on_broker = handle};

@@ -4,8 +4,9 @@
 //   QUEUED --session free--> STORING --writes ended--> WAITING --records, error, deadline--> ENDED
 //   QUEUED --table full--> REFUSED --deadline--> ENDED        any but STORING --connection gone--> ENDED
 //
-// Records are acquired only after the request's own acknowledgements are stored, so it sees the room that they
-// make. The connection is read while a fetch waits: a dead member is noticed before it acquires anything.
+// Records are acquired only after the request's own acknowledgements are stored, so it sees the room that
+// they make. The connection is read while a fetch waits: a dead member is noticed before it acquires
+// anything.
 #include "core/server/api/share/share_op.h"
 
 #include <stdlib.h>
@@ -26,7 +27,8 @@ static mono_us now_of(const struct share_op *op)
 
 // ---- answers
 
-struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key, struct session_item *item)
+struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key,
+                                     struct session_item *item)
 {
     struct share_result *r = &op->result;
     if (item && item->answer)
@@ -39,7 +41,8 @@ struct share_answer *share_op_answer(struct share_op *op, struct session_item_ke
         r->answers = more;
     }
     struct share_answer *a = r->answers[r->answers_count++] = arena_alloc(&op->rq->arena, sizeof *a);
-    *a = (struct share_answer){.key = key, .item = item, .receipt.writes = &op->writes, .leader = -1, .epoch = -1};
+    *a = (struct share_answer){
+        .key = key, .item = item, .receipt.writes = &op->writes, .leader = -1, .epoch = -1};
     if (item)
         item->answer = a;
     return a;
@@ -179,7 +182,8 @@ static void refuse(struct share_op *op, int16_t error, const char *message)
 static void wait_until_deadline(struct share_op *op)
 {
     mono_us now = now_of(op);
-    node_timer_start(op->rq->loop->loop, &op->timer, op->deadline > now ? (op->deadline - now + 999) / 1000 : 0);
+    node_timer_start(op->rq->loop->loop, &op->timer,
+                     op->deadline > now ? (op->deadline - now + 999) / 1000 : 0);
 }
 
 static void fetch(struct share_op *op, bool all)
@@ -218,7 +222,8 @@ static void canceled(struct request *rq)
     (op->state == SHARE_OP_ENDED ? finish : end)(op);
 }
 
-// Connections are closed after a turn's woken requests have run, so the next in a queue is woken a turn later.
+// Connections are closed after a turn's woken requests have run, so the next in a queue is woken a turn
+// later.
 static void cancel(struct request *rq)
 {
     struct share_op *op = rq->state;
@@ -254,21 +259,24 @@ static void acknowledge(struct share_op *op, const struct share_named *n)
 {
     struct session_item *item = share_session_find(op->session, n->key.topic_id, n->key.index);
     // A partition that is named twice gets two answers.
-    struct share_receipt *receipt = &share_op_answer(op, n->key, item && !item->answer ? item : NULL)->receipt;
+    struct share_receipt *receipt =
+        &share_op_answer(op, n->key, item && !item->answer ? item : NULL)->receipt;
     struct window_verdict verdict = check(op, n);
     receipt->error = verdict.error;
     receipt->message = verdict.message;
     if (verdict.error != KE_NONE || n->acks_count == 0)
         return;
     struct fetch_seat guest = {0};
-    struct fetch_seat *seat = item && item->seat.partition && !share_partition_is_retired(&item->seat) ? &item->seat : &guest;
+    struct fetch_seat *seat =
+        item && item->seat.partition && !share_partition_is_retired(&item->seat) ? &item->seat : &guest;
     struct share_key key = {.group = op->group, .topic_id = n->key.topic_id, .partition = n->key.index};
     if (seat == &guest && !share_partition_find(&guest, op->session->leader, key)) {
         receipt->error = KE_UNKNOWN_TOPIC_OR_PARTITION;
         receipt->message = "The group has acquired no records of the partition from this leader.";
         return;
     }
-    share_partition_acknowledge(seat, &op->settings, op->session->holder, n->acks, n->acks_count, now_of(op), receipt);
+    share_partition_acknowledge(seat, &op->settings, op->session->holder, n->acks, n->acks_count, now_of(op),
+                                receipt);
     share_partition_detach(&guest);
 }
 
@@ -290,7 +298,8 @@ static void release_all(struct share_op *op)
 static bool update_items(struct share_op *op)
 {
     for (int32_t i = 0; i < op->named_count; i++) {
-        struct session_item *item = share_session_add(op->session, op->named[i].key.topic_id, op->named[i].key.index);
+        struct session_item *item =
+            share_session_add(op->session, op->named[i].key.topic_id, op->named[i].key.index);
         if (!item)
             return false;
         // The member may have been out of the group, whose offsets can be reset then.
@@ -349,8 +358,9 @@ static void begin_session(struct share_op *op)
         op->rq->interrupt = NULL; // the connection is not read any further
         node_timer_start(op->rq->loop->loop, &op->timer, QUEUE_POLL_MS);
     } else if (error == KE_SHARE_SESSION_LIMIT_REACHED) {
-        refuse_session(op, "The broker has no room for another share session. Raise group.share.max.share.sessions "
-                           "or kraft.memory.budget.bytes.");
+        refuse_session(
+            op, "The broker has no room for another share session. Raise group.share.max.share.sessions "
+                "or kraft.memory.budget.bytes.");
     } else {
         refuse(op, (int16_t)(error == SHARE_SESSION_BUSY ? KE_INVALID_SHARE_SESSION_EPOCH : error), NULL);
     }
@@ -372,7 +382,8 @@ static void timer_fired(struct node_timer *t)
 static const char *fetch_mistake(const struct share_op *op)
 {
     const struct kp_share_fetch_request *in = op->fetch;
-    if (op->renewing && (in->max_bytes != 0 || in->min_bytes != 0 || in->max_records != 0 || in->max_wait_ms != 0))
+    if (op->renewing &&
+        (in->max_bytes != 0 || in->min_bytes != 0 || in->max_records != 0 || in->max_wait_ms != 0))
         return "With IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0.";
     if (in->share_acquire_mode != 0 && in->share_acquire_mode != 1)
         return "ShareAcquireMode must be 0 (batch_optimized) or 1 (record_limit).";
@@ -407,7 +418,8 @@ void share_op_start(struct share_op *op)
     op->writes.waiter = &op->waiter;
     op->timer.fire = timer_fired;
     op->arrived = now_of(op);
-    op->deadline = op->arrived + (op->fetch && op->fetch->max_wait_ms > 0 ? (mono_us)op->fetch->max_wait_ms * 1000 : 0);
+    op->deadline =
+        op->arrived + (op->fetch && op->fetch->max_wait_ms > 0 ? (mono_us)op->fetch->max_wait_ms * 1000 : 0);
     const char *message = NULL;
     int16_t error = screen(op, &message);
     if (!l->enabled && error != KE_GROUP_AUTHORIZATION_FAILED) {

@@ -16,7 +16,7 @@ struct share_named {
 // A partition in the response.
 struct share_answer {
     struct session_item_key key;
-    struct session_item *item;      // NULL if the session lacks it
+    struct session_item *item;    // NULL if the session lacks it
     struct share_receipt receipt; // of its acknowledgements
     int16_t error;                // of the fetch
     const char *message;          // explains `error`; may be NULL
@@ -61,7 +61,8 @@ struct share_op {
     struct share_named *named;
     int32_t named_count;
     const struct kp_share_fetch_request *fetch; // NULL in a ShareAcknowledge
-    // Encodes the response between request_reply_begin and request_reply_end, and returns the encoder's result.
+    // Encodes the response between request_reply_begin and request_reply_end, and returns the encoder's
+    // result.
     int (*encode)(struct request *rq, const struct share_result *result);
 
     enum share_op_state state;
@@ -76,9 +77,9 @@ struct share_op {
     bool posted; // request_post is under way
 
     // Of the fetch.
-    bool fetching;        // its partitions have been chosen
-    bool metered;         // the client has a fetch quota
-    bool urgent;          // there is an error to report
+    bool fetching; // its partitions have been chosen
+    bool metered;  // the client has a fetch quota
+    bool urgent;   // there is an error to report
     int64_t bytes_max, min_bytes, bytes, records_left;
 };
 
@@ -87,7 +88,8 @@ struct share_op {
 
 // share_op.c
 void share_op_start(struct share_op *op); // takes over the request
-struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key, struct session_item *item);
+struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key,
+                                     struct session_item *item);
 // The local replica if this broker leads it and the client may read it; else NULL with *error.
 struct partition *share_op_partition(struct share_op *op, struct session_item_key key, int16_t *error);
 // The number of answers from this one on that have its topic.

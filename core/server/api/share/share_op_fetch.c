@@ -37,7 +37,8 @@ static void attach(struct share_op *op, struct session_item *item)
     if (!p) {
         fail(op, item, error, NULL);
     } else if (!item->seat.partition) {
-        struct share_key key = {.group = op->group, .topic_id = item->key.topic_id, .partition = item->key.index};
+        struct share_key key = {
+            .group = op->group, .topic_id = item->key.topic_id, .partition = item->key.index};
         share_partition_attach(&item->seat, op->rq->loop->data, key, p);
     }
 }
@@ -56,7 +57,8 @@ static void drop_if_idle(struct share_op *op, struct session_item *item)
 static bool set_limits(struct share_op *op)
 {
     struct request *rq = op->rq;
-    int64_t bytes = rq->loop->memory.pressed ? PRESSED_BYTES_MAX : request_broker(rq)->settings.fetch_max_bytes;
+    int64_t bytes =
+        rq->loop->memory.pressed ? PRESSED_BYTES_MAX : request_broker(rq)->settings.fetch_max_bytes;
     op->bytes_max = op->fetch->max_bytes < bytes ? op->fetch->max_bytes : bytes;
     op->records_left = op->fetch->max_records;
     op->metered = quota_meter_limits_fetch(rq);
@@ -191,5 +193,6 @@ void share_op_end_fetch(struct share_op *op)
         }
     }
     if (op->metered && !request_gone(op->rq) && quota_meter_limits_fetch(op->rq))
-        (void)quota_meter_charge_sent(op->rq, op->bytes + (int64_t)op->result.answers_count * PARTITION_BYTES);
+        (void)quota_meter_charge_sent(op->rq,
+                                      op->bytes + (int64_t)op->result.answers_count * PARTITION_BYTES);
 }

@@ -63,7 +63,8 @@ static void answer(struct share_state_call *call)
     call->error = coordinator.error;
     if (call->error == KE_NONE && call->state.leader_epoch < stored->leader_epoch)
         call->error = KE_FENCED_LEADER_EPOCH;
-    if (call->error == KE_NONE && call->op == SHARE_STATE_WRITE && call->state.state_epoch < stored->state_epoch)
+    if (call->error == KE_NONE && call->op == SHARE_STATE_WRITE &&
+        call->state.state_epoch < stored->state_epoch)
         call->error = KE_FENCED_STATE_EPOCH;
     if (call->error == KE_NONE && call->op == SHARE_STATE_READ) {
         stored->leader_epoch = call->state.leader_epoch;
@@ -143,7 +144,8 @@ void share_release_calls(void)
 static void add_queue(struct record_list *l)
 {
     static int32_t replicas[] = {1, 2};
-    struct kp_feature_level_record *feature = &record_list_add(l, METADATA_FEATURE_LEVEL, 0)->body.feature_level;
+    struct kp_feature_level_record *feature =
+        &record_list_add(l, METADATA_FEATURE_LEVEL, 0)->body.feature_level;
     feature->name = SLICE_LIT(FEATURE_SHARE_VERSION);
     feature->feature_level = SHARE_VERSION_DEAD_LETTERS;
     struct kp_topic_record *t = &record_list_add(l, METADATA_TOPIC, 0)->body.topic;
@@ -222,7 +224,8 @@ static broker_id elected;
 
 static void add_election(struct record_list *l)
 {
-    struct kp_partition_change_record *p = &record_list_add(l, METADATA_PARTITION_CHANGE, 0)->body.partition_change;
+    struct kp_partition_change_record *p =
+        &record_list_add(l, METADATA_PARTITION_CHANGE, 0)->body.partition_change;
     p->topic_id = SHARE_TOPIC_ID;
     p->partition_id = 0;
     p->leader = elected;
@@ -336,7 +339,8 @@ static void trim(void *offset)
     struct wake_list wl = {.count = 0};
     log_offset target;
     log_offset low;
-    assert_int_equal(partition_delete_records(share_replica(0), *(log_offset *)offset, &target, &low, &wl), KE_NONE);
+    assert_int_equal(partition_delete_records(share_replica(0), *(log_offset *)offset, &target, &low, &wl),
+                     KE_NONE);
     wake_list_send(&wl);
 }
 
@@ -390,7 +394,8 @@ void member_add_ack(struct member *m, log_offset first, log_offset last, const c
         (struct kp_share_fetch_request_acknowledgement_batch){.first_offset = first,
                                                               .last_offset = last,
                                                               .acknowledge_types = numbers,
-                                                              .acknowledge_types_count = (int32_t)strlen(types)};
+                                                              .acknowledge_types_count =
+                                                                  (int32_t)strlen(types)};
 }
 
 static void send(struct member *m, int16_t api, const void *request)
@@ -464,7 +469,8 @@ void member_send_acks(struct member *m)
         .acknowledgement_batches = batches,
         .acknowledgement_batches_count = m->partitions[0].acknowledgement_batches_count};
     for (int32_t i = 0; i < p.acknowledgement_batches_count; i++) {
-        const struct kp_share_fetch_request_acknowledgement_batch *b = &m->partitions[0].acknowledgement_batches[i];
+        const struct kp_share_fetch_request_acknowledgement_batch *b =
+            &m->partitions[0].acknowledgement_batches[i];
         batches[i] = (struct kp_share_acknowledge_request_acknowledgement_batch){
             .first_offset = b->first_offset,
             .last_offset = b->last_offset,
@@ -484,7 +490,8 @@ void member_send_acks(struct member *m)
 
 int16_t member_receive_acks(struct member *m)
 {
-    const struct kp_share_acknowledge_response *r = client_receive(m->client, KP_API_SHARE_ACKNOWLEDGE, VERSION);
+    const struct kp_share_acknowledge_response *r =
+        client_receive(m->client, KP_API_SHARE_ACKNOWLEDGE, VERSION);
     return (int16_t)(r->error_code != KE_NONE ? r->error_code : r->responses->partitions->error_code);
 }
 

@@ -22,9 +22,9 @@ typedef struct kp_share_fetch_response_partition_data share_fetched;
 struct fake_coordinator {
     struct share_state states[SHARE_PARTITIONS]; // a write replaces the batches
     struct share_batch batches[SHARE_PARTITIONS][SHARE_STORED_BATCHES_MAX];
-    int16_t error;       // of every call
-    bool holds;          // calls wait for share_release_calls
-    int reads, writes;   // that have arrived
+    int16_t error;        // of every call
+    bool holds;           // calls wait for share_release_calls
+    int reads, writes;    // that have arrived
     int16_t letter_error; // of every attempt to write dead letters
     char letters[256];    // written so far, as "0-4x1 7-7x5!" where ! is the delivery limit
 };
@@ -62,8 +62,8 @@ void share_trim(log_offset log_start);
 // Connects as member number 0 to 3 with the first `partitions`. Its first fetch opens the session.
 struct member *member_connect(unsigned number, int32_t partitions);
 void member_disconnect(struct member *m);
-// Acknowledges a range of partition 0 with the member's next request. `types` has a letter for each offset, or one
-// for all: gap, accept, release, reject (x), renew (n).
+// Acknowledges a range of partition 0 with the member's next request. `types` has a letter for each offset,
+// or one for all: gap, accept, release, reject (x), renew (n).
 void member_add_ack(struct member *m, log_offset first, log_offset last, const char *types);
 void member_send_fetch(struct member *m, int32_t wait_ms);
 // The acquired ranges as "0-9x1 10-12x2", with "1:" before those of partition 1; or the name of an error.

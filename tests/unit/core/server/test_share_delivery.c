@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What ShareFetch delivers and ShareAcknowledge changes, over all kinds of logs and failures of the coordinator.
+// What ShareFetch delivers and ShareAcknowledge changes, over all kinds of logs and failures of the
+// coordinator.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,7 +20,8 @@ static void append_at(time_ms timestamp, size_t value_bytes)
     struct builder b;
     struct slice batch;
     builder_init(&b, &BUILDER_OPTIONS_DEFAULT);
-    builder_append(&b, timestamp, SLICE_NULL, slice_of(arena_zalloc(&f.arena, value_bytes), value_bytes), NULL, 0);
+    builder_append(&b, timestamp, SLICE_NULL, slice_of(arena_zalloc(&f.arena, value_bytes), value_bytes),
+                   NULL, 0);
     assert_int_equal(builder_finish(&b, &batch, NULL), 0);
     share_append_batch(0, batch);
     builder_fini(&b);
@@ -72,11 +74,11 @@ static void a_bad_acknowledgement_changes_nothing(void **unused)
         log_offset first, last;
         const char *types;
         int16_t error;
-    } bad[] = {{7, 5, "a", KE_INVALID_REQUEST},          {0, 0, "a", KE_INVALID_REQUEST},
-               {5, 7, "aa", KE_INVALID_REQUEST},         {5, 7, "", KE_INVALID_REQUEST},
-               {5, 7, "?", KE_INVALID_REQUEST},          {5, 7, "n", KE_INVALID_REQUEST},
-               {5, 20, "a", KE_INVALID_REQUEST},         {5, INT64_MAX, "a", KE_INVALID_REQUEST},
-               {INT64_MIN, 5, "a", KE_INVALID_REQUEST},  {4, 5, "a", KE_INVALID_RECORD_STATE},
+    } bad[] = {{7, 5, "a", KE_INVALID_REQUEST},         {0, 0, "a", KE_INVALID_REQUEST},
+               {5, 7, "aa", KE_INVALID_REQUEST},        {5, 7, "", KE_INVALID_REQUEST},
+               {5, 7, "?", KE_INVALID_REQUEST},         {5, 7, "n", KE_INVALID_REQUEST},
+               {5, 20, "a", KE_INVALID_REQUEST},        {5, INT64_MAX, "a", KE_INVALID_REQUEST},
+               {INT64_MIN, 5, "a", KE_INVALID_REQUEST}, {4, 5, "a", KE_INVALID_RECORD_STATE},
                {5, 10, "a", KE_INVALID_RECORD_STATE}};
     struct member *m = member_holding(10);
     share_append(0, 10);

@@ -252,7 +252,8 @@ static void acknowledge(struct model *m)
     int8_t types[2][16];
     int32_t count = 0;
     int16_t error = KE_NONE;
-    for (log_offset from = m->start > 2 ? m->start - 2 : 0; count == 0 || (count < 2 && roll(m, 2)); count++) {
+    for (log_offset from = m->start > 2 ? m->start - 2 : 0; count == 0 || (count < 2 && roll(m, 2));
+         count++) {
         if (from >= OFFSETS)
             break;
         acks[count] = pick_range(m, holder, from, types[count]);
@@ -411,9 +412,9 @@ static void compare(const struct model *m)
         assert_true(r->first == o && r->last >= r->first);
         for (; o <= r->last; o++) {
             const struct cell *c = &m->cells[o];
-            bool same = r->state == c->state && r->count == c->count &&
-                        (r->change ? r->next : NOTHING) == c->next &&
-                        (c->state != SHARE_ACQUIRED || (r->holder == c->holder && r->deadline == c->deadline));
+            bool same =
+                r->state == c->state && r->count == c->count && (r->change ? r->next : NOTHING) == c->next &&
+                (c->state != SHARE_ACQUIRED || (r->holder == c->holder && r->deadline == c->deadline));
             if (!same)
                 fail_msg("offset %lld differs at roll %llu", (long long)o, (unsigned long long)m->dice);
             available = rests_in(c, SHARE_AVAILABLE) && o < available ? o : available;
@@ -459,9 +460,10 @@ static void write_state(struct model *m)
 
 static void step(struct model *m)
 {
-    static void (*const often[])(struct model *) = {fetch,       fetch,       acknowledge, acknowledge, acknowledge,
-                                                    write_state, write_state, write_state, pass_time, write_letters};
-    static void (*const seldom[])(struct model *) = {end_session,  end_session,  trim,
+    static void (*const often[])(struct model *) = {fetch,       fetch,        acknowledge, acknowledge,
+                                                    acknowledge, write_state,  write_state, write_state,
+                                                    pass_time,   write_letters};
+    static void (*const seldom[])(struct model *) = {end_session,   end_session,  trim,
                                                      change_leader, change_rules, compact_a_batch};
     (roll(m, 15) > 0 ? often[roll(m, 10)] : seldom[roll(m, 6)])(m);
     compare(m);
