@@ -16,6 +16,21 @@ static int16_t current_level(const struct controller *c, struct slice name)
                                                         : image_feature_level(c->image, name);
 }
 
+// `kafka-features.sh upgrade --release-version` asks for that release's defaults. A new cluster has a higher
+// share.version than the default of its metadata.version, and keeps it.
+static bool is_already_past(const struct controller *c, const struct kp_update_features_request *in,
+                            const struct kp_update_features_request_feature_update_key *u)
+{
+    if (!slice_equal_str(u->feature, "share.version") || u->upgrade_type != UPGRADE || u->allow_downgrade ||
+        u->max_version_level >= current_level(c, u->feature))
+        return false;
+    for (int32_t i = 0; i < in->feature_updates_count; i++)
+        if (slice_equal_str(in->feature_updates[i].feature, FEATURE_METADATA_VERSION))
+            return u->max_version_level ==
+                   feature_default(u->feature, in->feature_updates[i].max_version_level);
+    return false;
+}
+
 // Level that the feature has after the whole request.
 static int16_t level_after(const struct controller *c, const struct kp_update_features_request *in,
                            struct slice name)
@@ -135,6 +150,8 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
     if (level < 0)
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "A feature level must be at least 0, not %d.",
                                   level);
+    if (is_already_past(c, in, u))
+        return NO_REFUSAL;
     // Version 0 knows no direction, only leave to go down.
     struct refusal no =
         version == 0 && level >= now ? NO_REFUSAL : check_direction(c, u->feature, now, level, type);
@@ -171,7 +188,8 @@ static void write_levels(struct controller *c, const struct kp_update_features_r
             struct slice name = in->feature_updates[i].feature;
             int16_t level = in->feature_updates[i].max_version_level;
             if (slice_equal_str(name, FEATURE_METADATA_VERSION) != (pass == 0) ||
-                level == current_level(c, name) || slice_equal_str(name, FEATURE_KRAFT_VERSION))
+                level == current_level(c, name) || slice_equal_str(name, FEATURE_KRAFT_VERSION) ||
+                is_already_past(c, in, &in->feature_updates[i]))
                 continue;
             write_level(records, name, level);
             if (slice_equal_str(name, FEATURE_ELR) && level > 0)

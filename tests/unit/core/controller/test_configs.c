@@ -375,6 +375,23 @@ static void a_static_quorum_becomes_dynamic_only_without_older_releases(void **s
     assert_memory_equal(refused.error_message.data, "Controller 7 runs an older", 26);
 }
 
+static void an_upgrade_to_a_release_keeps_a_higher_share_version(void **state)
+{
+    struct cluster *k = *state;
+    cluster_feature(k, FEATURE_METADATA_VERSION, 30);
+    cluster_feature(k, "share.version", 2);
+    struct kp_update_features_request_feature_update_key keys[] = {
+        {.feature = SLICE_LIT(FEATURE_METADATA_VERSION), .max_version_level = 30, .upgrade_type = 1},
+        {.feature = SLICE_LIT("share.version"), .max_version_level = 1, .upgrade_type = 1}};
+    struct kp_update_features_request in = {.feature_updates = keys, .feature_updates_count = 2};
+    struct kp_update_features_response out;
+    controller_update_features(cluster_op(k), &in, 2, &out, &k->records);
+    assert_int_equal(out.error_code, KE_NONE);
+    assert_int_equal(k->records.count, 0);
+    assert_int_equal(update(k, "share.version", 1, 1).error_code, KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(update(k, "share.version", 1, 2).error_code, KE_NONE);
+}
+
 static void one_bad_update_stops_all(void **state)
 {
     struct cluster *k = *state;
@@ -477,6 +494,7 @@ int main(void)
         T(a_level_needs_every_node_and_its_metadata_version),
         T(the_quorums_own_feature_is_left_to_the_quorum),
         T(a_static_quorum_becomes_dynamic_only_without_older_releases),
+        T(an_upgrade_to_a_release_keeps_a_higher_share_version),
         T(one_bad_update_stops_all),
         cmocka_unit_test(the_formatted_checkpoint_becomes_the_first_batch),
         T(a_voter_is_named_fully_and_has_an_endpoint),
