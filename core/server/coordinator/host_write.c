@@ -25,8 +25,10 @@ static void stall(struct host *h, int16_t cause)
     LIST_FOR_EACH_SAFE(it, &h->shard->held)
     {
         struct visit *v = LIST_ENTRY(it, struct visit, call.link);
-        if (v->call.awaits) // the timer that limits its wait stands still now
+        if (v->call.awaits) { // the timer that limits its wait stands still now
+            h->shard->bytes -= (int64_t)v->call.held_bytes;
             visit_finish(v, h->stalled);
+        }
     }
     host_retry_after(h, RETRY_MS);
 }
