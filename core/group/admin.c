@@ -4,6 +4,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
+#include "core/group/share_group.h"
 #include "core/security/authorize.h"
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
@@ -12,6 +13,8 @@ const char *group_state_name(struct group *g)
 {
     if (group_is_empty(g))
         return "Empty";
+    if (g->share)
+        return "Stable";
     if (g->consumer && g->consumer->epoch > g->consumer->target_epoch)
         return "Assigning";
     if (g->consumer)
@@ -19,6 +22,11 @@ const char *group_state_name(struct group *g)
     if (g->classic->state == CLASSIC_PREPARING)
         return "PreparingRebalance";
     return g->classic->state == CLASSIC_COMPLETING ? "CompletingRebalance" : "Stable";
+}
+
+const char *group_type_name(const struct group *g)
+{
+    return g->share ? "share" : g->consumer ? "consumer" : "classic";
 }
 
 static bool passes(const struct slice *filter, int32_t count, const char *value)
@@ -39,7 +47,7 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
         struct group *g = slot->value;
         const char *state = group_state_name(g);
-        const char *type = g->consumer ? "consumer" : "classic";
+        const char *type = group_type_name(g);
         if (!passes(in->states_filter, in->states_filter_count, state) ||
             !passes(in->types_filter, in->types_filter_count, type))
             continue;
@@ -49,7 +57,9 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
         to->group_id = arena_dup_slice(call->arena, g->id);
         to->group_state = slice_str(state);
         to->group_type = slice_str(type);
-        if (g->consumer)
+        if (g->share)
+            to->protocol_type = SHARE_PROTOCOL_TYPE;
+        else if (g->consumer)
             to->protocol_type = CONSUMER_PROTOCOL_TYPE;
         else if (g->classic)
             to->protocol_type = arena_dup_slice(call->arena, g->classic->protocol_type);
@@ -67,7 +77,7 @@ int16_t group_describe_classic(struct shard *s, struct shard_call *call,
                                struct kp_describe_groups_response_described_group *out)
 {
     struct group *g = group_find(s, out->group_id);
-    if (!g || g->consumer)
+    if (!g || g->consumer || g->share)
         return not_found(call, out->group_id, g ? "is not a classic group" : "not found");
     out->group_state = slice_str(group_state_name(g));
     struct classic_group *c = g->classic;
@@ -168,13 +178,16 @@ int16_t group_describe_consumer(struct shard *s, struct shard_call *call,
     return KE_NONE;
 }
 
-int16_t group_delete(struct shard *s, struct slice group_id)
+int16_t group_delete(struct shard *s, struct shard_call *call, struct slice group_id)
 {
     struct group *g = group_find(s, group_id);
     if (!g)
         return KE_GROUP_ID_NOT_FOUND;
     if (!group_is_empty(g))
         return KE_NON_EMPTY_GROUP;
+    int16_t error = (int16_t)(g->share ? share_group_prepare_deletion(g->share, call) : KE_NONE);
+    if (error != KE_NONE || call->awaits)
+        return error;
     log_info(s->log, "group", "group deleted", "group=" SLICE_FMT, SLICE_ARG(group_id));
     group_erase(g);
     return KE_NONE;

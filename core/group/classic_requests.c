@@ -16,6 +16,8 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
     if (error != KE_NONE)
         return error;
     struct group *g = group_find(s, in->group_id);
+    if (g && g->share)
+        return KE_INCONSISTENT_GROUP_PROTOCOL;
     if (g && g->consumer && !group_is_empty(g)) {
         out->member_id = SLICE_LIT("");
         return consumer_classic_join(g->consumer, call, in, out);

@@ -151,6 +151,9 @@ static int16_t join(struct shard *s, struct shard_call *call, const heartbeat_re
     if (!g) {
         g = group_find_or_add(s, in->group_id);
         consumer_create(g);
+    } else if (g->share) {
+        return shard_refuse(call, KE_GROUP_ID_NOT_FOUND,
+                            "This id belongs to a share group; choose another group.id.");
     } else if (!g->consumer && group_is_empty(g)) {
         group_delete_membership(g);
         consumer_create(g);

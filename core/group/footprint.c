@@ -2,6 +2,8 @@
 // Estimates the memory of groups and members, and refuses requests that would exceed the budget.
 #include "core/group/footprint.h"
 
+#include "core/group/share_group.h"
+
 #define MEMBER_BYTES 768             // without its strings
 #define HELD_BYTES_FREE (16LL << 10) // a held request may be this much larger than what it needs to say
 
@@ -68,10 +70,29 @@ void consumer_regex_account(struct consumer_group *c, struct resolved_regex *r)
     r->bytes = bytes;
 }
 
+// A share group has fewer seats than partitions plus subscribed names, so these two pay for the assignments.
+static size_t subscription_bytes(size_t bytes, int32_t count)
+{
+    return bytes + (size_t)count * FOOTPRINT_ENTRY_BYTES;
+}
+
+void share_member_account(struct share_group_member *m)
+{
+    account(m->group->group, &m->base, m->rack.len + subscription_bytes(m->topics.bytes, m->topics.count));
+}
+
+void share_state_account(struct share_group *c)
+{
+    int64_t bytes = ((int64_t)c->initializing.count + c->initialized.count + c->deleting.count) *
+                    FOOTPRINT_SHARE_PARTITION_BYTES;
+    group_charge(c->group, bytes - c->state_bytes);
+    c->state_bytes = bytes;
+}
+
 // ---- requests
 
-static int16_t check_growth(struct shard *s, const struct group *g, struct shard_call *call, struct slice id,
-                            int64_t bytes)
+int16_t footprint_check_growth(struct shard *s, const struct group *g, struct shard_call *call,
+                               struct slice id, int64_t bytes)
 {
     if (group_may_grow(s, g, id, bytes))
         return KE_NONE;
@@ -124,7 +145,7 @@ int16_t footprint_check_join(struct shard *s, struct shard_call *call, const str
                  (int64_t)(call->client_id.len + in->group_instance_id.len + in->protocol_type.len);
     else if (protocols > HELD_BYTES_FREE) // small subscriptions change in every rebalance
         bytes += protocols - protocols_bytes(known->protocols, known->protocols_count);
-    return check_growth(s, g, call, in->group_id, bytes);
+    return footprint_check_growth(s, g, call, in->group_id, bytes);
 }
 
 int16_t footprint_check_sync(struct group *g, struct shard_call *call, const struct kp_sync_group_request *in)
@@ -140,7 +161,7 @@ int16_t footprint_check_sync(struct group *g, struct shard_call *call, const str
     int64_t allowed =
         g->classic->subscription_bytes + (int64_t)roster_count(&g->classic->roster) * MEMBER_BYTES;
     int64_t bytes = held_excess(call, stated) + (assigned > allowed + HELD_BYTES_FREE ? assigned : 0);
-    return check_growth(g->shard, g, call, g->id, bytes);
+    return footprint_check_growth(g->shard, g, call, g->id, bytes);
 }
 
 int16_t footprint_check_heartbeat(struct shard *s, struct shard_call *call,
@@ -159,5 +180,22 @@ int16_t footprint_check_heartbeat(struct shard *s, struct shard_call *call,
     if (in->subscribed_topic_names_count >= 0)
         bytes += (int64_t)name_set_bytes(in->subscribed_topic_names, in->subscribed_topic_names_count) -
                  (int64_t)m->topics.bytes;
-    return check_growth(s, g, call, in->group_id, bytes);
+    return footprint_check_growth(s, g, call, in->group_id, bytes);
+}
+
+int16_t footprint_check_share_heartbeat(struct shard *s, struct shard_call *call,
+                                        const struct kp_share_group_heartbeat_request *in,
+                                        const struct share_group_member *known)
+{
+    static const struct share_group_member nobody;
+    const struct share_group_member *m = known ? known : &nobody;
+    int64_t bytes = known ? 0 : MEMBER_BYTES + (int64_t)in->member_id.len;
+    bytes += text_growth(m->base.client_id, call->client_id) + text_growth(m->rack, in->rack_id);
+    int32_t count = in->subscribed_topic_names_count;
+    if (count >= 0)
+        bytes += (int64_t)subscription_bytes(name_set_bytes(in->subscribed_topic_names, count), count) -
+                 (int64_t)subscription_bytes(m->topics.bytes, m->topics.count);
+    if (in->member_epoch == EPOCH_JOIN) // it may be held
+        bytes += held_excess(call, (int64_t)name_set_bytes(in->subscribed_topic_names, count));
+    return footprint_check_growth(s, group_find(s, in->group_id), call, in->group_id, bytes);
 }

@@ -78,6 +78,7 @@ int16_t group_describe_classic(struct shard *s, struct shard_call *call,
                                struct kp_describe_groups_response_described_group *out);
 int16_t group_describe_consumer(struct shard *s, struct shard_call *call,
                                 struct kp_consumer_group_describe_response_described_group *out);
-int16_t group_delete(struct shard *s, struct slice group_id);
+// Defers the call while the state of a share group is being deleted.
+int16_t group_delete(struct shard *s, struct shard_call *call, struct slice group_id);
 
 #endif

@@ -27,6 +27,13 @@ group_sources = files(
   'records.c',
   'roster.c',
   'settings.c',
+  'share_admin.c',
+  'share_assignor.c',
+  'share_group.c',
+  'share_heartbeat.c',
+  'share_records.c',
+  'share_state.c',
+  'share_target.c',
   'state.c',
   'summary.c',
 )

@@ -132,6 +132,8 @@ static int16_t check_consumer_committer(struct consumer_group *g, const struct s
 
 static int16_t check_committer(struct group *g, const struct shard_call *call, const struct commit *c)
 {
+    if (g && g->share)
+        return KE_GROUP_ID_NOT_FOUND;
     if (c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g)))
         return KE_NONE; // an administrator, or a consumer that assigns partitions itself
     if (c->transactional && c->in->generation_id_or_member_epoch < 0 && c->in->member_id.len == 0 &&
@@ -331,7 +333,7 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
                              const struct kp_offset_delete_request *in, struct kp_offset_delete_response *out)
 {
     struct group *g = group_find(s, in->group_id);
-    if (!g)
+    if (!g || g->share)
         return KE_GROUP_ID_NOT_FOUND;
     if (g->classic && !group_is_empty(g) && !slice_equal(g->classic->protocol_type, CONSUMER_PROTOCOL_TYPE))
         return KE_NON_EMPTY_GROUP;

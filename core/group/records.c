@@ -6,6 +6,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
+#include "core/group/share_group.h"
 #include "core/protocol/gen/consumer_group_current_member_assignment_key.h"
 #include "core/protocol/gen/consumer_group_member_metadata_key.h"
 #include "core/protocol/gen/consumer_group_metadata_key.h"
@@ -16,6 +17,18 @@
 #include "core/protocol/gen/group_metadata_key.h"
 #include "core/protocol/gen/legacy_offset_commit_key.h"
 #include "core/protocol/gen/offset_commit_key.h"
+#include "core/protocol/gen/share_group_current_member_assignment_key.h"
+#include "core/protocol/gen/share_group_current_member_assignment_value.h"
+#include "core/protocol/gen/share_group_member_metadata_key.h"
+#include "core/protocol/gen/share_group_member_metadata_value.h"
+#include "core/protocol/gen/share_group_metadata_key.h"
+#include "core/protocol/gen/share_group_metadata_value.h"
+#include "core/protocol/gen/share_group_state_partition_metadata_key.h"
+#include "core/protocol/gen/share_group_state_partition_metadata_value.h"
+#include "core/protocol/gen/share_group_target_assignment_member_key.h"
+#include "core/protocol/gen/share_group_target_assignment_member_value.h"
+#include "core/protocol/gen/share_group_target_assignment_metadata_key.h"
+#include "core/protocol/gen/share_group_target_assignment_metadata_value.h"
 
 // Keys have three shapes: (group), (group, name) and (group, topic, partition). Types of one shape share a
 // layout.
@@ -45,6 +58,18 @@ static const struct record_format {
                        &kp_consumer_group_target_assignment_member_value_type},
     [RECORD_ASSIGNMENT] = {KEY_NAMED, &kp_consumer_group_current_member_assignment_key_type,
                            &kp_consumer_group_current_member_assignment_value_type},
+    [RECORD_SHARE_MEMBER] = {KEY_NAMED, &kp_share_group_member_metadata_key_type,
+                             &kp_share_group_member_metadata_value_type},
+    [RECORD_SHARE_EPOCH] = {KEY_GROUP, &kp_share_group_metadata_key_type,
+                            &kp_share_group_metadata_value_type},
+    [RECORD_SHARE_TARGET_EPOCH] = {KEY_GROUP, &kp_share_group_target_assignment_metadata_key_type,
+                                   &kp_share_group_target_assignment_metadata_value_type},
+    [RECORD_SHARE_TARGET] = {KEY_NAMED, &kp_share_group_target_assignment_member_key_type,
+                             &kp_share_group_target_assignment_member_value_type},
+    [RECORD_SHARE_ASSIGNMENT] = {KEY_NAMED, &kp_share_group_current_member_assignment_key_type,
+                                 &kp_share_group_current_member_assignment_value_type},
+    [RECORD_SHARE_STATE] = {KEY_GROUP, &kp_share_group_state_partition_metadata_key_type,
+                            &kp_share_group_state_partition_metadata_value_type},
     [RECORD_REGEX] = {KEY_NAMED, &kp_consumer_group_regular_expression_key_type,
                       &kp_consumer_group_regular_expression_value_type},
 };
@@ -84,13 +109,14 @@ int group_replay_pending(struct shard *s, int64_t producer_id, const struct reco
     if (type < 0)
         return ERR_CORRUPT;
     if ((size_t)type >= sizeof formats / sizeof *formats || !formats[type].value)
-        return 0; // share groups, streams groups and future types
+        return 0; // streams groups and future types
     const struct record_format *format = &formats[type];
     struct journal_record decoded = {.key_type = format->key, .value_type = format->value};
     if (!journal_decode(record, &s->scratch, &decoded, msg))
         return ERR_CORRUPT;
     const union key_message *k = decoded.key;
     const void *value = decoded.value;
+    struct slice name = format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL;
     struct group *g = group_find_or_add(s, k->group.group);
     if (format->shape == KEY_OFFSET && value && producer_id >= 0)
         offsets_replay_pending(g, producer_id, k->offset.topic, k->offset.partition, value);
@@ -98,11 +124,12 @@ int group_replay_pending(struct shard *s, int64_t producer_id, const struct reco
         offsets_replay(g, k->offset.topic, k->offset.partition, value);
     else if (type == RECORD_CLASSIC_GROUP)
         classic_replay(g, value);
+    else if (type >= RECORD_SHARE_MEMBER && type <= RECORD_SHARE_STATE)
+        share_group_replay(g, (enum group_record)type, name, value);
     else
-        consumer_replay(g, (enum group_record)type,
-                        format->shape == KEY_NAMED ? k->named.member_id : SLICE_NULL, value);
+        consumer_replay(g, (enum group_record)type, name, value);
     note_context(g, (enum group_record)type, record);
-    if (!g->classic && !g->consumer && !offsets_exist(g))
+    if (!g->classic && !g->consumer && !g->share && !offsets_exist(g))
         group_free(g);
     return 0;
 }

@@ -71,6 +71,7 @@ void group_settings_read(const struct shard *s, struct group_settings *out)
         .retention_check_ms =
             config_resolve_long(&c, CONFIG_KIND_BROKER, "offsets.retention.check.interval.ms"),
     };
+    share_broker_settings_read(s->image, s->config, s->broker, &out->share);
     read_assignors(config_resolve_text(&c, CONFIG_KIND_BROKER, "group.consumer.assignors"), out);
 }
 

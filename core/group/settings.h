@@ -5,6 +5,7 @@
 
 #include "core/group/assignor.h"
 #include "core/shard/shard.h"
+#include "core/share/settings.h"
 
 // Settings of the consumer protocol that a group's own configuration can override.
 struct consumer_settings {
@@ -25,6 +26,8 @@ struct group_settings {
     const struct assignor *assignors[ASSIGNORS_COUNT]; // group.consumer.assignors; the first is the default
     int32_t assignors_count;                           // at least 1
     bool may_upgrade, may_downgrade;                   // group.consumer.migration.policy
+
+    struct share_broker_settings share; // group.share.*
 
     int32_t metadata_bytes_max; // offset.metadata.max.bytes
     int64_t retention_ms;       // offsets.retention.minutes

@@ -7,6 +7,7 @@
 #include "core/group/consumer.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
+#include "core/group/share_group.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/topic_name.h"
 
@@ -35,6 +36,7 @@ void group_free(struct group *g)
 {
     classic_free(g->classic);
     consumer_free(g->consumer);
+    share_group_free(g->share);
     offsets_free(g);
     group_charge(g, -(FOOTPRINT_GROUP_BYTES + (int64_t)g->id.len));
     MUST(g->bytes == 0);
@@ -47,17 +49,22 @@ bool group_is_empty(const struct group *g)
 {
     if (g->consumer)
         return roster_count(&g->consumer->roster) == 0;
+    if (g->share)
+        return roster_count(&g->share->roster) == 0;
     return !g->classic || g->classic->state == CLASSIC_EMPTY;
 }
 
 void group_delete_membership(struct group *g)
 {
-    if (g->consumer)
+    if (g->share)
+        share_group_write_tombstones(g->share);
+    else if (g->consumer)
         consumer_write_tombstones(g->consumer);
     else
         group_write(g, (struct record_key){.type = RECORD_CLASSIC_GROUP}, NULL, 0);
     classic_free(g->classic);
     consumer_free(g->consumer);
+    share_group_free(g->share);
 }
 
 void group_erase(struct group *g)
@@ -90,6 +97,8 @@ static void each_group(struct shard *s, void (*visit)(struct group *g))
 
 static void expire_group(struct group *g)
 {
+    if (g->share)
+        return; // stays until it is deleted
     offsets_expire(g);
     bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
     if (!offsets_exist(g) && group_is_empty(g) && !expects_member)
@@ -122,9 +131,22 @@ static void destroy(struct shard *s)
     mem_free(gs);
 }
 
+// Earlier releases skip the records of share groups, so they may have given the id to a consumer group.
+static void drop_shadowed_share_group(struct group *g)
+{
+    log_warn(g->shard->log, "group", "share group dropped, because a consumer group has taken its id",
+             "group=" SLICE_FMT, SLICE_ARG(g->id));
+    share_group_write_tombstones(g->share);
+    share_group_free(g->share);
+}
+
 static void activate_group(struct group *g)
 {
-    if (g->consumer) {
+    if (g->share && (g->classic || g->consumer || offsets_exist(g)))
+        drop_shadowed_share_group(g);
+    if (g->share) {
+        share_group_activate(g->share);
+    } else if (g->consumer) {
         classic_free(g->classic);
         consumer_activate(g->consumer);
     } else if (g->classic) {
@@ -142,6 +164,14 @@ static void activate(struct shard *s)
     shard_timer_start(s, &gs->expiry, gs->settings.retention_check_ms, check_retention);
 }
 
+static void forget_deleted_topics(struct group *g)
+{
+    if (g->share)
+        share_group_forget_deleted_topics(g->share);
+    else
+        offsets_delete_orphans(g);
+}
+
 static void image_changed(struct shard *s, const struct image_delta *delta)
 {
     struct group_shard *gs = group_shard_of(s);
@@ -152,7 +182,7 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         image_partition_count(delta->from) != image_partition_count(delta->to))
         gs->topics_version = image_offset(delta->to);
     if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
-        each_group(s, offsets_delete_orphans);
+        each_group(s, forget_deleted_topics);
 }
 
 const struct shard_type group_shard_type = {

@@ -25,13 +25,14 @@ struct group_shard {
         downgrade_offset; // while loading: the offset after the last consumer group's tombstone; 0 none
 };
 
-// At most one of `classic` and `consumer` is set. With neither, the group only stores offsets and is shown as
-// an empty classic group.
+// At most one of `classic`, `consumer` and `share` is set. With none, the group only stores offsets and is
+// shown as an empty classic group. A share group has no offsets here.
 struct group {
     struct shard *shard;             // its owner
     struct slice id;                 // owned
     struct classic_group *classic;   // membership under the classic protocol
     struct consumer_group *consumer; // membership under the consumer protocol
+    struct share_group *share;       // membership of a share group
     struct hmap offsets;             // topic name -> struct topic_offsets
     struct list pending;             // struct pending_offsets, one per open transaction
     int32_t pending_count;           // of them
@@ -59,6 +60,7 @@ struct group *group_find(struct shard *s, struct slice id);
 struct group *group_find_or_add(struct shard *s, struct slice id);
 void group_free(struct group *g);
 const char *group_state_name(struct group *g);
+const char *group_type_name(const struct group *g);
 bool group_is_empty(const struct group *g); // has no members
 // Writes the tombstones of the group's membership and frees it. The offsets stay.
 void group_delete_membership(struct group *g);
@@ -79,6 +81,12 @@ enum group_record {
     RECORD_TARGET_EPOCH = 6,
     RECORD_TARGET = 7,
     RECORD_ASSIGNMENT = 8,
+    RECORD_SHARE_MEMBER = 10,
+    RECORD_SHARE_EPOCH = 11,
+    RECORD_SHARE_TARGET_EPOCH = 12,
+    RECORD_SHARE_TARGET = 13,
+    RECORD_SHARE_ASSIGNMENT = 14,
+    RECORD_SHARE_STATE = 15, // which partitions have state in the share coordinator
     RECORD_REGEX = 16,
 };
 

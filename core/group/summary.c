@@ -7,6 +7,7 @@
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
 #include "core/group/offsets.h"
+#include "core/group/share_group.h"
 #include "core/shard/printable.h"
 
 #define KINDS_MAX 16 // pairs of a state and a protocol
@@ -32,13 +33,12 @@ static bool take_assignment_bytes(struct group_summary *s, size_t bytes)
     return true;
 }
 
-static void list_consumer_assignment(const struct consumer_member *m, struct group_summary *s,
-                                     member_row *row)
+static void list_assignment(const struct partition_set *assigned, struct group_summary *s, member_row *row)
 {
     int32_t count = 0;
-    if (!take_assignment_bytes(s, (size_t)m->current.assigned.count * sizeof(partition_id)))
+    if (!take_assignment_bytes(s, (size_t)assigned->count * sizeof(partition_id)))
         return;
-    const struct topic_run *runs = partition_set_runs(&m->current.assigned, s->arena, &count);
+    const struct topic_run *runs = partition_set_runs(assigned, s->arena, &count);
     row->assignment = ARENA_ARRAY(s->arena, row->assignment, count);
     for (int32_t i = 0; i < count; i++)
         add_assigned(s, row, runs[i].topic, runs[i].indexes, runs[i].count);
@@ -65,7 +65,9 @@ static void list_classic_assignment(const struct classic_member *m, struct group
 
 static void list_members(struct group *g, struct group_summary *s, group_row *row)
 {
-    struct roster *roster = g->consumer ? &g->consumer->roster : &g->classic->roster;
+    struct roster *roster = g->share      ? &g->share->roster
+                            : g->consumer ? &g->consumer->roster
+                                          : &g->classic->roster;
     row->size = roster_count(roster);
     if (row->size > s->members_left)
         return;
@@ -78,8 +80,10 @@ static void list_members(struct group *g, struct group_summary *s, group_row *ro
         *to = (member_row){.name = printable(s->arena, m->id),
                            .client_id = printable(s->arena, m->client_id),
                            .client_host = printable(s->arena, m->client_host)};
-        if (g->consumer)
-            list_consumer_assignment(consumer_member_of(m), s, to);
+        if (g->share)
+            list_assignment(&share_group_member_at(it)->assigned, s, to);
+        else if (g->consumer)
+            list_assignment(&consumer_member_of(m)->current.assigned, s, to);
         else
             list_classic_assignment(classic_member_of(m), s, to);
     }
@@ -156,7 +160,7 @@ void group_summarize(struct shard *s, struct group_summary *summary)
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at));) {
         struct group *g = slot->value;
         struct slice state = slice_str(group_state_name(g));
-        struct slice protocol = slice_str(g->consumer ? "consumer" : "classic");
+        struct slice protocol = slice_str(group_type_name(g));
         int32_t *listed = &summary->groups_listed[!group_is_empty(g)];
         if (*listed >= summary->groups_max) {
             leave_out(g, summary, state, protocol);
@@ -166,7 +170,7 @@ void group_summarize(struct shard *s, struct group_summary *summary)
         reserve(summary, 1);
         group_row *row = &summary->out->groups[summary->out->groups_count++];
         *row = (group_row){.name = printable(summary->arena, g->id), .state = state, .protocol = protocol};
-        if (g->consumer || g->classic)
+        if (g->consumer || g->classic || g->share)
             list_members(g, summary, row);
         list_offsets(g, summary, row);
     }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The stored state and the invariants of consumer groups.
+// The stored state and the invariants of consumer groups and share groups.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
+#include "core/group/share_group.h"
 #include "tests/sim/check/shard_model.h"
 
 // ---- stored state
@@ -120,6 +121,29 @@ static void describe_consumer(struct consumer_group *c, struct strbuf *out)
     }
 }
 
+static void describe_share(struct share_group *c, struct strbuf *out)
+{
+    begin_line(out, c->group, "share", SLICE_LIT(""));
+    strbuf_printf(out, " epoch=%d hash=%llx target_epoch=%d target_time=%lld", c->epoch,
+                  (unsigned long long)c->topics_hash, c->target_epoch, (long long)c->target_time);
+    add_partitions(out, "initializing", &c->initializing, false);
+    add_partitions(out, "initialized", &c->initialized, false);
+    add_partitions(out, "deleting", &c->deleting, false);
+    strbuf_add_char(out, '\n');
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        const struct share_group_member *m = share_group_member_at(it);
+        add_member(out, c->group, "share_member", &m->base);
+        shard_model_add_text(out, "rack", m->rack);
+        add_names(out, &m->topics);
+        strbuf_printf(out, " epoch=%d previous=%d", m->epoch, m->previous_epoch);
+        add_partitions(out, "assigned", &m->assigned, false);
+        if (m->has_target)
+            add_partitions(out, "target", &m->target, false);
+        strbuf_add_char(out, '\n');
+    }
+}
+
 // A classic group is stored only when a rebalance ends.
 static bool is_rebalancing(const struct group *g)
 {
@@ -142,6 +166,8 @@ static void describe(struct shard *s, struct shard *live, struct strbuf *out)
             describe_classic(g->classic, out);
         if (g->consumer)
             describe_consumer(g->consumer, out);
+        if (g->share)
+            describe_share(g->share, out);
     }
 }
 
@@ -231,13 +257,50 @@ static const char *check_consumer(struct consumer_group *c)
                                                      : "a partition that nobody owns counts as taken";
 }
 
+static const char *check_share_member(const struct share_group_member *m)
+{
+    const struct share_group *c = m->group;
+    if (m->epoch > c->target_epoch || m->previous_epoch > m->epoch)
+        return "a member's epochs are out of order";
+    if (!shard_timer_running(&m->base.session))
+        return "a member can never time out";
+    for (int32_t i = 0; i < m->target.count; i++) { // a deleted topic stays in the targets for a while
+        const struct assigned_partition *p = &m->target.items[i];
+        if (partition_set_find(&c->initializing, p->topic, p->index))
+            return "a partition is assigned while its state is being initialized";
+        if (share_group_has_topic(&c->deleting, p->topic))
+            return "a partition is assigned while its state is being deleted";
+    }
+    return NULL;
+}
+
+static const char *check_share(struct share_group *c)
+{
+    if (c->group->classic || c->group->consumer || offsets_exist(c->group))
+        return "a share group is also a consumer group";
+    if (c->target_epoch > c->epoch)
+        return "a group's target is ahead of its epoch";
+    if (partition_set_count_common(&c->initializing, &c->initialized) > 0)
+        return "a partition with state is going to be initialized again";
+    if (c->initializing.count + c->deleting.count > 0 && !c->action && !shard_timer_running(&c->retry))
+        return "state is never going to be initialized or deleted";
+    const char *broken = NULL;
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        broken = broken ? broken : check_share_member(share_group_member_at(it));
+    }
+    return broken;
+}
+
 static const char *broken_invariant(struct shard *live, struct shard *replayed)
 {
     const char *broken = NULL;
     size_t at = 0;
     for (const struct hmap_slot *slot; !broken && (slot = hmap_next(&group_shard_of(live)->groups, &at));) {
         struct group *g = slot->value;
-        if (g->classic && g->consumer)
+        if (g->share)
+            broken = check_share(g->share);
+        else if (g->classic && g->consumer)
             broken = "a group has both protocols";
         else if (g->classic)
             broken = check_classic(g->classic, group_find(replayed, g->id));

@@ -10,7 +10,7 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
 {
     struct exchange *x = state;
     struct kp_delete_groups_request *in = x->in;
-    return group_delete(s, in->groups_names[item]);
+    return group_delete(s, call, in->groups_names[item]);
 }
 
 static void reply(struct request *rq, const struct coordinator_item *items)

@@ -18,7 +18,7 @@ static void check_against_replay(struct fixture *f, struct slice written)
         fail_msg("%s", why.text);
 }
 
-static int16_t settle(struct fixture *f, int16_t result)
+int16_t settle(struct fixture *f, int16_t result)
 {
     struct shard *s = f->shard;
     for (struct list_node *n; (n = list_pop(&s->jobs));) {

@@ -52,6 +52,7 @@ struct client {
 
 int fixture_setup(void **state);
 int fixture_teardown(void **state);
+int16_t settle(struct fixture *f, int16_t result); // ends a step: logs and checks its records
 void configure(struct fixture *f, const char *key, const char *value); // restarts the shard
 void advance(struct fixture *f, int64_t ms);
 void reload(struct fixture *f, bool compact); // a new coordinator takes over

@@ -103,12 +103,12 @@ static void only_empty_groups_are_deleted(void **state)
 {
     struct fixture *f = *state;
     struct client a = {.id = SLICE_LIT("a")};
-    assert_int_equal(group_delete(f->shard, GROUP), KE_GROUP_ID_NOT_FOUND);
+    assert_int_equal(group_delete(f->shard, new_call(f, 2), GROUP), KE_GROUP_ID_NOT_FOUND);
     assert_int_equal(beat(f, &a), KE_NONE);
     assert_int_equal(commit(f, &a, "t", 0, 5), KE_NONE);
-    assert_int_equal(group_delete(f->shard, GROUP), KE_NON_EMPTY_GROUP);
+    assert_int_equal(group_delete(f->shard, new_call(f, 2), GROUP), KE_NON_EMPTY_GROUP);
     assert_int_equal(leave(f, &a), KE_NONE);
-    assert_int_equal(group_delete(f->shard, GROUP), KE_NONE);
+    assert_int_equal(group_delete(f->shard, new_call(f, 2), GROUP), KE_NONE);
     advance(f, 0);
     reload(f, false);
     assert_string_equal(listed_as(f), "absent");
@@ -162,7 +162,7 @@ static void pending_offsets_outlast_retention_but_not_their_group(void **state)
     end_transaction(f, 1, true);
     assert_int_equal(committed(f, "t", 0), 10);
     send_offset(f, 1, 1, 20);
-    assert_int_equal(group_delete(f->shard, GROUP), KE_NONE);
+    assert_int_equal(group_delete(f->shard, new_call(f, 2), GROUP), KE_NONE);
     end_transaction(f, 1, true);
     reload(f, false);
     assert_string_equal(listed_as(f), "absent");
