@@ -12,7 +12,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/group/group.h"
 #include "core/base/path.h"
 #include "core/security/tls_provider.h"
 #include "core/server/api/config/config_view.h"
@@ -20,6 +19,7 @@
 #include "core/server/request/limits.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 #include "raft/kafka_quorum.h"
@@ -407,8 +407,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         if (s->broker_ready) {
             for (unsigned i = 0; i < s->data_loops_count; i++)
                 server_budget_loop(s, &s->broker.loops[i].requests);
-            s->broker.groups =
-                coordinator_create(&s->broker, &group_shard_type, "offsets.commit.timeout.ms", NULL);
+            group_service_create(&s->broker);
             txn_service_create(&s->broker);
             share_state_service_create(&s->broker);
             share_leader_create(&s->broker);
@@ -499,7 +498,7 @@ void server_free(struct server *s)
     share_leader_free(&s->broker);
     share_state_service_free(&s->broker);
     txn_service_free(&s->broker);
-    coordinator_free(s->broker.groups);
+    group_service_free(&s->broker);
     replica_fetchers_free(s->fetchers);
     // After a registration that may have succeeded, the old epoch would pass for an old copy of the disk.
     if (s->broker_ready && s->registration_in_doubt)

@@ -18,6 +18,7 @@
 #include "core/server/partition/replica_retention.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 
@@ -448,7 +449,7 @@ static void on_left(void *data)
             node_listener_close(s->listeners[i].socket);
     image_applier_stop(s->applier);
     share_leader_stop(&s->broker);
-    coordinator_stop(s->broker.groups);
+    group_service_stop(&s->broker);
     txn_service_stop(&s->broker);
     share_state_service_stop(&s->broker);
     broker_stop(&s->broker);

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'api_alter_share_group_offsets.c',
   'api_consumer_group_describe.c',
   'api_consumer_group_heartbeat.c',
   'api_delete_groups.c',
+  'api_delete_share_group_offsets.c',
   'api_describe_groups.c',
+  'api_describe_share_group_offsets.c',
   'api_find_coordinator.c',
   'api_heartbeat.c',
   'api_join_group.c',
@@ -12,7 +15,10 @@ server_sources += files(
   'api_offset_commit.c',
   'api_offset_delete.c',
   'api_offset_fetch.c',
+  'api_share_group_describe.c',
+  'api_share_group_heartbeat.c',
   'api_sync_group.c',
   'api_txn_offset_commit.c',
   'group_api.c',
+  'share_group_api.c',
 )

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// Performs the group coordinator's actions: takes each partition to its share coordinator.
+#include "core/server/share/group_service.h"
+
+#include "core/base/mem.h"
+#include "core/group/group.h"
+#include "core/group/share_requests.h"
+#include "core/server/coordinator/coordinator.h"
+#include "core/server/share/end_offsets.h"
+#include "core/server/share/state_client.h"
+
+struct partition_call {
+    struct share_state_call call;
+    struct round *round;
+};
+
+// In the action's arena.
+struct round {
+    struct share_group_action *action;
+    int32_t outstanding;
+    struct partition_call calls[]; // by partition of the action
+};
+
+static void call_done(struct share_state_call *call)
+{
+    struct partition_call *c = LIST_ENTRY(call, struct partition_call, call);
+    struct round *r = c->round;
+    r->action->errors[c - r->calls] = call->error;
+    if (--r->outstanding == 0)
+        coordinator_action_done(&r->action->base);
+}
+
+static void perform(struct broker_loop *loop, struct shard_action *action, leader_epoch epoch)
+{
+    struct share_group_action *a = LIST_ENTRY(action, struct share_group_action, base);
+    struct round *r = arena_alloc(&a->arena, sizeof *r + (size_t)a->partitions.count * sizeof *r->calls);
+    *r = (struct round){.action = a, .outstanding = a->partitions.count};
+    for (int32_t i = 0; i < a->partitions.count; i++) {
+        const struct assigned_partition *p = &a->partitions.items[i];
+        r->calls[i] =
+            (struct partition_call){.call = {.op = a->deletes ? SHARE_STATE_DELETE : SHARE_STATE_INITIALIZE,
+                                             .key = {a->group_id, p->topic, p->index},
+                                             .state = {.state_epoch = a->state_epoch, .start = a->starts[i]},
+                                             .done = call_done},
+                                    .round = r};
+        share_state_send(loop, &r->calls[i].call);
+    }
+}
+
+static void stop_cb(struct node_task *t)
+{
+    broker_calls_stop(&LIST_ENTRY(t, struct end_offsets, stop)->calls);
+}
+
+void group_service_create(struct broker *b)
+{
+    b->groups = coordinator_create(b, &group_shard_type, "offsets.commit.timeout.ms", perform);
+    for (struct broker_loop *loop = b->loops; loop < b->loops + b->loops_count; loop++) {
+        loop->end_offsets = mem_zalloc(sizeof *loop->end_offsets);
+        loop->end_offsets->stop.run = stop_cb;
+        broker_calls_init(&loop->end_offsets->calls, loop, &end_offsets_api);
+    }
+}
+
+void group_service_stop(struct broker *b)
+{
+    coordinator_stop(b->groups);
+    for (unsigned i = 0; i < b->loops_count; i++)
+        node_loop_post(b->loops[i].requests.loop, &b->loops[i].end_offsets->stop);
+}
+
+void group_service_free(struct broker *b)
+{
+    for (unsigned i = 0; b->groups && i < b->loops_count; i++) {
+        broker_calls_fini(&b->loops[i].end_offsets->calls);
+        mem_free(b->loops[i].end_offsets);
+    }
+    coordinator_free(b->groups);
+}

@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Share groups in the group coordinator of real processes: joining, administration, failover, the gate and ACLs."""
+from pathlib import Path
+
+import group_wire
+import guarded
+import kraft
+import replicated
+import wire
+from share_member import ShareMember
+
+SETTINGS = {'offsets.topic.num.partitions': 2, 'share.coordinator.state.topic.num.partitions': 3, 'kraft.network.loops': 2}
+NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, TOPIC_DENIED = 68, 69, 29
+NO_OFFSET = (0, -1, -1)
+
+
+def test_a_group_from_its_first_member_to_its_deletion(cluster):
+    node = cluster.single(extra=SETTINGS)
+    with wire.Client(node.port) as client:
+        client.create_topics(['jobs'], partitions=2)
+        kraft.wait_for('a leader', lambda: client.produce('jobs', wire.batch([b'v'] * 10))[0] == wire.NONE)
+    for group in 'a:b', 'other':
+        group_wire.coordinator([node], group)
+    member, other = ShareMember(node.port, 'a:b'), ShareMember(node.port, 'other')
+    assert list(member.join('jobs').values()) == [[0, 1]]
+    described = member.describe()
+    assert (described['groupState'], described['assignorName']) == ('Stable', 'simple')
+    assert described['members'][0]['assignment']['topicPartitions'][0]['topicName'] == 'jobs'
+    assert member.ask('ListGroups', 5, {'typesFilter': ['Share']})['groups'] == [
+        {'groupId': 'a:b', 'protocolType': 'share', 'groupState': 'Stable', 'groupType': 'share'}]
+    assert member.offsets() == {('jobs', 0): NO_OFFSET, ('jobs', 1): NO_OFFSET}
+    assert member.reset('jobs', {0: 4}) == member.delete_offsets('jobs') == NON_EMPTY_GROUP
+    member.leave()
+
+    assert member.reset('jobs', {0: 4, 1: 5, 2: 0}) == [0, 0, wire.UNKNOWN_TOPIC_OR_PARTITION]
+    assert other.reset('jobs', {0: 1}) == [0]
+    node.stop()
+    node.start()
+    for group in 'a:b', 'other':
+        group_wire.coordinator([node], group)
+    member, other = member.at(node), other.at(node)
+    kraft.wait_for('the lag', lambda: member.offsets() == {('jobs', 0): (0, 4, 6), ('jobs', 1): (0, 5, 0)})
+    assert member.offsets({'jobs': [7], 'none': [0]}) == {('jobs', 7): NO_OFFSET, ('none', 0): NO_OFFSET}
+    assert member.delete_offsets('jobs') == 0
+    assert (member.offsets(), member.offsets({'jobs': [0]})) == ({}, {('jobs', 0): NO_OFFSET})
+
+    assert member.reset('jobs', {0: 2}) == [0]
+    assert member.delete_groups('none', 'other') == [0, GROUP_ID_NOT_FOUND, 0]
+    assert member.offsets({'jobs': [0]}) == other.offsets({'jobs': [0]}) == {('jobs', 0): NO_OFFSET}
+    assert member.describe()['errorCode'] == GROUP_ID_NOT_FOUND
+    log = Path(node.log_path)
+    kraft.wait_for('audit lines', lambda: all(f'audit: share group offsets {what}' in log.read_text() for what in ('reset', 'deleted')))
+    node.stop()
+
+
+def test_lag_comes_from_every_leader_and_members_survive_their_coordinator(cluster):
+    brokers = replicated.start(cluster, 3, extra=SETTINGS)
+    brokers.create_topic('jobs', [[11, 12, 13], [12, 13, 11], [13, 11, 12]])
+    for partition in range(3):
+        brokers.produce('jobs', wire.batch([b'v'] * (10 + partition)), partition)
+    old = group_wire.coordinator(brokers.nodes, 'g')
+    member = ShareMember(old.port, 'g')
+    kraft.wait_for('the reset', lambda: member.reset('jobs', {0: 1, 1: 1, 2: 1}) == [0, 0, 0], 60)
+    assignment = member.join('jobs')
+    expected = {('jobs', p): (0, 1, 9 + p) for p in range(3)}
+    kraft.wait_for('the lag', lambda: member.offsets() == expected)
+    twice = {'groups': [{'groupId': 'g', 'topics': None}] * 2}
+    kraft.wait_for('the lag, twice', lambda: [[p['lag'] for p in g['topics'][0]['partitions']]
+                                              for g in member.ask('DescribeShareGroupOffsets', 1, twice)['groups']] == [[9, 10, 11]] * 2)
+    epoch = member.epoch
+    old.kill()
+    member = member.at(group_wire.coordinator(brokers.running(), 'g'))
+    kraft.wait_for('a heartbeat', lambda: member.heartbeat()['errorCode'] == 0)
+    assert (member.epoch, member.assignment) == (epoch, assignment)
+    kraft.wait_for('the same lag', lambda: member.offsets() == expected, 60)
+
+
+def test_clients_are_told_how_to_turn_share_groups_on(cluster):
+    node = cluster.add(1, extra=SETTINGS)
+    node.format(cluster.cluster_id, '--standalone', '--feature', 'share.version=0')
+    member = ShareMember(group_wire.coordinator([node.start()], 'g').port, 'g')
+    member.create_topics(['jobs'])
+    for answer in member.heartbeat(['jobs']), member.describe():
+        assert answer['errorCode'] == group_wire.UNSUPPORTED_VERSION
+        assert 'features set --feature share.version=2' in answer['errorMessage']
+    assert member.reset('jobs', {0: 0}) == member.delete_offsets('jobs') == group_wire.UNSUPPORTED_VERSION
+    kraft.admin(node.address, 'features', 'set', '--feature', 'share.version=2')
+    kraft.wait_for('the feature', lambda: member.describe()['errorCode'] == GROUP_ID_NOT_FOUND)
+    assert list(member.join('jobs').values()) == [[0]]
+
+
+def test_rights_on_the_group_reveal_and_change_nothing_of_other_topics(cluster):
+    node = guarded.Node(cluster, ['alice'])
+    for topic in 'mine', 'secret':
+        node.create_topic(topic)
+    node.allow('alice', 'all', '--group', 'g')
+    node.allow('alice', 'read', '--topic', 'mine')
+    owner = ShareMember(group_wire.coordinator([node.server], 'g').port, 'g')
+    owner.join('mine', 'secret')
+    alice = ShareMember(node.ports['broker'], 'g', 'alice', user='alice')
+    assert alice.heartbeat(['mine', 'secret'])['errorCode'] == alice.describe()['errorCode'] == TOPIC_DENIED
+    assert alice.offsets() == {('mine', 0): NO_OFFSET}
+    assert alice.offsets({'secret': [0]}) == {('secret', 0): (TOPIC_DENIED, -1, -1)}
+    owner.leave()
+    assert (alice.reset('secret', {0: 3}), alice.delete_offsets('secret')) == ([TOPIC_DENIED], TOPIC_DENIED)
+    assert (alice.reset('mine', {0: 3}), alice.delete_offsets('mine')) == ([0], 0)
+    assert owner.offsets() == {('secret', 0): NO_OFFSET}
