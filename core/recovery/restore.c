@@ -261,6 +261,8 @@ static int32_t internal_partitions(const struct candidate *c)
         return 0;
     if (slice_equal_str(c->name, TOPIC_CONSUMER_OFFSETS))
         return c->logs->node->offsets_partitions;
+    if (slice_equal_str(c->name, TOPIC_SHARE_GROUP_STATE))
+        return c->logs->node->share_partitions;
     return slice_equal_str(c->name, TOPIC_TRANSACTION_STATE) ? c->logs->node->transaction_partitions : 0;
 }
 
@@ -280,7 +282,8 @@ static void set_config(struct restore *r, const struct candidate *c, const char 
 static void adopt(struct restore *r, const struct candidate *c, int32_t partitions)
 {
     bool internal = topic_name_is_internal(c->name);
-    if (internal) {
+    // Compaction would drop the share coordinator's updates, which have the same key.
+    if (internal && !slice_equal_str(c->name, TOPIC_SHARE_GROUP_STATE)) {
         set_config(r, c, "cleanup.policy", "compact");
     } else {
         set_config(r, c, "cleanup.policy", "delete");

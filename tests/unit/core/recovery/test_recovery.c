@@ -312,6 +312,17 @@ static void unknown_topics_are_adopted_without_retention(void **state)
     assert_non_null(strstr(strbuf_text(&w.notes), "nameless-0 on broker 4"));
 }
 
+static void adopted_share_state_has_all_its_partitions_and_is_not_compacted(void **state)
+{
+    struct slice name = SLICE_LIT("__share_group_state");
+    add_log(4, "__share_group_state", 2, 2, 0, 0);
+    w.nodes[4].header.share_partitions = 7;
+    found(true, false);
+    assert_int_equal(topic_partition_count(image_topic_named(w.founded, name)), 7);
+    assert_true(slice_equal_str(image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("cleanup.policy")), "delete"));
+    assert_true(slice_equal_str(image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("retention.ms")), "-1"));
+}
+
 static void the_newest_topic_of_a_name_wins(void **state)
 {
     add_log(1, "t", 2, 0, 0, BACKUP_MS - 1);
@@ -339,6 +350,7 @@ int main(void)
         TEST(restored_replicas_are_where_the_logs_are),
         TEST(a_wiped_replica_stays_if_nobody_took_its_place),
         TEST(unknown_topics_are_adopted_without_retention),
+        TEST(adopted_share_state_has_all_its_partitions_and_is_not_compacted),
         TEST(the_newest_topic_of_a_name_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
