@@ -134,6 +134,18 @@ def test_everything_in_the_way_is_named_at_once(imitate):
     assert found(report, 'note')['controller-config'] == ['node 2']
 
 
+def test_share_groups_move_if_their_state_is_in_kafkas_own_topic(imitate):
+    cluster = imitate([1], [1])
+    cluster.features['share.version'] = 2
+    cluster.groups = [{'groupId': 'jobs', 'groupType': 'Share'}]
+    cluster.settings[1] = {'group.share.assignors': 'simple'}
+    report = cluster.report()
+    assert report['ready'] and not found(report, 'warning')
+    cluster.settings[1] = {'group.share.assignors': 'a.Assignor', 'group.share.persister.class.name': 'a.Persister'}
+    report = cluster.report()
+    assert (found(report, 'blocker'), found(report, 'warning')) == ({'share-state-plugin': ['node 1']}, {'plugin': ['node 1']})
+
+
 @pytest.mark.parametrize(('moved', 'uncounted', 'left'), [([2], 2, '(3, 1)'), ([1, 2], 3, '(3)')])
 def test_a_move_that_is_under_way_is_not_blocked_by_its_mixed_quorum(imitate, moved, uncounted, left):
     cluster = imitate([1, 2, 3], [1, 2, 3])

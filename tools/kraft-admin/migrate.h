@@ -22,6 +22,7 @@ struct migrate_cluster {
     bool zookeeper;                               // it still uses ZooKeeper
     bool dynamic;                                 // kraft.version is at least 1
     int16_t metadata_version;                     // finalized; 0 unknown
+    int16_t share_version;                        // finalized
     node_id leader;                               // the active controller; -1 unknown
     struct migrate_node nodes[MIGRATE_NODES_MAX]; // sorted by id
     unsigned count;                               // of them

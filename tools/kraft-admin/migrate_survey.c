@@ -65,7 +65,8 @@ static const struct finding_kind failed_dir = {FINDING_BLOCKER, "offline-log-dir
                                                "Repair or remove the directory first."};
 static const struct finding_kind share_group = {
     FINDING_BLOCKER, "share-group",
-    "Their consumers would get no records. Move them to consumer groups and delete the share groups."};
+    "On Kafka 4.1 or later, raise share.version to 1. On 4.0, whose share state no later release can read, delete "
+    "the groups and the topic __share_group_state."};
 static const struct finding_kind streams_group = {
     FINDING_BLOCKER, "streams-group",
     "Restart the applications with group.protocol=classic, so that the groups become classic ones."};
@@ -147,6 +148,8 @@ static void check_feature(struct survey *s, struct slice name, int16_t level)
     const struct feature_range *range = feature_range_of(name);
     if (slice_equal_str(name, "metadata.version"))
         s->c->metadata_version = level;
+    if (slice_equal_str(name, "share.version"))
+        s->c->share_version = level;
     if (slice_equal_str(name, "kraft.version") && level > 0)
         s->c->dynamic = true;
     if (level > 0 && (!range || level < range->min || level > range->max))
@@ -248,8 +251,8 @@ static void check_groups(struct survey *s, struct kclient_conn *conn, const char
         return;
     for (int32_t i = 0; i < r.groups_count; i++) {
         const char *name = text_of(s, r.groups[i].group_id);
-        if (text_equal_fold(r.groups[i].group_type, "share"))
-            findings_add(s->f, &share_group, name, "Kraft does not serve share groups");
+        if (text_equal_fold(r.groups[i].group_type, "share") && s->c->share_version < 1)
+            findings_add(s->f, &share_group, name, "There are share groups, but share.version is 0");
         else if (text_equal_fold(r.groups[i].group_type, "streams"))
             findings_add(s->f, &streams_group, name, "Kraft does not serve streams groups");
     }

@@ -17,6 +17,10 @@ static const struct finding_kind security_plugin = {
 static const struct finding_kind policy_plugin = {
     FINDING_BLOCKER, "policy-plugin",
     "Kraft would not enforce it. Replace it with ACLs or quotas, then remove the key."};
+static const struct finding_kind share_store_plugin = {
+    FINDING_BLOCKER, "share-state-plugin",
+    "Kraft reads share state only from __share_group_state. Let the share groups catch up, delete them and remove "
+    "the key."};
 static const struct finding_kind other_plugin = {FINDING_WARNING, "plugin", "Kraft runs without it."};
 static const struct finding_kind metrics_plugin = {FINDING_WARNING, "metrics-plugin",
                                                    "Scrape Kraft's /metrics instead."};
@@ -58,6 +62,9 @@ static const struct {
     {"group.consumer.assignors", &other_plugin,
      "uniform,range,org.apache.kafka.coordinator.group.assignor.UniformAssignor,"
      "org.apache.kafka.coordinator.group.assignor.RangeAssignor"},
+    {"group.share.assignors", &other_plugin, "simple,org.apache.kafka.coordinator.group.assignor.SimpleAssignor"},
+    {"group.share.dlq.manager.class.name", &other_plugin, "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"},
+    {"group.share.persister.class.name", &share_store_plugin, "org.apache.kafka.server.share.persister.DefaultStatePersister"},
     {"kafka.metrics.reporters", &metrics_plugin, ""},
     {"metric.reporters", &metrics_plugin, "org.apache.kafka.common.metrics.JmxReporter"},
     {"principal.builder.class", &security_plugin,
