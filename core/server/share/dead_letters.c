@@ -447,13 +447,18 @@ static void poll_cb(struct node_timer *t)
 
 // ---- the queue
 
-// Attempts that fail at once free their places again, so the count also bounds the work of a turn.
+// Attempts that `done` starts wait for the next turn. After the stop all are admitted, and fail at once.
 static void admit_cb(struct node_task *t)
 {
     struct letter_queue *q = LIST_ENTRY(t, struct letter_queue, admit);
     q->admit_posted = false;
-    for (unsigned room = ACTIVE_MAX - q->active_count; room > 0 && !list_is_empty(&q->waiting); room--) {
-        struct list_node *n = list_pop(&q->waiting);
+    struct list admitted;
+    list_init(&admitted);
+    if (q->stopped)
+        list_splice_tail(&admitted, &q->waiting);
+    for (unsigned i = q->active_count; i < ACTIVE_MAX && !list_is_empty(&q->waiting); i++)
+        list_add_tail(&admitted, list_pop(&q->waiting));
+    for (struct list_node *n; (n = list_pop(&admitted));) {
         list_add_tail(&q->active, n);
         q->active_count++;
         check(LIST_ENTRY(n, struct attempt, link));
