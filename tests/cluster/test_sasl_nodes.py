@@ -12,6 +12,7 @@ import kraft
 import quorum
 import replicated
 import sasl
+import share_wire
 import wire
 
 QUORUM_MAGIC, HELLO, REFUSED = b'\xf0KRF', 1, 3
@@ -79,6 +80,33 @@ def test_nodes_and_kraft_admin_renew_tokens_and_sessions(cluster, tmp_path, back
         brokers[12].kill()
         kraft.wait_for("result of the controller's probe", lambda: 'process is gone' in cluster.nodes[0].log_tail())
     assert [line for line in logs(cluster).splitlines() if 'authentication failed' in line and 'witness' not in line] == []
+
+
+@pytest.mark.slow
+def test_share_state_needs_cluster_action_and_dead_letters_wait_for_write(cluster, tmp_path):
+    quorum.build(cluster, controllers=1, brokers=2, options=[sasl.ADD_SCRAM],
+                 extra={**replicated.SETTINGS, 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1})
+    settings = {**node_settings('SCRAM-SHA-512'), **certificates.Authority(tmp_path).issue('node').properties(), **AUTHORIZER}
+    for node in cluster.nodes:
+        sasl.add_listeners(node, {**settings, **({'super.users': 'User:ANONYMOUS'} if 'broker' in node.roles else {})},
+                           controller='SASL_SSL', INTERNAL='SASL_SSL')
+    brokers = start_all(cluster)
+    allow = ('acls', 'add', '--principal', 'User:node', '--operation')
+    kraft.admin(brokers[11].address, *allow, 'cluster-action', '--cluster')
+    brokers.create_topic('jobs', [[11], [12]])  # so one leader is not the share coordinator
+    brokers.create_topic('dlq.jobs', [[12]], {'errors.deadletterqueue.group.enable': 'true'})
+    for node in brokers.nodes:
+        share_wire.configure(node.port, 'g', 'share.auto.offset.reset', 'earliest')
+        share_wire.configure(node.port, 'g', 'errors.deadletterqueue.topic.name', 'dlq.jobs')
+    for node, partition in zip(brokers.nodes, share_wire.join(brokers.nodes, 'g', 'worker', ['jobs'], 2), strict=True):
+        brokers.produce('jobs', wire.batch(), partition[1])
+        with share_wire.ShareSession(node.port, 'g', [partition]) as session:
+            assert session.acquire() == {partition: [(0, 0, 1)]}
+            assert session.acknowledge({partition: [(0, 0, share_wire.REJECT)]})[partition].ack_error == wire.NONE
+    kraft.wait_for('the reason in the log', lambda: 'needs WRITE on the dead-letter topic' in logs(cluster), 60)
+    kraft.admin(brokers[11].address, *allow, 'write', '--topic', 'dlq.jobs')
+    with wire.Client(brokers[12].port) as client:
+        kraft.wait_for('both dead letters', lambda: client.end_offset('dlq.jobs') >= 2, 60)
 
 
 @pytest.mark.slow

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The share coordinator of a real node, asked as another broker would ask it."""
+import json
+import subprocess
+from pathlib import Path
+
 import guarded
 import kraft
 import replicated
@@ -45,6 +49,8 @@ def test_state_is_fenced_pruned_and_survives_a_kill(cluster):
         kraft.wait_for('a pruned log', lambda: client.list_offset(STATE_TOPIC, -2)[-1] == 3)
 
     node.kill()
+    dump = subprocess.check_output([kraft.tool('kraft-dump'), 'log', '--records', *Path(node.data).glob(f'{STATE_TOPIC}-0/*.log')], text=True)
+    assert all(text in dump for text in ('ShareSnapshotValue', 'ShareUpdateValue', json.dumps(GROUP)))
     node.start()
     state = ask(node, 'ReadShareGroupState', topic, leaderEpoch=2)
     assert (state['stateEpoch'], state['startOffset'], state['stateBatches']) == (3, 10, batches)
@@ -52,3 +58,4 @@ def test_state_is_fenced_pruned_and_survives_a_kill(cluster):
     assert (summary['leaderEpoch'], summary['startOffset'], summary['deliveryCompleteCount']) == (2, 10, 4)
     assert ask(node, 'DeleteShareGroupState', topic)['errorCode'] == 0
     assert ask(node, 'ReadShareGroupStateSummary', topic)['startOffset'] == -1
+    assert 'would lose their state' in kraft.admin(node.address, 'topics', 'alter', '--topic', STATE_TOPIC, '--partitions', '2', check=False).stderr

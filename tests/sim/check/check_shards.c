@@ -2,7 +2,7 @@
 // coordinators-match-their-logs: the checks of shard_model.h, on every running shard.
 //
 // Each shard has a twin that replays the files on the broker's disk. The twin starts over whenever the log
-// has shrunk, so compaction is covered too. Nothing is checked while those files are damaged or being
+// has shrunk or starts later, so compaction and pruning are covered too. Nothing is checked while those files are damaged or being
 // swapped.
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +23,7 @@ struct twin {
     struct shard_twin *shard; // NULL: must start over
     uint64_t life;            // of the node
     unsigned term;            // of the host
+    log_offset start;         // of the log at the last look
     log_offset next;          // the first offset that it lacks
     log_offset seen_end;      // of the log at the last look
     uint64_t seen_size;       // of the log then
@@ -32,6 +33,7 @@ struct twin {
 struct twins {
     struct sim *sim;
     struct twin groups[SIM_NODES_MAX][SHARDS_MAX], txns[SIM_NODES_MAX][SHARDS_MAX];
+    struct twin shares[SIM_NODES_MAX][SHARDS_MAX];
 };
 
 static void discard(struct twin *t)
@@ -64,7 +66,7 @@ static bool catch_up(struct sim *sim, const struct sim_node *n, const struct sha
     const struct log_loaded *l = log->loaded;
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     plog_path(log, dir, sizeof dir);
-    if (plog_start_offset(log) > 0 || plog_is_damaged(log)) // the shard may know more than is left
+    if ((t->start > 0 && !shard_model_prunes(m)) || plog_is_damaged(log)) // the shard may know more than is left
         return false;
     for (unsigned i = 0; l && i < l->count; i++) {
         const struct segment *s = l->segments[i];
@@ -90,12 +92,14 @@ static void look(struct sim *sim, const struct sim_node *n, const struct shard_m
     mono_us now = world_now(sim->world);
     if (same_shard && t->seen_end == h->log_end && now < t->seen_us + IDLE_LOOK_US)
         return;
-    if (!same_shard || p->log->size < t->seen_size)
+    log_offset start = plog_start_offset(p->log);
+    if (!same_shard || p->log->size < t->seen_size || start != t->start)
         discard(t);
     *t = (struct twin){.shard = t->shard ? t->shard : shard_twin_create(m),
                        .life = n->life,
                        .term = h->term,
-                       .next = t->shard ? t->next : 0,
+                       .start = start,
+.next = t->shard ? t->next : start,
                        .seen_end = h->log_end,
                        .seen_size = p->log->size,
                        .seen_us = now};
@@ -127,6 +131,7 @@ static void after_event(void *state, struct sim_node *n)
         return;
     look_at_all(all->sim, n, n->server->broker.groups, &group_model, all->groups[n->index]);
     look_at_all(all->sim, n, n->server->broker.transactions, &txn_model, all->txns[n->index]);
+    look_at_all(all->sim, n, n->server->broker.share_states, &share_model, all->shares[n->index]);
 }
 
 static void *make(struct sim *s)
@@ -144,6 +149,7 @@ static void drop(void *state)
         for (unsigned i = 0; i < SHARDS_MAX; i++) {
             discard(&all->groups[n][i]);
             discard(&all->txns[n][i]);
+            discard(&all->shares[n][i]);
         }
     }
     free(all);

@@ -195,7 +195,7 @@ static int compare_compacted(struct shard_twin *t, struct shard *live, struct er
 int shard_twin_check(struct shard_twin *t, struct shard *live, struct errmsg *why)
 {
     int err = compare(t->model, live, t->shard, why);
-    if (err == 0 && t->has_tombstone)
+    if (err == 0 && t->has_tombstone && !shard_model_prunes(t->model))
         err = compare_compacted(t, live, why);
     const char *broken = err == 0 ? t->model->broken_invariant(live, t->shard) : NULL;
     return broken ? err_set(why, ERR_STATE, "%s", broken) : err;

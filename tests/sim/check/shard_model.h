@@ -14,7 +14,13 @@ struct shard_model {
     // The first invariant that `live` breaks, by itself or against `replayed`; NULL: none.
     const char *(*broken_invariant)(struct shard *live, struct shard *replayed);
 };
-extern const struct shard_model group_model, txn_model;
+extern const struct shard_model group_model, txn_model, share_model;
+
+// Whether the shard moves its own log start. Otherwise its log is compacted.
+static inline bool shard_model_prunes(const struct shard_model *m)
+{
+    return m == &share_model;
+}
 
 // Replays what a running shard has loaded and written, for comparison with it.
 struct shard_twin;

@@ -38,3 +38,7 @@ foreach name : ['share_delivery', 'share_sessions']
       link_args: ['-Wl,--wrap=share_state_send,--wrap=dead_letters_write'],
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
+foreach name : ['dead_letters', 'share_client']
+  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'node_fixture.c',
+      dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+endforeach
