@@ -113,6 +113,7 @@ int log_inventory_take(struct vfs *fs, const struct server_config *config, struc
         (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, "offsets.topic.num.partitions");
     h->transaction_partitions =
         (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, "transaction.state.log.num.partitions");
-    h->share_partitions = (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, "share.coordinator.state.topic.num.partitions");
+    h->share_partitions = (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER,
+                                                       "share.coordinator.state.topic.num.partitions");
     return err;
 }

@@ -63,10 +63,10 @@ static const struct finding_kind reassigning = {FINDING_BLOCKER, "reassignment",
 static const struct finding_kind future = {FINDING_BLOCKER, "future-replica", "Let the moves finish."};
 static const struct finding_kind failed_dir = {FINDING_BLOCKER, "offline-log-dir",
                                                "Repair or remove the directory first."};
-static const struct finding_kind share_group = {
-    FINDING_BLOCKER, "share-group",
-    "On Kafka 4.1 or later, raise share.version to 1. On 4.0, whose share state no later release can read, delete "
-    "the groups and the topic __share_group_state."};
+static const struct finding_kind share_group = {FINDING_BLOCKER, "share-group",
+                                                "On Kafka 4.1 or later, raise share.version to 1. On 4.0, "
+                                                "whose share state no later release can read, delete "
+                                                "the groups and the topic __share_group_state."};
 static const struct finding_kind streams_group = {
     FINDING_BLOCKER, "streams-group",
     "Restart the applications with group.protocol=classic, so that the groups become classic ones."};

@@ -303,7 +303,8 @@ static int topics_alter(struct admin *a)
             a, "producers would lose their transactions if %s got more partitions; nothing was changed",
             name);
     if (partitions && strcmp(name, TOPIC_SHARE_GROUP_STATE) == 0)
-        return admin_refused(a, "share groups would lose their state if %s got more partitions; nothing was changed", name);
+        return admin_refused(
+            a, "share groups would lose their state if %s got more partitions; nothing was changed", name);
     int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
     if (status == ADMIN_OK && partitions)
         status = set_partitions(a, name, (int32_t)partitions);

@@ -19,7 +19,8 @@ static const struct finding_kind policy_plugin = {
     "Kraft would not enforce it. Replace it with ACLs or quotas, then remove the key."};
 static const struct finding_kind share_store_plugin = {
     FINDING_BLOCKER, "share-state-plugin",
-    "Kraft reads share state only from __share_group_state. Let the share groups catch up, delete them and remove "
+    "Kraft reads share state only from __share_group_state. Let the share groups catch up, delete them and "
+    "remove "
     "the key."};
 static const struct finding_kind other_plugin = {FINDING_WARNING, "plugin", "Kraft runs without it."};
 static const struct finding_kind metrics_plugin = {FINDING_WARNING, "metrics-plugin",
@@ -62,9 +63,12 @@ static const struct {
     {"group.consumer.assignors", &other_plugin,
      "uniform,range,org.apache.kafka.coordinator.group.assignor.UniformAssignor,"
      "org.apache.kafka.coordinator.group.assignor.RangeAssignor"},
-    {"group.share.assignors", &other_plugin, "simple,org.apache.kafka.coordinator.group.assignor.SimpleAssignor"},
-    {"group.share.dlq.manager.class.name", &other_plugin, "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"},
-    {"group.share.persister.class.name", &share_store_plugin, "org.apache.kafka.server.share.persister.DefaultStatePersister"},
+    {"group.share.assignors", &other_plugin,
+     "simple,org.apache.kafka.coordinator.group.assignor.SimpleAssignor"},
+    {"group.share.dlq.manager.class.name", &other_plugin,
+     "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"},
+    {"group.share.persister.class.name", &share_store_plugin,
+     "org.apache.kafka.server.share.persister.DefaultStatePersister"},
     {"kafka.metrics.reporters", &metrics_plugin, ""},
     {"metric.reporters", &metrics_plugin, "org.apache.kafka.common.metrics.JmxReporter"},
     {"principal.builder.class", &security_plugin,

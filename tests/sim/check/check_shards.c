@@ -2,8 +2,8 @@
 // coordinators-match-their-logs: the checks of shard_model.h, on every running shard.
 //
 // Each shard has a twin that replays the files on the broker's disk. The twin starts over whenever the log
-// has shrunk or starts later, so compaction and pruning are covered too. Nothing is checked while those files are damaged or being
-// swapped.
+// has shrunk or starts later, so compaction and pruning are covered too. Nothing is checked while those files
+// are damaged or being swapped.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -66,7 +66,8 @@ static bool catch_up(struct sim *sim, const struct sim_node *n, const struct sha
     const struct log_loaded *l = log->loaded;
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
     plog_path(log, dir, sizeof dir);
-    if ((t->start > 0 && !shard_model_prunes(m)) || plog_is_damaged(log)) // the shard may know more than is left
+    if ((t->start > 0 && !shard_model_prunes(m)) ||
+        plog_is_damaged(log)) // the shard may know more than is left
         return false;
     for (unsigned i = 0; l && i < l->count; i++) {
         const struct segment *s = l->segments[i];
@@ -99,7 +100,7 @@ static void look(struct sim *sim, const struct sim_node *n, const struct shard_m
                        .life = n->life,
                        .term = h->term,
                        .start = start,
-.next = t->shard ? t->next : start,
+                       .next = t->shard ? t->next : start,
                        .seen_end = h->log_end,
                        .seen_size = p->log->size,
                        .seen_us = now};

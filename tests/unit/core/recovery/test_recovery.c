@@ -319,8 +319,10 @@ static void adopted_share_state_has_all_its_partitions_and_is_not_compacted(void
     w.nodes[4].header.share_partitions = 7;
     found(true, false);
     assert_int_equal(topic_partition_count(image_topic_named(w.founded, name)), 7);
-    assert_true(slice_equal_str(image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("cleanup.policy")), "delete"));
-    assert_true(slice_equal_str(image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("retention.ms")), "-1"));
+    assert_true(slice_equal_str(
+        image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("cleanup.policy")), "delete"));
+    assert_true(slice_equal_str(
+        image_config_value(w.founded, CONFIG_RESOURCE_TOPIC, name, SLICE_LIT("retention.ms")), "-1"));
 }
 
 static void the_newest_topic_of_a_name_wins(void **state)

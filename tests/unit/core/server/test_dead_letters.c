@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The dead-letter writer on whole nodes in virtual time. Broker 11 leads "jobs", and the group "g" gives up on
-// records of its partition 2.
+// The dead-letter writer on whole nodes in virtual time. Broker 11 leads "jobs", and the group "g" gives up
+// on records of its partition 2.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -81,7 +81,8 @@ static void create_topic(struct fixture *f, const char *name, int32_t partitions
 
 static void configure(struct fixture *f, int8_t type, const char *name, const char *key, const char *value)
 {
-    struct kp_incremental_alter_configs_request_alterable_config c = {.name = slice_str(key), .value = slice_str(value)};
+    struct kp_incremental_alter_configs_request_alterable_config c = {.name = slice_str(key),
+                                                                      .value = slice_str(value)};
     struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = type, .resource_name = slice_str(name), .configs = &c, .configs_count = 1};
     struct kp_incremental_alter_configs_request q = {.resources = &resource, .resources_count = 1};
@@ -109,8 +110,11 @@ static void start(struct fixture *f, uint64_t seed, broker_id queue_on)
     f->leader = nodes_get(&f->n, 11);
     struct kp_update_features_request_feature_update_key level = {
         .feature = SLICE_LIT("share.version"), .max_version_level = 2, .upgrade_type = 1};
-    struct kp_update_features_request q = {.timeout_ms = LONG_MS, .feature_updates = &level, .feature_updates_count = 1};
-    assert_int_equal(((struct kp_update_features_response *)ask(f, 11, KP_API_UPDATE_FEATURES, 2, &q))->error_code, KE_NONE);
+    struct kp_update_features_request q = {
+        .timeout_ms = LONG_MS, .feature_updates = &level, .feature_updates_count = 1};
+    assert_int_equal(
+        ((struct kp_update_features_response *)ask(f, 11, KP_API_UPDATE_FEATURES, 2, &q))->error_code,
+        KE_NONE);
     create_topic(f, "jobs", SOURCE_PARTITION + 1, 11);
     configure_group(f, TOPIC_KEY, "dlq.jobs");
     if (queue_on != 0) {
@@ -130,11 +134,14 @@ static void produce(struct fixture *f, enum codec codec, const size_t *sizes, si
     builder_init(&b, &options);
     for (size_t i = 0; i < count; i++)
         builder_append(&b, world_host_wall(f->leader->host), SLICE_LIT("key"),
-                       slice_of(memset(arena_alloc(&f->n.arena, sizes[i]), 'v', sizes[i]), sizes[i]), NULL, 0);
+                       slice_of(memset(arena_alloc(&f->n.arena, sizes[i]), 'v', sizes[i]), sizes[i]), NULL,
+                       0);
     struct kp_produce_request_partition_produce_data p = {.index = SOURCE_PARTITION};
     assert_int_equal(builder_finish(&b, &p.records.bytes, NULL), 0);
-    struct kp_produce_request_topic_produce_data t = {.name = SLICE_LIT("jobs"), .partition_data = &p, .partition_data_count = 1};
-    struct kp_produce_request q = {.acks = -1, .timeout_ms = LONG_MS, .topic_data = &t, .topic_data_count = 1};
+    struct kp_produce_request_topic_produce_data t = {
+        .name = SLICE_LIT("jobs"), .partition_data = &p, .partition_data_count = 1};
+    struct kp_produce_request q = {
+        .acks = -1, .timeout_ms = LONG_MS, .topic_data = &t, .topic_data_count = 1};
     struct kp_produce_response *r = ask(f, 11, KP_API_PRODUCE, 9, &q);
     assert_int_equal(r->responses[0].partition_responses[0].error_code, KE_NONE);
     builder_fini(&b);
@@ -144,11 +151,13 @@ static void keep_letter(struct fixture *f, const struct record *r)
 {
     assert_true(f->letters_count < LETTERS_MAX);
     struct letter *l = &f->letters[f->letters_count++];
-    *l = (struct letter){.key = arena_dup_slice(&f->n.arena, r->key), .value = arena_dup_slice(&f->n.arena, r->value)};
+    *l = (struct letter){.key = arena_dup_slice(&f->n.arena, r->key),
+                         .value = arena_dup_slice(&f->n.arena, r->value)};
     struct slice rest = r->headers;
     for (struct record_header h; record_header_next(&rest, &h);) {
         size_t used = strlen(l->headers);
-        (void)snprintf(l->headers + used, sizeof l->headers - used, SLICE_FMT "=" SLICE_FMT " ", SLICE_ARG(h.key), SLICE_ARG(h.value));
+        (void)snprintf(l->headers + used, sizeof l->headers - used, SLICE_FMT "=" SLICE_FMT " ",
+                       SLICE_ARG(h.key), SLICE_ARG(h.value));
     }
 }
 
@@ -161,11 +170,13 @@ static void read_letters(struct fixture *f, partition_id partition)
     kp_fetch_request_fetch_partition_init(&p);
     p.partition = partition;
     p.partition_max_bytes = q.max_bytes = 1 << 24;
-    q.topics = &(struct kp_fetch_request_fetch_topic){.topic = SLICE_LIT("dlq.jobs"), .partitions = &p, .partitions_count = 1};
+    q.topics = &(struct kp_fetch_request_fetch_topic){
+        .topic = SLICE_LIT("dlq.jobs"), .partitions = &p, .partitions_count = 1};
     q.topics_count = 1;
     struct kp_fetch_response *r = ask(f, topic_partition(topic, partition)->leader, KP_API_FETCH, 12, &q);
     f->letters_count = 0;
-    for (struct batch_iter b = batch_iter_of(r->responses[0].partitions[0].records.bytes); batch_iter_next(&b);) {
+    for (struct batch_iter b = batch_iter_of(r->responses[0].partitions[0].records.bytes);
+         batch_iter_next(&b);) {
         struct record_iter it;
         record_iter_init(&it, b.batch, NULL, NULL);
         for (struct record record; record_iter_next(&it, &record, NULL) == 0;)
@@ -208,8 +219,11 @@ static void begin(struct fixture *f, int times, const struct dead_letter_range *
     struct uuid jobs = topic_id(image_topic_named(f->leader->server->published, SLICE_LIT("jobs")));
     f->count = f->outstanding = times;
     for (int i = 0; i < times; i++)
-        f->attempts[i] = (struct attempt){
-            {.key = {SLICE_LIT("g"), jobs, SOURCE_PARTITION}, .ranges = ranges, .ranges_count = count, .done = attempt_done}, f};
+        f->attempts[i] = (struct attempt){{.key = {SLICE_LIT("g"), jobs, SOURCE_PARTITION},
+                                           .ranges = ranges,
+                                           .ranges_count = count,
+                                           .done = attempt_done},
+                                          f};
     assert_true(world_call(world_host_node(f->leader->host), start_attempts, f));
 }
 
@@ -218,7 +232,8 @@ static bool all_done(void *data)
     return ((struct fixture *)data)->outstanding == 0;
 }
 
-static const struct dead_letter_write *attempt(struct fixture *f, const struct dead_letter_range *ranges, int32_t count)
+static const struct dead_letter_write *attempt(struct fixture *f, const struct dead_letter_range *ranges,
+                                               int32_t count)
 {
     begin(f, 1, ranges, count);
     assert_true(world_run_until(f->n.world, LONG_MS, all_done, f));
@@ -259,15 +274,18 @@ static void letters_have_kafkas_headers_and_follow_the_topics_rules_on_any_broke
         create_topic(&f, "dlq.jobs", 2, on);
         configure_queue(&f, GUARD, "true");
         configure_queue(&f, "compression.type", "lz4");
-        const struct dead_letter_write *w = attempt(&f, (struct dead_letter_range[]){{3, 4, 1, false}, {9, 9, 5, true}}, 2);
+        const struct dead_letter_write *w =
+            attempt(&f, (struct dead_letter_range[]){{3, 4, 1, false}, {9, 9, 5, true}}, 2);
         assert_true(w->error == KE_NONE && w->written_last == 9);
         read_letters(&f, 0);
         assert_true(f.letters_count == 3 && f.codec == CODEC_LZ4);
         assert_true(slice_is_null(f.letters[0].key) && slice_is_null(f.letters[0].value));
-        assert_string_equal(f.letters[1].headers,
-                            "__dlq.errors.topic=jobs __dlq.errors.partition=2 __dlq.errors.offset=4 __dlq.errors.group=g "
-                            "__dlq.errors.delivery.count=1 __dlq.errors.message=Offset rejected by client. ");
-        assert_non_null(strstr(f.letters[2].headers, "count=5 __dlq.errors.message=Offset delivery count exceeded"));
+        assert_string_equal(
+            f.letters[1].headers,
+            "__dlq.errors.topic=jobs __dlq.errors.partition=2 __dlq.errors.offset=4 __dlq.errors.group=g "
+            "__dlq.errors.delivery.count=1 __dlq.errors.message=Offset rejected by client. ");
+        assert_non_null(
+            strstr(f.letters[2].headers, "count=5 __dlq.errors.message=Offset delivery count exceeded"));
         assert_true(figures(&f).written == 3 && figures(&f).uncopied == 0);
         nodes_free(&f.n);
     }
@@ -309,7 +327,9 @@ static void the_topic_is_created_with_its_guard_if_the_broker_allows_it(void **s
     configure_group(&f, TOPIC_KEY, "dlq.jobs");
     (void)attempt(&f, REJECTED(0, 0), 1); // the new leader may not know its partition yet
     assert_int_equal(write_all(&f, 0), 1);
-    assert_true(slice_equal_str(image_config_value(f.leader->server->published, CONFIG_RESOURCE_TOPIC, SLICE_LIT("dlq.jobs"), SLICE_LIT(GUARD)), "true"));
+    assert_true(slice_equal_str(image_config_value(f.leader->server->published, CONFIG_RESOURCE_TOPIC,
+                                                   SLICE_LIT("dlq.jobs"), SLICE_LIT(GUARD)),
+                                "true"));
     nodes_free(&f.n);
 }
 
@@ -350,9 +370,12 @@ static void a_deleted_record_gets_its_letter_and_an_unwritten_one_does_not(void 
     expect_failure(&f, KE_OFFSET_NOT_AVAILABLE, "not readable yet");
     produce(&f, CODEC_NONE, (size_t[]){10, 11}, 2);
     produce(&f, CODEC_NONE, (size_t[]){12}, 1);
-    struct kp_delete_records_request_delete_records_partition p = {.partition_index = SOURCE_PARTITION, .offset = 2};
-    struct kp_delete_records_request_delete_records_topic t = {.name = SLICE_LIT("jobs"), .partitions = &p, .partitions_count = 1};
-    (void)ask(&f, 11, KP_API_DELETE_RECORDS, 2, &(struct kp_delete_records_request){.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS});
+    struct kp_delete_records_request_delete_records_partition p = {.partition_index = SOURCE_PARTITION,
+                                                                   .offset = 2};
+    struct kp_delete_records_request_delete_records_topic t = {
+        .name = SLICE_LIT("jobs"), .partitions = &p, .partitions_count = 1};
+    (void)ask(&f, 11, KP_API_DELETE_RECORDS, 2,
+              &(struct kp_delete_records_request){.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS});
     assert_int_equal(write_all(&f, 2), 1);
     expect_copies(&f, (size_t[]){0, 0, 12}, 3);
     nodes_free(&f.n);

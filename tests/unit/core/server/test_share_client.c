@@ -36,12 +36,13 @@ struct fixture {
     int write_requests; // that brokers have sent
 };
 
-static void count_writes(void *data, struct world_host *from, struct world_host *to, uint64_t conn, const uint8_t *bytes,
-                         size_t len)
+static void count_writes(void *data, struct world_host *from, struct world_host *to, uint64_t conn,
+                         const uint8_t *bytes, size_t len)
 {
     struct fixture *f = data;
     f->write_requests += len > 12 && to == world_conn(f->n.world, conn).listener &&
-                         bytes_load_be32(bytes) == len - 4 && bytes_load_be16(bytes + 4) == KP_API_WRITE_SHARE_GROUP_STATE;
+                         bytes_load_be32(bytes) == len - 4 &&
+                         bytes_load_be16(bytes + 4) == KP_API_WRITE_SHARE_GROUP_STATE;
 }
 
 static void start(struct fixture *f, uint64_t seed, unsigned brokers, const char *properties)
@@ -77,12 +78,14 @@ static void send_all(void *data)
 }
 
 // Call number i writes start offset `base` + i and one batch after it.
-static void begin(struct fixture *f, node_id caller, enum share_state_op op, leader_epoch epoch, log_offset base)
+static void begin(struct fixture *f, node_id caller, enum share_state_op op, leader_epoch epoch,
+                  log_offset base)
 {
     f->caller = nodes_get(&f->n, caller);
     for (int i = 0; i < CALLS; i++) {
         struct asked *a = &f->asked[i];
-        *a = (struct asked){.f = f, .call = {.op = op, .state = {1, epoch, base + i, 2, 0, NULL}, .done = call_done}};
+        *a = (struct asked){.f = f,
+                            .call = {.op = op, .state = {1, epoch, base + i, 2, 0, NULL}, .done = call_done}};
         (void)snprintf(a->group, sizeof a->group, "g:%d", i / 2);
         a->call.key = (struct share_key){slice_str(a->group), topic_id(topic_at(f->caller, "t")), i % 2};
         if (op == SHARE_STATE_WRITE) {
@@ -107,7 +110,8 @@ static void expect(struct fixture *f, uint64_t within_ms, int16_t error)
         assert_int_equal(f->asked[i].call.error, error);
 }
 
-static void succeed(struct fixture *f, node_id caller, enum share_state_op op, leader_epoch epoch, log_offset base)
+static void succeed(struct fixture *f, node_id caller, enum share_state_op op, leader_epoch epoch,
+                    log_offset base)
 {
     begin(f, caller, op, epoch, base);
     expect(f, LONG_MS, KE_NONE);
@@ -118,7 +122,8 @@ static void expect_stored(struct fixture *f, node_id caller, leader_epoch epoch,
     succeed(f, caller, SHARE_STATE_READ, epoch, 0);
     for (int i = 0; i < CALLS; i++) {
         const struct asked *a = &f->asked[i];
-        assert_true(a->call.state.state_epoch == 1 && a->call.state.start == base + i && a->call.state.batches_count == 1);
+        assert_true(a->call.state.state_epoch == 1 && a->call.state.start == base + i &&
+                    a->call.state.batches_count == 1);
         assert_true(a->batch.first == base + i + 1 && a->batch.last == base + i + 2);
         assert_true(a->batch.state == SHARE_ACKNOWLEDGED && a->batch.count == 3);
     }

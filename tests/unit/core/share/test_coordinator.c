@@ -52,7 +52,8 @@ static void append_journal(struct fixture *f)
         struct record_iter it;
         record_iter_init(&it, b.batch, NULL, NULL);
         for (struct record r; record_iter_next(&it, &r, NULL) == 0;)
-            ++*(journal_record_type(&r, NULL) == kp_share_snapshot_key_type.key ? &f->snapshots : &f->updates);
+            ++*(journal_record_type(&r, NULL) == kp_share_snapshot_key_type.key ? &f->snapshots
+                                                                                : &f->updates);
         record_iter_fini(&it);
     }
     strbuf_add_slice(&f->log, written);
@@ -145,7 +146,8 @@ static int teardown(void **state)
 
 static int16_t run_unchecked(struct fixture *f, enum share_state_op op, struct share_state *state)
 {
-    int16_t error = share_state_run(f->shard, &(struct shard_call){.arena = &f->metadata.arena}, op, &f->key, state);
+    int16_t error =
+        share_state_run(f->shard, &(struct shard_call){.arena = &f->metadata.arena}, op, &f->key, state);
     shard_end_step(f->shard);
     return error;
 }
@@ -164,7 +166,8 @@ static int16_t initialize(struct fixture *f, int32_t state_epoch, log_offset sta
     return run(f, SHARE_STATE_INITIALIZE, &(struct share_state){.state_epoch = state_epoch, .start = start});
 }
 
-static int16_t write_start(struct fixture *f, int32_t state_epoch, leader_epoch leader, log_offset start, int32_t complete)
+static int16_t write_start(struct fixture *f, int32_t state_epoch, leader_epoch leader, log_offset start,
+                           int32_t complete)
 {
     return run(f, SHARE_STATE_WRITE, &(struct share_state){state_epoch, leader, start, complete, 0, NULL});
 }
@@ -231,7 +234,8 @@ static void a_read_fences_older_leaders_across_failovers_and_resets(void **state
     advance(f, PRUNE_MS);
     reload(f);
     assert_int_equal(write_start(f, 2, 3, 9, 0), KE_FENCED_LEADER_EPOCH);
-    assert_int_equal(run(f, SHARE_STATE_READ, &(struct share_state){.leader_epoch = 3}), KE_FENCED_LEADER_EPOCH);
+    assert_int_equal(run(f, SHARE_STATE_READ, &(struct share_state){.leader_epoch = 3}),
+                     KE_FENCED_LEADER_EPOCH);
     assert_int_equal(write_start(f, 1, 4, 9, 0), KE_FENCED_STATE_EPOCH);
     assert_int_equal(initialize(f, 1, 0), KE_FENCED_STATE_EPOCH);
     assert_int_equal(write_start(f, 2, -1, 9, 0), KE_INVALID_REQUEST);
@@ -250,7 +254,8 @@ static void requests_that_arrive_late_undo_nothing(void **state)
     assert_int_equal(initialize(f, 0, -1), KE_NONE);
     struct share_state now = ask(f, SHARE_STATE_READ, 0);
     assert_true(now.start == 10 && now.complete == 3 && now.batches_count == 2);
-    assert_true(now.batches[0].first == 10 && now.batches[1].first == 12 && now.batches[1].state == SHARE_ACKNOWLEDGED);
+    assert_true(now.batches[0].first == 10 && now.batches[1].first == 12 &&
+                now.batches[1].state == SHARE_ACKNOWLEDGED);
 
     assert_int_equal(initialize(f, 0, 2), KE_NONE);
     now = ask(f, SHARE_STATE_READ, 0);
@@ -260,7 +265,8 @@ static void requests_that_arrive_late_undo_nothing(void **state)
 static void malformed_batches_are_refused(void **state)
 {
     struct fixture *f = *state;
-    static const struct share_batch bad[] = {{5, 4, 0, 1}, {-1, 4, 0, 1}, {0, INT64_MAX, 0, 1}, {0, 4, 5, 1}, {0, 4, -1, 1}};
+    static const struct share_batch bad[] = {
+        {5, 4, 0, 1}, {-1, 4, 0, 1}, {0, INT64_MAX, 0, 1}, {0, 4, 5, 1}, {0, 4, -1, 1}};
     assert_int_equal(initialize(f, 0, 0), KE_NONE);
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         assert_int_equal(write_batch(f, bad[i]), KE_INVALID_REQUEST);
@@ -274,7 +280,8 @@ static void kafkas_reset_with_leader_epoch_0_keeps_the_fence(void **state)
     struct kp_share_snapshot_key key = {.group_id = f->key.group, .topic_id = f->key.topic_id};
     struct kp_share_snapshot_value reset = {.snapshot_epoch = 1, .state_epoch = 1, .start_offset = 3};
     journal_add(&f->shard->journal, 0,
-                &(struct journal_record){&kp_share_snapshot_key_type, &kp_share_snapshot_value_type, &key, &reset, 0});
+                &(struct journal_record){&kp_share_snapshot_key_type, &kp_share_snapshot_value_type, &key,
+                                         &reset, 0});
     append_journal(f);
     reload(f);
     assert_int_equal(write_start(f, 1, 5, 9, 0), KE_FENCED_LEADER_EPOCH);
@@ -287,7 +294,8 @@ static void a_full_budget_refuses_growth_but_not_progress(void **state)
     assert_int_equal(initialize(f, 0, 0), KE_NONE);
     assert_int_equal(write_batch(f, (struct share_batch){2, 2, SHARE_ACKNOWLEDGED, 1}), KE_NONE);
     f->shard->budget = &(struct budget_share){.limit = 1000, .used = 1000};
-    assert_int_equal(write_batch(f, (struct share_batch){4, 4, SHARE_ACKNOWLEDGED, 1}), KE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(write_batch(f, (struct share_batch){4, 4, SHARE_ACKNOWLEDGED, 1}),
+                     KE_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(write_start(f, 0, 0, 5, 0), KE_NONE);
     f->key.partition = 1;
     assert_int_equal(initialize(f, 0, 0), KE_COORDINATOR_NOT_AVAILABLE);
@@ -346,7 +354,8 @@ static void a_long_pass_survives_changes_between_its_slices(void **state)
     struct fixture *f = *state;
     for (uint64_t i = 0; i < 3000; i++) {
         f->key.group = history_text(&f->metadata, "g", i % 1000);
-        assert_int_equal(run_unchecked(f, SHARE_STATE_INITIALIZE, &(struct share_state){.start = (log_offset)i}), KE_NONE);
+        assert_int_equal(
+            run_unchecked(f, SHARE_STATE_INITIALIZE, &(struct share_state){.start = (log_offset)i}), KE_NONE);
     }
     assert_true(f->shard->bytes < 256LL * 1000);
     advance(f, PRUNE_MS);
@@ -440,8 +449,14 @@ static void overlapping_writes_in_any_order_give_the_highest_count_and_state(voi
 
 static void a_key_is_split_from_the_right_and_hashed_as_text(void **state)
 {
-    static const char *const bad[] = {"", "g", "g:0", ":BwAAAAAAAAAAAAAAAAAAAQ:0", "g:BwAAAAAAAAAAAAAAAAAAAQ:",
-                                      "g:BwAAAAAAAAAAAAAAAAAAAQ:-1", "g:BwAAAAAAAAAAAAAAAAAAAQ:2147483648", "g:topic:0"};
+    static const char *const bad[] = {"",
+                                      "g",
+                                      "g:0",
+                                      ":BwAAAAAAAAAAAAAAAAAAAQ:0",
+                                      "g:BwAAAAAAAAAAAAAAAAAAAQ:",
+                                      "g:BwAAAAAAAAAAAAAAAAAAAQ:-1",
+                                      "g:BwAAAAAAAAAAAAAAAAAAAQ:2147483648",
+                                      "g:topic:0"};
     struct share_key key;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         assert_false(share_key_parse(slice_str(bad[i]), &key));
@@ -450,7 +465,8 @@ static void a_key_is_split_from_the_right_and_hashed_as_text(void **state)
         (void)snprintf(text, sizeof text, "a:\xc3\xa9%*d:BwAAAAAAAAAAAAAAAAAAAQ:2147483647", width, 1);
         assert_true(share_key_parse(slice_str(text), &key));
         assert_true(key.group.len == (size_t)width + 4 && uuid_equal(key.topic_id, uuid_number(1)));
-        assert_int_equal(share_key_partition(&key, 1000003), hash_coordinator_partition(slice_str(text), 1000003));
+        assert_int_equal(share_key_partition(&key, 1000003),
+                         hash_coordinator_partition(slice_str(text), 1000003));
     }
 }
 
