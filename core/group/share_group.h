@@ -89,7 +89,7 @@ void share_group_renew_session(struct share_group_member *m);
 void share_group_raise_epoch(struct share_group *c, int32_t by);
 // Raises the epoch if `changed` or if the assignable partitions changed, and initializes new partitions.
 void share_group_update_epoch(struct share_group *c, bool changed);
-int64_t share_group_target_delay_ms(const struct share_group *c); // until the assignor may run again
+int64_t share_group_target_delay_ms(struct share_group *c); // until the assignor may run again
 void share_group_update_target(struct share_group *c);
 bool share_group_reconcile(struct share_group_member *m); // returns whether its partitions changed
 

@@ -77,15 +77,20 @@ static bool update_member(struct share_group_member *m, const struct shard_call 
     return subscription;
 }
 
-// While an assignment is on its way, members are asked to come back as soon as it can be ready.
-static int32_t heartbeat_interval_ms(const struct share_group *c)
+// While an assignment is on its way, members are asked to come back as soon as it can be ready. A member
+// whose topics do not exist yet waits twice as long each time, because they are often being created.
+static int32_t heartbeat_interval_ms(const struct share_group_member *m)
 {
+    struct share_group *c = m->group;
+    time_ms now = c->group->shard->wall;
     int64_t ms = share_group_settings(c).heartbeat_interval_ms;
     int64_t ready_ms = ms;
     if (c->initializing.count > 0 || c->deleting.count > 0)
         ready_ms = share_group_retry_ms(c);
     else if (c->target_epoch < c->epoch)
         ready_ms = share_group_target_delay_ms(c) + INTERVAL_MS_MIN;
+    else if (m->assigned.count == 0 && c->target_time > 0 && c->target_time <= now)
+        ready_ms = now - c->target_time + INTERVAL_MS_MIN;
     return (int32_t)(ready_ms < ms ? ready_ms : ms);
 }
 
@@ -121,7 +126,7 @@ static void stay(struct share_group_member *m, struct shard_call *call, const he
         out->assignment = show_assignment(&m->assigned, call->arena);
     out->member_id = in->member_id;
     out->member_epoch = m->epoch;
-    out->heartbeat_interval_ms = heartbeat_interval_ms(c);
+    out->heartbeat_interval_ms = heartbeat_interval_ms(m);
 }
 
 int16_t group_share_heartbeat(struct shard *s, struct shard_call *call, const heartbeat_request *in,

@@ -193,8 +193,21 @@ static struct assignment begin_assignment(struct share_group *c)
     return a;
 }
 
-int64_t share_group_target_delay_ms(const struct share_group *c)
+static bool has_targets(struct share_group *c)
 {
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        if (share_group_member_at(it)->target.count > 0)
+            return true;
+    }
+    return false;
+}
+
+// Changes within the interval share one run of the assignor, but a group's first partitions do not wait.
+int64_t share_group_target_delay_ms(struct share_group *c)
+{
+    if (!has_targets(c))
+        return 0;
     time_ms now = c->group->shard->wall;
     int32_t interval_ms = share_group_settings(c).assignment_interval_ms;
     return c->target_time <= now && c->target_time > now - interval_ms ? c->target_time + interval_ms - now

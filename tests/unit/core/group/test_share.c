@@ -59,6 +59,34 @@ static void a_member_comes_back_when_its_assignment_is_due(void **state)
     assert_int_equal(b.interval_ms, 5000);
 }
 
+static void a_topic_that_is_created_just_after_the_join_is_assigned_promptly(void **state)
+{
+    struct share_fixture *sf = *state;
+    configure(sf->f, "group.share.assignment.interval.ms", "1000");
+    struct worker a = {.id = "a", .topics = "u"};
+    share_join(sf, &a);
+    add_topic(sf->f, "u", 2, 1);
+    for (int i = 0; i < 2; i++) {
+        assert_in_range(a.interval_ms, 1, 100);
+        advance(sf->f, a.interval_ms);
+        assert_int_equal(share_beat(sf, &a, false), KE_NONE);
+        serve(sf);
+    }
+    assert_int_equal(a.owned, OF_U(1U));
+}
+
+static void a_member_without_topics_slows_down_to_the_usual_interval(void **state)
+{
+    struct share_fixture *sf = *state;
+    struct worker a = {.id = "a", .topics = "u"};
+    share_join(sf, &a);
+    for (int i = 0; i < 7; i++) {
+        advance(sf->f, a.interval_ms);
+        assert_int_equal(share_beat(sf, &a, false), KE_NONE);
+    }
+    assert_int_equal(a.interval_ms, 5000);
+}
+
 static void a_join_does_not_wait_long_for_a_slow_share_coordinator(void **state)
 {
     struct share_fixture *sf = *state;
@@ -466,6 +494,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SHARE_TEST(the_first_answer_has_the_partitions),
         SHARE_TEST(a_member_comes_back_when_its_assignment_is_due),
+        SHARE_TEST(a_topic_that_is_created_just_after_the_join_is_assigned_promptly),
+        SHARE_TEST(a_member_without_topics_slows_down_to_the_usual_interval),
         SHARE_TEST(a_join_does_not_wait_long_for_a_slow_share_coordinator),
         SHARE_TEST(members_with_different_subscriptions_share_each_topic),
         SHARE_TEST(wrong_epochs_are_fenced_and_may_join_again),
