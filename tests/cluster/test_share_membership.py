@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Share groups in the group coordinator of real processes: joining, administration, failover, the gate and ACLs."""
+import json
 from pathlib import Path
 
 import group_wire
@@ -16,6 +17,8 @@ NO_OFFSET = (0, -1, -1)
 
 def test_a_group_from_its_first_member_to_its_deletion(cluster):
     node = cluster.single(extra=SETTINGS)
+    features = json.loads(kraft.admin(node.address, 'features', 'describe', '--output', 'json').stdout)
+    assert [f['level'] for f in features if f['feature'] == 'share.version'] == [2]
     with wire.Client(node.port) as client:
         client.create_topics(['jobs'], partitions=2)
         kraft.wait_for('a leader', lambda: client.produce('jobs', wire.batch([b'v'] * 10))[0] == wire.NONE)
