@@ -31,6 +31,12 @@ void replica_set_damage(struct replica_set *r, const struct image *img, broker_i
     r->of[id].epoch = epoch_of(img, id);
 }
 
+void replica_set_restore(struct replica_set *r, broker_id id)
+{
+    if (r->of[id].damage == DAMAGE_WIPED)
+        r->of[id].damage = DAMAGE_OLD_DISK;
+}
+
 void replica_set_report_missing(struct replica_set *r, broker_id id)
 {
     if (r->of[id].damage != DAMAGE_NONE && r->of[id].damage < DAMAGE_OLD_DISK)

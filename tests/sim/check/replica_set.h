@@ -41,6 +41,8 @@ struct election_verdict {
 
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id,
                         enum replica_damage how);
+// An earlier disk is back, and may hold the log that a wipe took.
+void replica_set_restore(struct replica_set *r, broker_id id);
 // The broker found its damaged log gone altogether: a power loss took a folder that was never synced.
 void replica_set_report_missing(struct replica_set *r, broker_id id);
 // Follows one committed record; `p` is the partition in `img`, the image behind that record.
