@@ -87,6 +87,8 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
 {
     if (r->error == KE_OFFSET_OUT_OF_RANGE)
         return step(FOLLOWER_ASK_END);
+    if (r->error == KE_OFFSET_MOVED_TO_TIERED_STORAGE)
+        return step(FOLLOWER_REALIGN);
     if (r->error != KE_NONE)
         return on_error(r->error, why);
     if (r->diverging_epoch >= 0) {

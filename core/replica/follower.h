@@ -6,15 +6,17 @@
 #include "core/base/err.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
+#include "core/replica/remote_fit.h"
 
 // What a follower sends in a fetch.
 struct follower_position {
-    leader_epoch epoch;        // the leader epoch it follows in
-    leader_epoch last_epoch;   // newest epoch of its log; -1 none
-    log_offset log_start;      // first offset of its log
-    log_offset log_end;        // the fetch offset
-    log_offset high_watermark; // as far as it knows
-    bool throttled;            // it is listed as a throttled follower and is not in the ISR
+    leader_epoch epoch;          // the leader epoch it follows in
+    leader_epoch last_epoch;     // newest epoch of its log; -1 none
+    log_offset log_start;        // first offset of its log
+    log_offset log_end;          // the fetch offset
+    log_offset high_watermark;   // as far as it knows
+    bool throttled;              // it is listed as a throttled follower and is not in the ISR
+    enum remote_restart restart; // whether it should continue at the remote end instead
 
     // A log start that comes from disk may hide a loss, so it is compared with the leader's before any fetch.
     bool start_unchecked;    // that is still to be done
@@ -50,6 +52,7 @@ enum follower_step {
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
     FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
     FOLLOWER_ACCEPT_START,  // the unchecked log start hides no loss: fetch
+    FOLLOWER_REALIGN,       // empty the log and let it continue at the remote end
     FOLLOWER_RETRY,         // fetch again after the backoff
     FOLLOWER_REJECT,        // no correct leader sends this response: fetch again after a long pause
     FOLLOWER_STOP,          // the epoch is over: wait for metadata

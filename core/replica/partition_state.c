@@ -397,6 +397,27 @@ void partition_state_truncated(struct partition_state *s, log_offset log_end)
     check_offsets(s);
 }
 
+void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now)
+{
+    partition_state_truncated(s, log_end);
+    s->high_watermark = log_end;
+    s->unchecked_start = 0;
+    s->epoch_start = s->role == REPLICA_LEADER ? log_end : -1;
+    for (int32_t i = 0; i < s->others_count; i++) {
+        s->others[i].log_end = -1;
+        s->others[i].caught_up_ms = 0;
+        forget_pace(&s->others[i]);
+    }
+    start_lag_clocks(s, now);
+}
+
+void partition_state_committed(struct partition_state *s, log_offset offset)
+{
+    if (offset > s->high_watermark && offset <= s->log_end) {
+        s->high_watermark = offset;
+    }
+}
+
 bool partition_state_log_start(struct partition_state *s, log_offset log_start)
 {
     if (log_start <= s->log_start) {

@@ -139,6 +139,10 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
 bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
                              bool may_fall);
 void partition_state_truncated(struct partition_state *s, log_offset log_end); // the log was cut
+// The log was emptied and continues at `log_end`, below which all is committed. The log start does not rise.
+void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now);
+// The records below `offset`, which is in the log, are known to be committed.
+void partition_state_committed(struct partition_state *s, log_offset offset);
 // The log start moved (retention, DeleteRecords): pulls the high watermark up where it is below. Whether that
 // moved.
 bool partition_state_log_start(struct partition_state *s, log_offset log_start);

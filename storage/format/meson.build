@@ -13,6 +13,7 @@ storage_sources += files(
   'producer_batches.c',
   'producer_snapshot.c',
   'producer_state.c',
+  'remote_prefix.c',
   'scrub_checkpoint.c',
   'sparse_index.c',
   'txn_index.c',

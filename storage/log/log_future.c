@@ -7,6 +7,7 @@
 #include "core/base/chunk.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_prefix.h"
 #include "storage/format/partition_metadata.h"
 
 #define NAME_BYTES_MAX 255 // of a file name
@@ -95,6 +96,7 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
     epoch_cache_clear(&future->loaded->epochs);
     for (unsigned i = 0; i < epochs->count; i++)
         (void)epoch_cache_assign(&future->loaded->epochs, epochs->list[i].epoch, epochs->list[i].start);
+    plog__prefix_copy(future, source);
     future->loaded->purge = source->loaded->purge;
     future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
@@ -122,6 +124,8 @@ static int rename_into_place(struct partition_log *future, struct errmsg *msg)
 int plog_future_promote(struct partition_log *future, struct errmsg *msg)
 {
     int rc = plog_flush_all(future, msg);
+    if (rc == 0)
+        rc = plog__prefix_write(future, NULL, msg);
     if (rc == 0 && plog_start_offset(future) > future->loaded->segments[0]->base)
         rc = log_dir_checkpoint_now(future->dir, msg);
     return rc ? rc : rename_into_place(future, msg);

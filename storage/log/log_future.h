@@ -15,8 +15,8 @@ int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *
 // Verifies and appends a range of the source (may be empty), and takes over the source's log start.
 int plog_future_extend(struct partition_log *future, const struct plog_range *range, log_offset log_start,
                        time_ms now, struct errmsg *msg);
-// Takes over what batches do not tell: epochs without records, the high watermark and the settings. With the
-// source's lock; does not block.
+// Takes over what batches do not tell: epochs without records, the remote prefix, the high watermark and the
+// settings. With the source's lock; does not block.
 void plog_future_copy_state(struct partition_log *future, const struct partition_log *source);
 // Makes it durable and renames it to TOPIC-N: it is an ordinary log from then on.
 int plog_future_promote(struct partition_log *future, struct errmsg *msg);

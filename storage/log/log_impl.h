@@ -82,6 +82,7 @@ struct partition_log {
     uint64_t size;                    // bytes of all segments
     struct log_loaded *loaded;        // NULL while idle
     struct log_loan *loan;            // while idle and a thread works on a copy; else NULL
+    struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
     struct list_node link;            // in the directory's list
     leader_epoch last_epoch;          // while not loaded: of the manifest
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
@@ -239,6 +240,9 @@ void plog__snapshots_note(struct partition_log *log, log_offset offset);
 // State as of `upto`: newest good snapshot at or below `base`, then the batches from there on. Snapshots that
 // cannot be read are removed.
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg);
+// The same for the batches below `offset`, into `out`. The log's own state stays as it is.
+int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
+                       struct errmsg *msg);
 // Makes the transaction index of segment `i` anew, and leaves the producer state alone.
 int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg);
 // After batches of segment `first` have changed: rebuilds the producer state, and the snapshots and
@@ -293,6 +297,13 @@ int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *
 bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to, bool sparse);
 
 // ---- truncation -------------------------------------------------------------------------------------------
+// Whether a truncation at `offset` only cuts the log. Emptying a tiered log at its local start would lose the
+// producers of the remote records.
+static inline bool plog__survives_cut(const struct partition_log *log, log_offset offset)
+{
+    log_offset start = plog__load(&log->start);
+    return offset > start || (offset == start && log->prefix != NULL);
+}
 // Cuts the end off at `offset`, which is inside the log or a batch's end: whatever the log start is, older
 // batches and what is known of producers stay. ERR_RANGE: the batch that holds `offset` begins below the log
 // start.

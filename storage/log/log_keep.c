@@ -56,7 +56,8 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     if (l->count == 0 || k->offset >= k->end)
         return 0;
     unsigned first = plog__segment_index(log, k->offset);
-    if (!k->restart && k->offset > plog__load(&log->start) && k->offset > l->segments[first]->base) {
+    if (!k->restart && plog__survives_cut(log, k->offset) &&
+        (k->offset > l->segments[first]->base || first == 0)) {
         rc = find_tail(log, k, first, msg);
         if (rc == ERR_CORRUPT && plog__holes_discover(log, first, k->end)) {
             plog_range_release(&k->tail);

@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_prefix.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/small_file.h"
 
@@ -66,6 +67,7 @@ void plog__unload(struct partition_log *log)
 void plog__free(struct partition_log *log)
 {
     plog__unload(log);
+    plog__prefix_free(log);
     log_config_unref(log->config);
     mem_free(log->topic);
     log->magic = 0;

@@ -249,6 +249,13 @@ int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offs
     return replay(&r, base, msg);
 }
 
+int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
+                       struct errmsg *msg)
+{
+    struct replay r = {.log = log, .states = out, .upto = offset, .renew_from = INT64_MAX};
+    return replay(&r, offset, msg);
+}
+
 int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg)
 {
     const struct log_loaded *l = log->loaded;

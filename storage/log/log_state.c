@@ -4,6 +4,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_prefix.h"
 
 // ---- accessors --------------------------------------------------------------------------------------------
 const char *plog_topic(const struct partition_log *log)
@@ -201,15 +202,24 @@ void plog__hints_clear(struct partition_log *log)
 // ---- leader epochs ----------------------------------------------------------------------------------------
 leader_epoch plog_last_epoch(struct partition_log *log)
 {
-    if (log->loaded)
-        return epoch_cache_last(&log->loaded->epochs);
-    return log->epoch_due >= 0 ? log->epoch_due : log->last_epoch;
+    leader_epoch idle = log->epoch_due >= 0 ? log->epoch_due : log->last_epoch;
+    leader_epoch last = log->loaded ? epoch_cache_last(&log->loaded->epochs) : idle;
+    if (last >= 0)
+        return last;
+    struct epoch_cache older = plog__prefix_epochs(log);
+    return epoch_cache_last(&older);
 }
 
 leader_epoch plog_epoch_of(struct partition_log *log, log_offset offset)
 {
     struct errmsg msg;
-    return plog__need(log, &msg) ? -1 : epoch_cache_at(&log->loaded->epochs, offset);
+    if (plog__need(log, &msg))
+        return -1;
+    leader_epoch epoch = epoch_cache_at(&log->loaded->epochs, offset);
+    if (epoch >= 0 || offset >= plog__load(&log->start))
+        return epoch;
+    struct epoch_cache older = plog__prefix_epochs(log);
+    return epoch_cache_at(&older, offset);
 }
 
 bool plog_end_of_epoch(struct partition_log *log, leader_epoch epoch, leader_epoch *found, log_offset *end)
@@ -217,14 +227,22 @@ bool plog_end_of_epoch(struct partition_log *log, leader_epoch epoch, leader_epo
     struct errmsg msg;
     *found = -1;
     *end = -1;
-    return plog__need(log, &msg) == 0 &&
-           epoch_cache_end_of(&log->loaded->epochs, epoch, plog__load(&log->end), found, end);
+    if (plog__need(log, &msg))
+        return false;
+    if (epoch_cache_end_of(&log->loaded->epochs, epoch, plog__load(&log->end), found, end))
+        return true;
+    struct epoch_cache older = plog__prefix_epochs(log);
+    return epoch_cache_end_of(&older, epoch, plog__load(&log->start), found, end);
 }
 
 log_offset plog_start_after_epoch(struct partition_log *log, leader_epoch epoch)
 {
     struct errmsg msg;
-    return plog__need(log, &msg) ? -1 : epoch_cache_start_after(&log->loaded->epochs, epoch);
+    if (plog__need(log, &msg))
+        return -1;
+    struct epoch_cache older = plog__prefix_epochs(log);
+    log_offset start = epoch_cache_start_after(&older, epoch);
+    return start >= 0 ? start : epoch_cache_start_after(&log->loaded->epochs, epoch);
 }
 
 int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset start, struct errmsg *msg)

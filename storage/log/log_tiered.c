@@ -9,6 +9,7 @@
 #include "storage/dir_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/epoch_cache.h"
+#include "storage/format/remote_prefix.h"
 #include "storage/format/text_scan.h"
 #include "storage/log/log_dir_impl.h"
 #include "storage/log/log_foreign.h"
@@ -25,6 +26,19 @@ bool log_tiered_was_enabled(struct vfs *fs, const char *path)
 bool log_tiered_is_held(const struct log_dir *d, const char *name)
 {
     return hmap_get(&d->held, slice_str(name)) != NULL;
+}
+
+// Kraft's own local retention writes its remote prefix first, and trims the leader epochs only later.
+static bool is_tiered_by_kraft(struct vfs *fs, const char *dir, log_offset first)
+{
+    size_t len;
+    char *text = dir_file_read(fs, dir, REMOTE_PREFIX_NAME, &len);
+    struct remote_prefix prefix = {0};
+    bool own = text && remote_prefix_parse(slice_of(text, len), &prefix) &&
+               (first <= prefix.end || first <= prefix.start);
+    epoch_cache_fini(&prefix.epochs);
+    mem_free(text);
+    return own;
 }
 
 // Kafka trims the leader epochs to the log start, and only a tiered log starts before its first segment.
@@ -45,7 +59,7 @@ static int is_tiered(struct vfs *fs, const char *log_dir, const char *name, log_
     struct epoch_cache epochs;
     epoch_cache_init(&epochs);
     *tiered = rc == 0 && text && epoch_cache_parse(&epochs, slice_of(text, len), NULL) == 0 &&
-              epochs.count > 0 && epochs.list[0].start < first;
+              epochs.count > 0 && epochs.list[0].start < first && !is_tiered_by_kraft(fs, dir, first);
     epoch_cache_fini(&epochs);
     mem_free(text);
     return rc == ERR_NOTFOUND ? 0 : rc;

@@ -5,6 +5,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
+#include "storage/log/log_prefix.h"
 
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
 static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
@@ -180,7 +181,7 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     log_dir__touch(log->dir, false);
     struct log_loaded *l = log->loaded;
     log_offset start = plog__load(&log->start);
-    if (l->count == 0 || offset <= start)
+    if (l->count == 0 || !plog__survives_cut(log, offset))
         return plog__truncate_fully(log, offset, keep, msg);
     l->compaction_canceled = true;
     rc = cut_back(log, offset, keep, msg);
@@ -199,6 +200,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     int rc = plog__need(log, msg);
     if (rc == 0 && offset > 0 && !log->on_disk) // a log without files starts at 0 after a restart
         rc = plog_materialize(log, 0, msg);
+    if (rc == 0)
+        rc = plog__prefix_cut(log, offset, msg);
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;

@@ -203,7 +203,7 @@ static void describe_locked(struct partition *p, log_description *out)
     for (unsigned i = 0; i < ranges && i < PLOG_DAMAGE_MAX; i++)
         out->damaged_offsets += damage[i].to > damage[i].from ? damage[i].to - damage[i].from : 1;
     for (log_offset end = out->end_offset;
-         end > plog_start_offset(p->log) && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
+         end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
         leader_epoch epoch = plog_epoch_of(p->log, end - 1);
         if (epoch < 0)
             break;

@@ -7,6 +7,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_write_back.h"
+#include "storage/log/log_prefix.h"
 #include "storage/log/log_prepare.h"
 
 #define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while appends wait
@@ -18,9 +19,16 @@ struct piece {
     log_offset log_end;      // of the source
 };
 
+// Releases the lock if the copy must start behind the remote prefix of a tiered log.
 static int read_piece_locked(struct log_move *move, size_t max_bytes, struct piece *out, struct errmsg *why)
 {
-    struct partition_log *source = move->partition->log;
+    struct partition *p = move->partition;
+    struct partition_log *source = p->log;
+    if (plog_has_prefix(source) && plog_end_offset(move->future) < plog_start_offset(source)) {
+        int err = plog_restart_like(move->future, source, node_wall(p->manager->broker->node), &p->lock, why);
+        if (err != 0)
+            return err;
+    }
     *out = (struct piece){.log_start = plog_start_offset(source), .log_end = plog_end_offset(source)};
     log_offset from = plog_end_offset(move->future);
     struct plog_read_args args = {.offset = from > out->log_start ? from : out->log_start,

@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
@@ -62,6 +63,7 @@ void partition_unref(struct partition *p)
     topic_rules_unref(p->rules);
     traffic_release(p->traffic);
     partition_state_fini(&p->state);
+    mem_free(p->tier);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
     mem_free(p);
@@ -81,7 +83,7 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
     if (current_epoch >= 0 && current_epoch > p->state.epoch) {
         return KE_UNKNOWN_LEADER_EPOCH;
     }
-    if (p->resigned || (leader_only && p->state.role != REPLICA_LEADER)) {
+    if (p->resigned || p->realigning || (leader_only && p->state.role != REPLICA_LEADER)) {
         return KE_NOT_LEADER_OR_FOLLOWER;
     }
     return KE_NONE;
@@ -213,7 +215,7 @@ static int load_damaged(struct partition *p, struct errmsg *why)
 // The oldest segments may have been deleted while the broker was stopped.
 static void adopt_log_start(struct partition *p)
 {
-    log_offset start = plog_start_offset(p->log);
+    log_offset start = partition_starts_remotely_locked(p) ? 0 : plog_start_offset(p->log);
     if (start > p->state.log_start && p->manager != NULL) {
         log_warn(p->manager->broker->log, "log",
                  "the oldest segments are missing; the log now starts after them",
@@ -236,6 +238,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
     }
     if (err == 0 && partition_needs_load(p)) {
         adopt_log_start(p);
+        partition_tier_review_locked(p, NULL);
     }
     if (err != 0 && p->load_error == KE_NONE && p->manager != NULL) {
         log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
@@ -255,7 +258,8 @@ int16_t partition_load_locked(struct partition *p)
         return p->load_error;
     }
     struct errmsg why = {.text = ""};
-    return finish_load(p, plog_load(p->log, &why), &why);
+    int16_t error = finish_load(p, plog_load(p->log, &why), &why);
+    return error == KE_NONE && p->realigning ? KE_NOT_LEADER_OR_FOLLOWER : error;
 }
 
 int16_t partition_load(struct partition *p)
@@ -263,7 +267,7 @@ int16_t partition_load(struct partition *p)
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, false);
-    if (error == KE_NONE) {
+    if (error == KE_NONE || (error == KE_NOT_LEADER_OR_FOLLOWER && !p->deleted && !p->resigned)) {
         struct errmsg why = {.text = ""};
         error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
@@ -371,6 +375,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
             partition_high_watermark_moved_locked(p, 0, wl);
         }
         partition_note_damage_locked(p);
+        partition_tier_review_locked(p, wl);
     }
     mutex_unlock(&p->lock);
     return change;
@@ -381,6 +386,7 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
     mutex_lock(&p->lock);
     struct topic_rules *old = p->rules;
     p->rules = topic_rules_ref(rules);
+    partition_tier_reconfigure_locked(p);
     if (p->log != NULL) {
         plog_set_config(p->log, rules->log);
         if (partition_state_set_min_isr(&p->state, rules->min_isr, now)) {
@@ -394,7 +400,10 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
 int16_t partition_persist_log_start(struct partition *p)
 {
     struct log_dir *dir = atomic_load(&p->dir);
-    return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
+    if (dir == NULL || log_dir_checkpoint_now(dir, NULL) != 0) {
+        return KE_KAFKA_STORAGE_ERROR;
+    }
+    return partition_save_log_start(p) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }
 
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,

@@ -52,6 +52,7 @@ struct partition {
     bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
     bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
+    bool realigning;             // it leads, but serves nobody until its log fits the remote tier
     bool others_in_elr;          // as of the assignment in `state`; the published image may be older
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
     struct partition_loss loss;  // the report of that
@@ -70,6 +71,7 @@ struct partition {
     struct topic_traffic *traffic;    // one reference; constant; NULL without a manager
     int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
     struct damage_state damage;       // see partition_damage.h
+    struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
 };
 #define PARTITION_MAGIC 0x50415254u
 
@@ -215,8 +217,8 @@ bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, lead
 // start of the live replicas.
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,
                                  struct wake_list *wl);
-// Writes the log start offsets of the partition's whole directory to disk. Blocks: call it on a pool, with no
-// lock held. Returns an enum kafka_error.
+// Writes the log start offset to disk, and the local starts of the partition's whole directory. Blocks: call
+// it on a pool, with no lock held. Returns an enum kafka_error.
 int16_t partition_persist_log_start(struct partition *p);
 // A metadata change: leader, ISR. Wakes what waited under the old epoch.
 enum partition_change partition_apply(struct partition *p, const struct partition_assignment *a, time_ms now,

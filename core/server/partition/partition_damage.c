@@ -6,8 +6,10 @@
 #include "core/server/partition/partition_damage.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/layout.h"
+#include "storage/log/log_prefix.h"
 #include "storage/log/log_purge.h"
 
 #define STEP_BYTES (4U << 20)    // what other suspicions and a shutdown wait for
@@ -84,7 +86,7 @@ struct plog_owner partition_log_owner(struct partition *p)
 
 // ---- known damage ---------------------------------------------------------------------------------------
 
-// The ranges that reach above the log start. Free the result, which may be NULL.
+// The ranges that reach above the local start. Free the result, which may be NULL.
 static struct plog_damage *list_damage(const struct partition *p, unsigned *count)
 {
     *count = 0;
@@ -94,7 +96,7 @@ static struct plog_damage *list_damage(const struct partition *p, unsigned *coun
     struct plog_damage *ranges = mem_calloc(all + 1, sizeof *ranges);
     (void)plog_damage_list(p->log, ranges, all);
     for (unsigned i = 0; i < all; i++)
-        if (ranges[i].to > p->state.log_start)
+        if (ranges[i].to > partition_local_start_locked(p))
             ranges[(*count)++] = ranges[i];
     return ranges;
 }
@@ -119,13 +121,36 @@ struct repair_source_state partition_source_state_locked(const struct partition 
         return s;
     s.purged_below = plog_purged_below(p->log);
     s.damaged = partition_next_damage_locked(p, 0, &first);
-    s.first_stored =
-        s.damaged && first.missing && first.from <= p->state.log_start ? first.to : p->state.log_start;
+    log_offset start = partition_local_start_locked(p);
+    s.first_stored = s.damaged && first.missing && first.from <= start ? first.to : start;
     return s;
+}
+
+// The log start stays where it is, because the store still has the oldest records.
+static void skip_missing_locally(struct partition *p, log_offset offset)
+{
+    log_offset old_start = plog_start_offset(p->log), remote_end = p->tier->head.end;
+    if (offset <= old_start)
+        return;
+    int err = offset <= remote_end ? plog_prefix_extend(p->log, p->state.log_start, offset, NULL, NULL)
+                                   : plog_advance_start(p->log, offset, NULL);
+    if (err != 0)
+        return;
+    log_offset lost_from = remote_end > old_start ? remote_end : old_start;
+    log_warn(
+        p->manager->broker->log, "log", "the oldest local segments are missing; the store is used instead",
+        "log=%s-%d old_local_start=%lld new_local_start=%lld lost_offsets=%lld", plog_topic(p->log), p->index,
+        (long long)old_start, (long long)offset, (long long)(offset > lost_from ? offset - lost_from : 0));
+    partition_state_committed(&p->state, offset);
+    plog_set_high_watermark(p->log, p->state.high_watermark);
 }
 
 void partition_skip_missing_locked(struct partition *p, log_offset offset)
 {
+    if (partition_starts_remotely_locked(p)) {
+        skip_missing_locally(p, offset);
+        return;
+    }
     log_offset old_start = p->state.log_start;
     if (offset <= old_start || plog_advance_start(p->log, offset, NULL) != 0)
         return;
@@ -215,6 +240,7 @@ bool partition_end_repair_locked(struct partition *p, bool no_good_copy)
     report(p, NULL);
     bool whole = p->damage.ranges == 0;
     set_no_good_copy(p, no_good_copy && !whole);
+    partition_tier_note_damage_locked(p);
     if (whole && p->damage.in_repair) {
         p->damage.in_repair = false;
         (void)atomic_fetch_sub(&p->manager->damage->damaged_replicas, 1);

@@ -5,6 +5,7 @@
 
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
@@ -37,18 +38,20 @@ static bool start_is_unchecked(const struct partition *p)
     const struct log_config *c = p->rules->log;
     bool is_whole =
         c->cleanup_delete && c->retention_bytes >= 0 && plog_size(p->log) >= (uint64_t)c->retention_bytes;
-    return p->state.log_start > 0 && p->state.log_start == p->state.unchecked_start && !is_whole;
+    return p->state.unchecked_start > 0 && partition_start_to_check_locked(p) == p->state.unchecked_start &&
+           !is_whole;
 }
 
 static enum follow_result read_position(struct partition *p, struct follower_position *at)
 {
     at->last_epoch = plog_last_epoch(p->log);
-    at->log_start = p->state.log_start;
     at->log_end = p->state.log_end;
     at->high_watermark = p->state.high_watermark;
     at->start_unchecked = start_is_unchecked(p);
     if (!at->start_unchecked)
         p->state.unchecked_start = 0;
+    at->log_start = at->start_unchecked ? p->state.unchecked_start : p->state.log_start;
+    at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->throttled = throttled_partitions_has(&p->rules->throttled_followers, p->index) &&
                     !partition_state_in_isr(&p->state, p->state.self);
@@ -137,19 +140,13 @@ static bool must_keep(const struct partition_state *s, const struct follower_act
     return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
 }
 
-static void report_kept(const struct partition *p, const struct follower_action *a,
-                        const struct plog_keep *keep)
+void partition_report_kept_locked(const struct partition *p, const struct plog_keep *keep)
 {
     if (p->manager == NULL)
         return;
     struct log_sink *log = p->manager->broker->log;
     replica_aside_dropped(p->manager, keep->dropped_bytes);
     replica_aside_changed(p->manager);
-    if (a->start_over != NULL)
-        log_warn(log, "replica", "copying the log again from the leader's log start",
-                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
-                 p->index, (long long)p->state.log_start, (long long)p->state.log_end, (long long)a->offset,
-                 a->start_over);
     if (keep->kept_bytes > 0)
         log_write(log, keep->reason == ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
                   "kept the removed records in cutoff files",
@@ -179,7 +176,12 @@ static int cut_and_keep(struct partition *p, const struct follower_position *at,
         if (err != ERR_AGAIN && a->start_over != NULL)
             partition_report_loss_locked(p, p->state.log_end);
     }
-    report_kept(p, a, keep);
+    if (p->manager != NULL && a->start_over != NULL)
+        log_warn(p->manager->broker->log, "replica", "copying the log again from the leader's log start",
+                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
+                 p->index, (long long)p->state.log_start, (long long)p->state.log_end, (long long)a->offset,
+                 a->start_over);
+    partition_report_kept_locked(p, keep);
     plog_keep_fini(keep);
     return err;
 }
@@ -212,7 +214,8 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     if (p->move != NULL && copy_end < p->move->truncated_to)
         p->move->truncated_to = copy_end;
     partition_state_truncated(&p->state, plog_end_offset(p->log));
-    (void)partition_state_log_start(&p->state, plog_start_offset(p->log));
+    if (keep.restart && plog_start_offset(p->log) == keep.offset)
+        (void)partition_state_log_start(&p->state, keep.offset);
     partition_high_watermark_moved_locked(p, 0, wl);
     return err;
 }

@@ -92,7 +92,7 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
 {
     mutex_lock(&p->lock);
     const struct image_partition *assigned =
-        leads_others(p) ? image_partition(image, p->topic_id, p->index) : NULL;
+        leads_others(p) || p->realigning ? image_partition(image, p->topic_id, p->index) : NULL;
     if (assigned != NULL) {
         for (int32_t i = 0; i < p->state.others_count; i++) {
             broker_id id = p->state.others[i].id;

@@ -6,6 +6,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 
 static void refuse(struct partition_read *out, int16_t error)
@@ -79,7 +80,9 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
 
 static int find_range(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
-    struct plog_read_args r = {.offset = args->offset,
+    log_offset local_start = plog_start_offset(p->log); // a follower skips segments that were lost
+    struct plog_read_args r = {.offset = args->replica >= 0 && args->offset < local_start ? local_start
+                                                                                          : args->offset,
                                .bound = read_guard_bound_locked(p, args, out->bound),
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
@@ -183,6 +186,8 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     // than ours is told where to cut.
     if (args->offset < p->state.log_start) {
         refuse(out, KE_OFFSET_OUT_OF_RANGE);
+    } else if (follower && partition_sends_to_store_locked(p, args->offset, args->last_epoch)) {
+        refuse(out, KE_OFFSET_MOVED_TO_TIERED_STORAGE);
     } else if (diverges(p, args, out)) {
         // told, or refused
     } else if (args->offset > p->state.log_end) {

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/stall_guard.h"
@@ -310,6 +312,8 @@ static struct partition *create(struct applying *a, const struct delta_partition
         m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
     }
     struct partition *p = partition_new(m, id, d->index, m->broker->settings.id, log, rules);
+    struct remote_head head;
+    partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
@@ -570,6 +574,28 @@ static void apply_configs(struct applying *a)
     }
 }
 
+// Before the roles: a new leader must know the last commit of its predecessor.
+static void apply_heads(struct applying *a)
+{
+    for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct uuid id;
+        partition_id index;
+        struct remote_head head;
+        if (!tier_section_parse(c->type, c->name, &id, &index) ||
+            tier_head_of(a->image, id, index, &head) != 0) {
+            continue;
+        }
+        struct partition *p = replica_manager_find(a->m, &id, index);
+        if (p != NULL) {
+            step_begin(a, p->dir);
+            partition_set_head(p, &head, &a->wl);
+            (void)step_end(a);
+            partition_unref(p);
+        }
+    }
+}
+
 void replica_retire_strays(struct replica_manager *m)
 {
     size_t at = 0;
@@ -609,6 +635,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (delta->configs_count > 0) {
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
     }
+    apply_heads(&a);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

@@ -104,6 +104,7 @@ struct replica_manager {
     struct throttle throttles[THROTTLE_KINDS]; // of replication and moves
     struct log_mover *mover;                   // moves between log directories
     struct damage_tracker *damage;             // suspected and known damage
+    struct realigner *realigner;               // for replicas that need their remote tier
     struct scrubber *scrubber;                 // checks the logs in the background
     struct traffic *traffic;                   // counters per topic
 };

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/realigner.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
@@ -41,6 +42,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     }
     m->mover = log_mover_create(m);
     m->damage = damage_tracker_create(m);
+    m->realigner = realigner_create(m);
     m->scrubber = scrubber_create(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
@@ -182,6 +184,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     scrubber_destroy(m->scrubber);
     log_mover_destroy(m->mover);
     damage_tracker_destroy(m->damage);
+    realigner_destroy(m->realigner);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);

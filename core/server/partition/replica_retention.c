@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Only a leader applies retention.ms and retention.bytes. A follower deletes what its leader's log start has
-// passed, so that neither its clock nor its segment boundaries decide what the partition keeps.
+// passed, so that neither its clock nor its segment boundaries decide what the partition keeps. While a log
+// starts in the remote tier, the tier applies those limits, and local_retention.c moves the local start.
 #include "core/server/partition/replica_retention.h"
 
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_retain.h"
 
@@ -72,6 +74,13 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     return agreed;
 }
 
+time_ms replica_retention_time_locked(struct replica_manager *m, const struct partition *p)
+{
+    if (p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
+        return agreed_time(m, p->rules->log->retention_ms);
+    return node_wall(m->broker->node);
+}
+
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
                                   struct wake_list *wl)
 {
@@ -79,16 +88,18 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
     struct plog_retention rules = {.now = now,
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
-                                   .only_below_start = p->state.role != REPLICA_LEADER || p->resigned};
-    if (!rules.only_below_start && p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
-        rules.expiry_time = agreed_time(m, p->rules->log->retention_ms);
+                                   .only_below_start = p->state.role != REPLICA_LEADER || p->resigned ||
+                                                       p->realigning || partition_starts_remotely_locked(p)};
+    if (!rules.only_below_start)
+        rules.expiry_time = replica_retention_time_locked(m, p);
     unsigned count;
     int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
     if (count == 0)
-        return err;
+        return err != 0 ? err : partition_save_log_start_locked(p);
     // Requests that are served during the renames must see the same start as the log.
-    if (partition_state_log_start(&p->state, plog_start_offset(p->log)))
+    if (!rules.only_below_start && partition_state_log_start(&p->state, plog_start_offset(p->log)))
         partition_high_watermark_moved_locked(p, 0, wl);
+    (void)partition_save_log_start_locked(p); // a full disk must not keep the segments
     err = plog_retain_finish(p->log, count, &p->lock, out, NULL);
     partition_wake_watches_locked(p, 0, true, wl);
     return err;

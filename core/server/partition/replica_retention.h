@@ -18,6 +18,9 @@ void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wa
 // How far this node's clock is ahead of the latest clock of any other node; 0 if they agree or none is known.
 int64_t replica_retention_clock_lead_ms(struct replica_manager *m);
 
+// The time from which a leader counts retention.ms back. With the partition's lock held.
+time_ms replica_retention_time_locked(struct replica_manager *m, const struct partition *p);
+
 // One step of retention, with the errors of plog_retain; moves the partition's log start. With both of the
 // partition's locks held; `lock` is released for the disk.
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,

@@ -5,6 +5,7 @@
 #include "core/record/batch.h"
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_manager.h"
 
 #define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
@@ -87,7 +88,8 @@ static int locate(struct broker *b, struct partition *p, log_offset offset, bool
     int err = ERR_NOTLEADER;
     if (partition_check_locked(p, -1, true) == KE_NONE) {
         struct errmsg ignored;
-        struct plog_read_args args = {.offset = offset > p->state.log_start ? offset : p->state.log_start,
+        log_offset start = partition_local_start_locked(p); // a remote record is at least as old
+        struct plog_read_args args = {.offset = offset > start ? offset : start,
                                       .bound = p->state.high_watermark,
                                       .max_bytes = 1,
                                       .min_one = true,

@@ -11,6 +11,9 @@
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/fetch_session.h"
+#include "core/server/partition/local_retention.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/realigner.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
 #include "core/server/partition/scrubber.h"
@@ -101,13 +104,14 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     time_ms now = node_wall(m->broker->node);
     struct wake_list wl = {.count = 0};
     struct plog_doomed files = {0};
+    local_retention_run(p, now, &wl);
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
         (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
         plog_drop_idle_indexes(p->log);
         partition_note_damage_locked(p); // an earlier step may have loaded the log
-        if (p->rules->log->cleanup_delete) {
+        if (p->rules->log->cleanup_delete || partition_starts_remotely_locked(p)) {
             (void)replica_retention_step_locked(m, p, &files, &wl);
         }
     }
@@ -284,6 +288,7 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
     m->stopping = true;
     log_mover_stop(m->mover);
     damage_tracker_stop(m->damage);
+    realigner_stop(m->realigner);
     cleaner_stop(m->cleaner);
     scrubber_stop(m->scrubber);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {

@@ -7,6 +7,7 @@
 //
 //   FETCHING --error, full or congested disk--> DELAYED --timer--> FETCHING
 //   FETCHING --load, create files, truncate, flush--> ON_DISK --done--> FETCHING
+//   FETCHING --new, far behind or moved to tiered storage--> ON_DISK --restarted or failed--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
@@ -47,6 +48,7 @@ struct followed {
     struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
     struct list_node throttle_link; // in `catching_up`
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
+    mono_us realign_after;          // the store has failed: until then, fetch whatever the leader has
     bool behind;                    // of the leader's high watermark, or not known
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
@@ -119,6 +121,7 @@ void followed__free(struct followed *e);
 bool followed__can_copy(const struct followed *e, const struct follower_action *a); // for start_blocking
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
 void followed__start_flush(struct followed *e);
+void followed__start_realign(struct followed *e);
 void followed__abandon_task(struct followed *e);
 // Saves the log start in the background, unless that is under way, and then has it reported.
 void followed__save_start(struct followed *e);

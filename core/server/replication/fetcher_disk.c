@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // A fetcher's work that waits for the disk: loading, new files, truncation, checkpoints and flushes.
+// A restart at the remote end also waits for the store.
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_realign.h"
+#include "core/server/partition/realigner.h"
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
+#define REALIGN_PAUSE_US 30000000    // before a follower that can do without the store tries it again
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
 struct disk_task {
@@ -120,6 +124,29 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
     bool needs_files = a->step == FOLLOWER_APPEND && kept > 0;
     node_pool_run(needs_files ? partition_files_pool(t->partition) : e->fetcher->broker->pool_failover,
                   &t->job);
+}
+
+static void realign_work(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (partition_realign(t->partition, t->at.epoch, &t->failure) == 0)
+        t->failure.text[0] = '\0';
+}
+
+static void realign_done(struct node_job *j)
+{
+    struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
+    if (t->owner && t->failure.text[0])
+        t->owner->realign_after = node_now(j->loop) + REALIGN_PAUSE_US;
+    task_finish(t);
+}
+
+void followed__start_realign(struct followed *e)
+{
+    struct disk_task *t = e->task = task_new(e, 0);
+    t->at = e->at;
+    t->job = (struct node_job){.work = realign_work, .done = realign_done, .loop = e->fetcher->loop};
+    node_pool_run(realigner_pool(e->fetcher->broker->replicas), &t->job);
 }
 
 static void checkpoint_work(struct node_job *j)

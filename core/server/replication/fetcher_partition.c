@@ -82,10 +82,24 @@ void followed__retry(struct followed *e, const char *reason)
     delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
 }
 
+static void realign(struct followed *e)
+{
+    enter(e, FOLLOWED_ON_DISK);
+    followed__start_realign(e);
+}
+
+static bool should_realign(const struct followed *e)
+{
+    return e->at.restart == REMOTE_RESTART_REQUIRED ||
+           (e->at.restart == REMOTE_RESTART_PREFERRED && node_now(e->fetcher->loop) >= e->realign_after);
+}
+
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
     if (result == FOLLOW_READY && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
+    } else if (result == FOLLOW_READY && should_realign(e)) {
+        realign(e);
     } else if (result == FOLLOW_READY && write_behind_congestion(e->partition) > 0) {
         delay(e, WRITE_BEHIND_RETRY_MS);
     } else if (result == FOLLOW_READY) {
@@ -172,7 +186,8 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
         enter(e, FOLLOWED_ON_DISK);
         followed__start_blocking(e, a);
     } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
-               e->at.log_start != before.log_start || is_throttled(e) != list_is_linked(&e->throttle_link)) {
+               e->at.log_start != before.log_start || should_realign(e) ||
+               is_throttled(e) != list_is_linked(&e->throttle_link)) {
         proceed(e, result, why);
     }
 }
@@ -198,6 +213,9 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
     case FOLLOWER_ACCEPT_START:
         partition_follow_accept_start(e->partition);
         followed__resume(e);
+        break;
+    case FOLLOWER_REALIGN:
+        realign(e);
         break;
     case FOLLOWER_RETRY:
         followed__retry(e, why->text);

@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/compaction/compaction.h"
@@ -238,7 +239,7 @@ static bool find_range(struct repair_attempt *a)
     mutex_lock(&p->lock);
     bool found = partition_next_damage_locked(p, a->cursor, d);
     if (found) {
-        log_offset from = d->from > p->state.log_start ? d->from : p->state.log_start;
+        log_offset start = partition_local_start_locked(p), from = d->from > start ? d->from : start;
         a->range = (struct repair_range){
             .from = from,
             .next = from,

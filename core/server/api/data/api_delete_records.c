@@ -15,6 +15,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/preload.h"
 
 #define LOOK_AGAIN_MS 20 // a follower's fetch returns within its wait or at once when data comes
@@ -84,7 +85,7 @@ static void look_again(struct node_timer *t)
     look((struct delete_op *)(void *)((char *)t - offsetof(struct delete_op, timer)));
 }
 
-// One checkpoint for each directory covers all of its partitions.
+// One checkpoint for each directory covers all of its partitions, but a tiered one has a file of its own.
 static void persist(struct node_job *j)
 {
     struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
@@ -96,6 +97,8 @@ static void persist(struct node_job *j)
             hmap_put_u64(&by_dir, (uintptr_t)atomic_load(&part->partition->dir), part);
         part->disk_error =
             earlier != NULL ? earlier->disk_error : partition_persist_log_start(part->partition);
+        if (partition_save_log_start(part->partition) != 0)
+            part->disk_error = KE_KAFKA_STORAGE_ERROR;
     }
     hmap_fini(&by_dir);
 }

@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+// The steps of a realignment:
+//
+//  1. Copy the head. If only the epoch history contradicts it, ask the batches, and believe them.
+//  2. Without the locks, read the manifest and the last footer.
+//  3. If the log does not fit, set aside what the tier does not have, and restart the log at the remote end.
+//  4. As leader, write the markers that were lost with the old end of the log.
+//
+// A crash between any two steps leaves a log that still does not fit, or open transactions, and the next
+// attempt finds either.
+#include "core/server/partition/partition_realign.h"
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "core/record/builder.h"
+#include "core/server/partition/log_move.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/replica_internal.h"
+#include "storage/log/log_keep.h"
+#include "storage/log/log_prefix.h"
+#include "storage/remote/footer.h"
+
+struct attempt {
+    struct partition *p;         // whose
+    leader_epoch follow_epoch;   // see partition_realign
+    leader_epoch epoch;          // of the replica at the first step
+    struct remote_head head;     // at the first step
+    struct remote_footer footer; // of its last segment; empty if it has none
+    bool restored;               // that segment is another topic's, whose producers mean nothing here
+    struct wake_list wl;         // sent at the end
+    struct errmsg *why;          // the caller's
+};
+
+static time_ms now_of(const struct attempt *a)
+{
+    return node_wall(a->p->manager->broker->node);
+}
+
+static int check_locked(const struct attempt *a)
+{
+    const struct partition *p = a->p;
+    if (p->deleted || p->log == NULL || p->resigned || !plog_is_loaded(p->log) || p->state.epoch != a->epoch)
+        return err_set(a->why, ERR_AGAIN, "the replica is not ready");
+    const struct remote_head *head = &p->tier->head;
+    if (head->branch != a->head.branch || head->start > a->head.end)
+        return err_set(a->why, ERR_AGAIN, "the remote tier has changed");
+    return 0;
+}
+
+// ---- before the store -----------------------------------------------------------------------------------
+
+// Damage or compaction can leave an epoch history that is wrong, and a restart would drop a good log for it.
+static bool batch_contradicts(struct partition *p, const struct remote_head *head)
+{
+    struct plog_read_args args = {.offset = head->end - 1, .bound = p->state.log_end, .min_one = true};
+    struct plog_range range = {0};
+    uint8_t header[BATCH_HEADER_BYTES];
+    bool contradicts = false;
+    if (plog_read(p->log, &args, &range, NULL) == 0 && range.len >= sizeof header) {
+        struct plog_range first = {.file = range.file, .pos = range.pos, .len = sizeof header};
+        contradicts = plog_range_copy(&first, header) == 0 && batch_base_offset(header) < head->end &&
+                      batch_leader_epoch(header) == plog_epoch_of(p->log, head->end - 1);
+    }
+    plog_range_release(&range);
+    return contradicts;
+}
+
+static int begin_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    if (partition_head_locked(p) == NULL)
+        return err_set(a->why, ERR_AGAIN, "this broker does not know the remote tier yet");
+    a->head = p->tier->head;
+    a->epoch = a->follow_epoch >= 0 ? a->follow_epoch : p->state.epoch;
+    int err = check_locked(a);
+    if (err != 0)
+        return err;
+    if (partition_fit_locked(p, &a->head) == REMOTE_DIVERGED && !batch_contradicts(p, &a->head)) {
+        p->tier->vouched_end = a->head.end;
+        partition_tier_review_locked(p, &a->wl);
+    }
+    if (a->follow_epoch >= 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS)
+        return err_set(a->why, ERR_AGAIN, "the leader's log starts above the remote end known here");
+    return 0;
+}
+
+static int read_footer(struct attempt *a)
+{
+    struct object_store *store = a->p->manager->broker->store;
+    if (a->head.objects == 0)
+        return 0;
+    if (store == NULL)
+        return err_set(a->why, ERR_STATE, "the topic is tiered, but this broker has no store configured");
+    struct remote_manifest manifest = {0};
+    int err = remote_manifest_load(store, &a->head, a->p->index, &manifest, NULL, a->why);
+    const struct remote_entry *last =
+        err == 0 && manifest.segments_count > 0 ? &manifest.segments[manifest.segments_count - 1] : NULL;
+    if (last != NULL && last->end == a->head.end) {
+        a->restored = !uuid_equal(last->ref.place.topic, a->p->topic_id);
+        err = remote_footer_load(store, last, a->p->index, &a->footer, NULL, a->why);
+    } else if (err == 0) {
+        err = err_set(a->why, ERR_CORRUPT, "the manifest does not end at the remote end");
+    }
+    remote_manifest_fini(&manifest);
+    return err;
+}
+
+// ---- the restart ----------------------------------------------------------------------------------------
+
+static struct plog_anchor anchor_of(const struct attempt *a)
+{
+    const struct partition *p = a->p;
+    log_offset start = p->state.log_start > p->tier->head.start ? p->state.log_start : p->tier->head.start;
+    return (struct plog_anchor){
+        .log_start = start < a->head.end ? start : a->head.end,
+        .offset = a->head.end,
+        .epochs = {.list = a->footer.epochs, .count = a->footer.epochs_count},
+        .producers = slice_of(a->footer.producers, a->restored ? 0 : a->footer.producers_bytes)};
+}
+
+// Below this offset the log has only records that the tier has too, or has deleted.
+static log_offset shared_end(struct partition *p, const struct plog_anchor *anchor)
+{
+    log_offset end = p->state.log_end < anchor->offset ? p->state.log_end : anchor->offset;
+    log_offset start = partition_local_start_locked(p);
+    while (end > start && end > anchor->log_start) {
+        leader_epoch own = plog_epoch_of(p->log, end - 1), remote = epoch_cache_at(&anchor->epochs, end - 1);
+        if (own >= 0 && own == remote)
+            return end;
+        log_offset own_start = own >= 0 ? plog_start_after_epoch(p->log, own - 1) : 0;
+        log_offset remote_start = remote >= 0 ? epoch_cache_start_after(&anchor->epochs, remote - 1) : 0;
+        end = own_start > remote_start ? own_start : remote_start;
+    }
+    return end > start ? end : start;
+}
+
+// Releases the partition's lock while it copies and syncs.
+static int set_aside_locked(struct attempt *a, log_offset offset)
+{
+    struct partition *p = a->p;
+    struct plog_keep keep = {.reason = offset < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
+                             .now = now_of(a),
+                             .offset = offset};
+    int err = plog_keep_begin(p->log, &keep, a->why);
+    mutex_unlock(&p->lock);
+    if (err == 0)
+        err = plog_keep_run(&keep, a->why);
+    mutex_lock(&p->lock);
+    if (err == 0)
+        err = check_locked(a);
+    if (err == 0)
+        err = plog_keep_cut(p->log, &keep, a->why);
+    partition_report_kept_locked(p, &keep);
+    plog_keep_fini(&keep);
+    return err;
+}
+
+// Also after a failure, which may have left the log shorter or empty.
+static void adopt_log_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    log_offset end = plog_end_offset(p->log);
+    if (p->move != NULL)
+        p->move->truncated_to = 0;
+    if (end == a->head.end && end == plog_start_offset(p->log))
+        partition_state_restarted(&p->state, end, now_of(a));
+    else if (end < p->state.log_end)
+        partition_state_truncated(&p->state, end);
+    if (p->state.role == REPLICA_LEADER)
+        (void)plog_assign_epoch(p->log, p->state.epoch, end, NULL);
+    partition_note_damage_locked(p);
+    partition_high_watermark_moved_locked(p, 0, &a->wl);
+}
+
+static int restart_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    log_offset old_end = p->state.log_end;
+    struct plog_anchor anchor = anchor_of(a);
+    log_offset shared = shared_end(p, &anchor);
+    int err = shared < old_end ? set_aside_locked(a, shared) : 0;
+    if (err == ERR_AGAIN)
+        return err;
+    anchor = anchor_of(a);
+    if (err == 0)
+        err = plog_restart(p->log, &anchor, now_of(a), a->why);
+    adopt_log_locked(a);
+    bool leads = p->state.role == REPLICA_LEADER;
+    if (err == 0)
+        log_write(p->manager->broker->log, leads && !a->restored ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "tier",
+                  "restarted the log at the remote end",
+                  "log=%s-%d role=%s epoch=%d old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
+                  leads ? "leader" : "follower", p->state.epoch, (long long)old_end, (long long)a->head.end);
+    return err;
+}
+
+// ---- lost markers ---------------------------------------------------------------------------------------
+
+static bool was_aborted(const struct attempt *a, const struct producer_entry *e)
+{
+    for (uint32_t i = 0; i < a->footer.aborted_count; i++)
+        if (a->footer.aborted[i].producer_id == e->producer_id &&
+            a->footer.aborted[i].last_offset >= a->head.end)
+            return true;
+    return false;
+}
+
+static int write_marker_locked(struct attempt *a, const struct producer_entry *e)
+{
+    struct partition *p = a->p;
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    options.base_offset = p->state.log_end;
+    options.epoch = p->state.epoch;
+    options.producer_id = e->producer_id;
+    options.producer_epoch = e->producer_epoch;
+    bool commit = !was_aborted(a, e);
+    struct builder builder;
+    struct slice batch;
+    struct plog_append_result result;
+    builder_init(&builder, &options);
+    int err = builder_marker(&builder, &options, commit, e->coordinator_epoch > 0 ? e->coordinator_epoch : 0,
+                             now_of(a), &batch);
+    MUST(err == 0);
+    err = plog_append(p->log, &batch, 1, 0, now_of(a), &result, a->why);
+    if (err == 0) {
+        log_tail_drop(&p->tail);
+        write_behind_appended_locked(p, &p->behind, batch.len);
+        (void)partition_state_appended(&p->state, plog_end_offset(p->log), now_of(a));
+        partition_high_watermark_moved_locked(p, 0, &a->wl);
+        log_warn(p->manager->broker->log, "tier", "wrote the lost marker of a tiered transaction again",
+                 "log=%s-%d producer_id=%lld outcome=%s", plog_topic(p->log), p->index,
+                 (long long)options.producer_id, commit ? "commit" : "abort");
+    }
+    builder_fini(&builder);
+    return err;
+}
+
+static int end_transactions_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    const struct producer_states *producers = plog_producers(p->log);
+    unsigned count = producers != NULL && !plog_is_damaged(p->log) ? producer_states_count(producers) : 0;
+    struct producer_entry *open = NULL; // copies, because an append may reorder the producers
+    unsigned open_count = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (partition_has_lost_marker_locked(p, producer_states_at(producers, i))) {
+            open = mem_realloc(open, (open_count + 1) * sizeof *open);
+            open[open_count++] = *producer_states_at(producers, i);
+        }
+    }
+    int err = 0;
+    for (unsigned i = 0; i < open_count && err == 0; i++)
+        err = write_marker_locked(a, &open[i]);
+    mem_free(open);
+    return err;
+}
+
+// ---- after the store ------------------------------------------------------------------------------------
+
+static int finish_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    int err = check_locked(a);
+    if (err != 0)
+        return err;
+    if ((p->realigning || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS)
+        err = restart_locked(a);
+    bool fits = err == 0 && a->head.objects > 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS;
+    if (fits && partition_lacks_epochs_locked(p) && plog_start_offset(p->log) <= a->head.end) {
+        struct plog_anchor anchor = anchor_of(a);
+        err = plog_prefix_adopt(p->log, &anchor, NULL, a->why);
+    }
+    if (fits && p->state.role == REPLICA_LEADER && a->head.end == p->tier->head.end) {
+        int failed = end_transactions_locked(a);
+        err = err != 0 ? err : failed;
+    }
+    p->tier->confirmed |= a->head.objects > 0;
+    p->tier->wants_confirmation = false;
+    partition_tier_review_locked(p, &a->wl);
+    partition_wake_watches_locked(p, 0, true, &a->wl);
+    return err;
+}
+
+static int run_locked(struct attempt *a, int (*step)(struct attempt *a))
+{
+    mutex_lock(&a->p->io_lock);
+    mutex_lock(&a->p->lock);
+    int err = step(a);
+    mutex_unlock(&a->p->lock);
+    mutex_unlock(&a->p->io_lock);
+    wake_list_send(&a->wl);
+    return err;
+}
+
+int partition_realign(struct partition *p, leader_epoch follow_epoch, struct errmsg *why)
+{
+    struct attempt a = {.p = p, .follow_epoch = follow_epoch, .why = why};
+    (void)partition_load(p); // the first step notices a failure
+    int err = run_locked(&a, begin_locked);
+    if (err == 0)
+        err = read_footer(&a);
+    if (err == 0)
+        err = run_locked(&a, finish_locked);
+    remote_footer_fini(&a.footer);
+    return err;
+}

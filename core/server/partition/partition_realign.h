@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// Brings a replica in line with its remote tier, from the footer of the tier's last segment.
+#ifndef KRAFT_SERVER_PARTITION_REALIGN_H
+#define KRAFT_SERVER_PARTITION_REALIGN_H
+
+#include "core/server/partition/partition.h"
+
+// Restarts the log at the remote end if it does not fit the head and the replica leads, or follows in
+// `follow_epoch` (-1: a follower's log is left alone). Also confirms that this broker's store has the tier,
+// restores lost epochs, and has a leader end the transactions that are open at the remote end.
+//
+// ERR_AGAIN: the replica or the head has changed, or the follower had no reason to restart. Other errors are
+// the store's and the log's. Blocks, without holding a lock while it waits for the store.
+int partition_realign(struct partition *p, leader_epoch follow_epoch, struct errmsg *why);
+
+#endif

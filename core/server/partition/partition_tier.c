@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps a replica's log start and role in line with the head of its remote tier.
+//
+// A leader's log start tells the tier to delete the objects below it. So where the log start is in doubt,
+// after a crash or with a damaged file, it is the head's and never the local start.
+#include "core/server/partition/partition_tier.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/realigner.h"
+#include "core/server/partition/replica_internal.h"
+#include "storage/log/log_prefix.h"
+
+static log_offset higher(log_offset a, log_offset b)
+{
+    return a > b ? a : b;
+}
+
+static log_offset lower(log_offset a, log_offset b)
+{
+    return a < b ? a : b;
+}
+
+static bool has_objects(const struct partition *p)
+{
+    return p->tier != NULL && p->tier->head.objects > 0;
+}
+
+// A prefix beyond the head's end shows that the head is outdated: the metadata was restored from a backup.
+bool partition_starts_remotely_locked(const struct partition *p)
+{
+    const struct remote_head *head = partition_head_locked(p);
+    if (p->tier == NULL || p->log == NULL || (head != NULL && remote_head_is_off(head)))
+        return false;
+    return (has_objects(p) && p->state.log_start < p->tier->head.end) ||
+           (plog_has_prefix(p->log) && p->state.log_start < plog_start_offset(p->log));
+}
+
+static struct local_log describe(const struct partition *p, const struct remote_head *head)
+{
+    bool has_epoch = plog_is_loaded(p->log) && head->end > 0 && head->end != p->tier->vouched_end;
+    return (struct local_log){.log_start = p->state.log_start,
+                              .local_start = partition_local_start_locked(p),
+                              .log_end = p->state.log_end,
+                              .epoch = has_epoch ? plog_epoch_of(p->log, head->end - 1) : -1,
+                              .has_prefix = plog_has_prefix(p->log),
+                              .bytes = (int64_t)plog_size(p->log),
+                              .segment_bytes = p->rules->log->segment_bytes};
+}
+
+enum remote_fit partition_fit_locked(const struct partition *p, const struct remote_head *head)
+{
+    struct local_log log = describe(p, head);
+    return remote_fit_of(&log, head);
+}
+
+enum remote_restart partition_restart_locked(const struct partition *p)
+{
+    if (!has_objects(p))
+        return REMOTE_RESTART_NO;
+    struct local_log log = describe(p, &p->tier->head);
+    return remote_restart_of(&log, &p->tier->head, partition_state_in_isr(&p->state, p->state.self));
+}
+
+// Whether segments are missing that were never uploaded.
+static bool has_gap(const struct partition *p)
+{
+    return has_objects(p) && plog_start_offset(p->log) > higher(p->tier->head.end, p->state.log_start) &&
+           !plog_has_prefix(p->log);
+}
+
+log_offset partition_start_to_check_locked(const struct partition *p)
+{
+    if (!partition_starts_remotely_locked(p))
+        return p->state.log_start;
+    return has_gap(p) ? plog_start_offset(p->log) : 0;
+}
+
+bool partition_lacks_epochs_locked(const struct partition *p)
+{
+    return has_objects(p) && plog_is_loaded(p->log) && p->state.log_start < plog_start_offset(p->log) &&
+           plog_start_offset(p->log) <= p->tier->head.end && plog_epoch_of(p->log, p->state.log_start) < 0;
+}
+
+// Without the older epochs the leader cannot tell where a follower diverges. One that is at a gap skips it.
+bool partition_sends_to_store_locked(struct partition *p, log_offset offset, leader_epoch last_epoch)
+{
+    leader_epoch found;
+    log_offset end;
+    if (p->tier == NULL)
+        return false;
+    if (offset < plog_start_offset(p->log))
+        return !has_gap(p) || offset < p->tier->head.end;
+    return last_epoch >= 0 && partition_lacks_epochs_locked(p) &&
+           !plog_end_of_epoch(p->log, last_epoch, &found, &end);
+}
+
+// Only records below the last stable offset are uploaded, so such a transaction has lost its marker.
+bool partition_has_lost_marker_locked(const struct partition *p, const struct producer_entry *e)
+{
+    log_offset end = p->tier->head.end;
+    return e->txn_first_offset >= 0 && e->txn_first_offset < end &&
+           (e->batches_count == 0 || e->batches[e->batches_count - 1].last_offset < end);
+}
+
+static bool lacks_markers(const struct partition *p)
+{
+    if (!plog_is_loaded(p->log) || plog_is_damaged(p->log))
+        return false;
+    const struct producer_states *producers = plog_producers(p->log);
+    log_offset first = producers != NULL ? producer_states_first_open(producers) : -1;
+    for (unsigned i = 0; first >= 0 && first < p->tier->head.end && i < producer_states_count(producers); i++)
+        if (partition_has_lost_marker_locked(p, producer_states_at(producers, i)))
+            return true;
+    return false;
+}
+
+bool partition_needs_realigner_locked(const struct partition *p)
+{
+    if (p->deleted || p->log == NULL || log_dir_is_offline(plog_dir(p->log)))
+        return false;
+    if (p->realigning || !has_objects(p))
+        return p->realigning;
+    if (p->state.role != REPLICA_LEADER)
+        return p->tier->wants_confirmation;
+    return p->tier->wants_confirmation || lacks_markers(p) ||
+           (!p->tier->confirmed && partition_lacks_epochs_locked(p));
+}
+
+// An idle log is not loaded for this; the rest follows when it is.
+static void raise_log_start(struct partition *p, log_offset start, struct wake_list *wl)
+{
+    start = lower(start, plog_is_loaded(p->log) ? p->state.log_end : plog_start_offset(p->log));
+    if (start <= p->state.log_start ||
+        (start > plog_start_offset(p->log) && plog_advance_start(p->log, start, NULL) != 0))
+        return;
+    (void)partition_state_log_start(&p->state, start);
+    if (wl != NULL)
+        partition_high_watermark_moved_locked(p, 0, wl);
+}
+
+void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
+{
+    if (p->tier == NULL || p->log == NULL || p->deleted)
+        return;
+    const struct remote_head *head = partition_head_locked(p);
+    raise_log_start(p, higher(p->tier->head.start, plog_prefix_start(p->log)), wl);
+    if (!partition_starts_remotely_locked(p))
+        raise_log_start(p, plog_start_offset(p->log), wl);
+    partition_state_committed(&p->state, plog_start_offset(p->log));
+    plog_set_high_watermark(p->log, p->state.high_watermark);
+    bool served = !p->realigning;
+    p->realigning =
+        p->state.role == REPLICA_LEADER && head != NULL && partition_fit_locked(p, head) != REMOTE_FITS;
+    if (p->realigning && served && wl != NULL)
+        partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
+    if (!p->tier->queued && p->manager != NULL && partition_needs_realigner_locked(p))
+        realigner_add_locked(p->manager->realigner, p);
+}
+
+void partition_tier_note_damage_locked(struct partition *p)
+{
+    struct plog_damage first;
+    if (!has_objects(p) || partition_expects_repair_locked(p) ||
+        !partition_next_damage_locked(p, 0, &first) || first.to > p->tier->head.end)
+        return;
+    p->tier->wants_confirmation = true;
+    partition_tier_review_locked(p, NULL);
+}
+
+int partition_save_log_start_locked(struct partition *p)
+{
+    if (p->tier == NULL || p->log == NULL || p->deleted)
+        return 0;
+    const struct remote_head *head = partition_head_locked(p);
+    // Nothing lowers the log start to the head's unless a prefix or an upload may lie in front of it.
+    bool matters = head != NULL && p->state.log_start > head->start &&
+                   (!remote_head_is_off(head) || plog_has_prefix(p->log));
+    return plog_prefix_save_start(p->log, matters ? p->state.log_start : -1, &p->lock, NULL);
+}
+
+int partition_save_log_start(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    bool tiered = p->tier != NULL;
+    mutex_unlock(&p->lock);
+    if (!tiered)
+        return 0;
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    int err = partition_save_log_start_locked(p);
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return err;
+}
+
+static bool has_store(const struct partition *p)
+{
+    return p->manager != NULL && p->manager->broker->store != NULL;
+}
+
+static bool is_tiered(const struct partition *p)
+{
+    return p->rules->tier.enabled && has_store(p);
+}
+
+void partition_tier_open(struct partition *p, const struct remote_head *head)
+{
+    if (p->log == NULL || (head == NULL && !p->rules->tier.enabled && !has_store(p)))
+        return;
+    struct errmsg why = {""};
+    if (plog_prefix_open(p->log, &why) != 0 && p->manager != NULL)
+        log_warn(p->manager->broker->log, "tier", "cannot read the remote prefix; the store's is used",
+                 "log=%s-%d reason=%s", plog_topic(p->log), p->index, why.text);
+    if (head == NULL && !is_tiered(p) && !plog_has_prefix(p->log))
+        return;
+    p->tier = mem_zalloc(sizeof *p->tier);
+    if (head != NULL)
+        p->tier->head = *head;
+    log_offset local_start = p->state.log_start;
+    p->state.log_start = lower(local_start, higher(p->tier->head.start, plog_prefix_start(p->log)));
+    if (!partition_starts_remotely_locked(p))
+        p->state.log_start = local_start;
+}
+
+void partition_tier_reconfigure_locked(struct partition *p)
+{
+    if (p->tier == NULL && is_tiered(p))
+        p->tier = mem_zalloc(sizeof *p->tier);
+    if (p->tier != NULL)
+        p->tier->rests_until = 0;
+}
+
+void partition_set_head(struct partition *p, const struct remote_head *head, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    if (p->tier == NULL)
+        p->tier = mem_zalloc(sizeof *p->tier);
+    // A first head that has objects was found in the store, after the metadata was lost.
+    if (partition_head_locked(p) == NULL && head->objects > 0 && p->log != NULL)
+        p->state.log_start = lower(p->state.log_start, higher(head->start, plog_prefix_start(p->log)));
+    p->tier->confirmed &= head->branch == p->tier->head.branch;
+    p->tier->head = *head;
+    partition_tier_review_locked(p, wl);
+    partition_wake_watches_locked(p, 0, true, wl);
+    mutex_unlock(&p->lock);
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+// One job for each replica that waits for the store, repeated with a growing pause.
+#include "core/server/partition/realigner.h"
+
+#include "core/base/mem.h"
+#include "core/server/partition/partition_realign.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/replica_internal.h"
+
+#define THREADS 8 // they mostly wait for the store
+#define PAUSE_MS_MIN 50U
+#define PAUSE_MS_MAX 2000U
+#define QUIET_FAILURES 2 // a manifest that was just replaced is not worth a warning
+#define LOG_PERIOD_US 60000000
+#define LOG_LINES 10
+
+struct realignment {
+    struct list_node link;       // in the realigner's list
+    struct realigner *realigner; // whose
+    struct partition *partition; // one reference
+    struct node_job job;         // one attempt
+    struct node_timer timer;     // the pause after it
+    unsigned attempts;           // so far
+    bool finished;               // the partition needs no more
+};
+
+struct realigner {
+    struct replica_manager *manager; // whose
+    struct mutex lock;               // guards the three below; taken last
+    struct list all;                 // struct realignment, at most one for each partition
+    struct node_pool *pool;          // NULL until it is needed
+    bool stopped;                    // written on the loop
+    struct log_limit log_limit;      // of warnings
+};
+
+static struct node_loop *loop_of(const struct realigner *r)
+{
+    return r->manager->broker->loops[0].requests.loop;
+}
+
+static struct node_pool *pool_locked(struct realigner *r)
+{
+    if (r->pool == NULL)
+        r->pool = node_pool_create(r->manager->broker->node, "realign", THREADS);
+    return r->pool;
+}
+
+struct node_pool *realigner_pool(struct replica_manager *m)
+{
+    mutex_lock(&m->realigner->lock);
+    struct node_pool *pool = pool_locked(m->realigner);
+    mutex_unlock(&m->realigner->lock);
+    return pool;
+}
+
+static void warn_locked(struct realignment *a, const char *reason)
+{
+    struct broker *b = a->realigner->manager->broker;
+    struct partition *p = a->partition;
+    if (a->attempts > QUIET_FAILURES &&
+        log_limit_allow(&a->realigner->log_limit, node_clock(b->node), LOG_PERIOD_US, LOG_LINES, NULL))
+        log_warn(b->log, "tier",
+                 p->realigning ? "the leader's log must restart at the remote end and cannot, retrying"
+                               : "cannot read the remote tier, so local segments are kept; retrying",
+                 "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
+}
+
+static void attempt_work(struct node_job *job)
+{
+    struct realignment *a = LIST_ENTRY(job, struct realignment, job);
+    struct partition *p = a->partition;
+    struct errmsg why = {""};
+    mutex_lock(&p->lock);
+    bool needed = partition_needs_realigner_locked(p), retains = p->tier->wants_confirmation;
+    mutex_unlock(&p->lock);
+    int err = needed ? partition_realign(p, -1, &why) : 0;
+    if (needed && retains && err == 0)
+        replica_retain(p->manager, p);
+    a->attempts++;
+    mutex_lock(&p->lock);
+    a->finished = !partition_needs_realigner_locked(p);
+    p->tier->queued = !a->finished;
+    if (err != 0 && err != ERR_CANCELED && !a->finished)
+        warn_locked(a, why.text);
+    mutex_unlock(&p->lock);
+}
+
+static void realignment_free(struct realignment *a)
+{
+    partition_unref(a->partition);
+    mem_free(a);
+}
+
+static void attempt_done(struct node_job *job)
+{
+    struct realignment *a = LIST_ENTRY(job, struct realignment, job);
+    struct realigner *r = a->realigner;
+    if (a->finished) {
+        mutex_lock(&r->lock);
+        list_remove(&a->link);
+        mutex_unlock(&r->lock);
+        realignment_free(a);
+    } else if (!r->stopped) {
+        uint32_t ms = a->attempts < 16 ? PAUSE_MS_MIN << (a->attempts - 1) : PAUSE_MS_MAX;
+        node_timer_start(loop_of(r), &a->timer, ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX);
+    }
+}
+
+static void pause_cb(struct node_timer *timer)
+{
+    struct realignment *a = LIST_ENTRY(timer, struct realignment, timer);
+    node_pool_run(realigner_pool(a->realigner->manager), &a->job);
+}
+
+void realigner_add_locked(struct realigner *r, struct partition *p)
+{
+    mutex_lock(&r->lock);
+    if (!r->stopped) {
+        struct realignment *a = mem_alloc(sizeof *a);
+        *a = (struct realignment){.realigner = r,
+                                  .partition = partition_ref(p),
+                                  .job = {.work = attempt_work, .done = attempt_done, .loop = loop_of(r)},
+                                  .timer.fire = pause_cb};
+        p->tier->queued = true;
+        list_add_tail(&r->all, &a->link);
+        node_pool_run(pool_locked(r), &a->job);
+    }
+    mutex_unlock(&r->lock);
+}
+
+struct realigner *realigner_create(struct replica_manager *m)
+{
+    struct realigner *r = mem_zalloc(sizeof *r);
+    r->manager = m;
+    mutex_init(&r->lock);
+    list_init(&r->all);
+    return r;
+}
+
+void realigner_stop(struct realigner *r)
+{
+    mutex_lock(&r->lock);
+    r->stopped = true;
+    LIST_FOR_EACH(node, &r->all)
+    {
+        node_timer_stop(loop_of(r), &LIST_ENTRY(node, struct realignment, link)->timer);
+    }
+    mutex_unlock(&r->lock);
+}
+
+void realigner_destroy(struct realigner *r)
+{
+    LIST_FOR_EACH_SAFE(node, &r->all)
+    {
+        realignment_free(LIST_ENTRY(node, struct realignment, link));
+    }
+    mutex_fini(&r->lock);
+    mem_free(r);
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs partition_realign for the replicas that need the store, on threads of its own, until it succeeds.
+#ifndef KRAFT_SERVER_REALIGNER_H
+#define KRAFT_SERVER_REALIGNER_H
+
+struct node_pool;
+struct partition;
+struct replica_manager;
+
+struct realigner *realigner_create(struct replica_manager *m);
+void realigner_stop(struct realigner *r);    // on the first data loop
+void realigner_destroy(struct realigner *r); // after the pools have ended
+
+// With the partition's lock held; sets partition_tier.queued. Any thread.
+void realigner_add_locked(struct realigner *r, struct partition *p);
+// For the fetchers, which repeat a restart by themselves. Any thread.
+struct node_pool *realigner_pool(struct replica_manager *m);
+
+#endif
