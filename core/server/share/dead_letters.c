@@ -14,6 +14,7 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
+#include "core/security/audit.h"
 #include "core/server/link/broker_calls.h"
 #include "core/server/partition/commit.h"
 #include "core/server/partition/image_configs.h"
@@ -95,7 +96,7 @@ static void release(struct attempt *a)
     image_unref(a->image);
     a->local = NULL;
     a->image = NULL;
-    a->topic = SLICE_NULL;
+    a->topic = SLICE_LIT("");
     a->batch = (struct letter_batch){0};
 }
 
@@ -104,14 +105,11 @@ static void report(const struct attempt *a, const char *message, int16_t error, 
     struct letter_queue *q = a->queue;
     const struct share_key *key = &a->write->key;
     const struct image_topic *t = image_topic(q->loop->image, key->topic_id);
-    struct slice source = t ? topic_name(t) : SLICE_NULL;
+    struct slice source = t ? topic_name(t) : SLICE_LIT("");
     if (!q->stopped &&
         log_limit_allow(&q->warnings, node_now(loop_of(q)), WARNING_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
         log_warn(q->loop->broker->log, "share", message,
-                 "topic=" SLICE_FMT " partition=%d dead_letter_topic=" SLICE_FMT
-                 " error=%s reason=%s group=" SLICE_FMT,
-                 SLICE_ARG(source), key->partition, SLICE_ARG(a->topic), kafka_error_name(error), reason,
-                 SLICE_ARG(key->group));
+                 "group=%s topic=%s partition=%d dead_letter_topic=%s error=%s reason=%s", AUDIT_TEXT(key->group), AUDIT_TEXT(source), key->partition, AUDIT_TEXT(a->topic), kafka_error_name(error), reason);
 }
 
 static void finish(struct attempt *a, int16_t error, const char *reason)
