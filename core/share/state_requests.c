@@ -167,6 +167,8 @@ int16_t share_state_run(struct shard *s, struct shard_call *call, enum share_sta
         summarize(s, call, e, state);
     else if (e)
         share_records__delete(s, e);
+    if (op == SHARE_STATE_WRITE)
+        *state = (struct share_state){.batches_count = e ? e->state.batches_count : 0};
     share_upkeep__schedule(s);
     return error;
 }

@@ -30,12 +30,18 @@ def find(node, key, version=6):
         return connection.ask('FindCoordinator', version, {'keyType': 2, 'coordinatorKeys': [key]})['coordinators'][0]
 
 
-def test_state_is_fenced_pruned_and_survives_a_kill(cluster):
+def start(cluster):
+    """A node with a share coordinator, and the id of its topic."""
     node = cluster.single(extra={'share.coordinator.state.topic.num.partitions': 1, 'share.coordinator.state.topic.prune.interval.ms': 50})
     replicated.Brokers([node]).create_topic('t', [[node.id]])
     with guarded.Connection(node.port) as connection:
         topic = connection.ask('Metadata', 12, {'topics': [{'name': 't'}]})['topics'][0]['topicId']
     kraft.wait_for('a share coordinator', lambda: find(node, f'{GROUP}:{topic}:0')['nodeId'] == node.id)
+    return node, topic
+
+
+def test_state_is_fenced_pruned_and_survives_a_kill(cluster):
+    node, topic = start(cluster)
     assert find(node, f'{topic}:0')['errorCode'] == find(node, f'{GROUP}:{topic}:0', version=5)['errorCode'] == INVALID_REQUEST
 
     assert ask(node, 'ReadShareGroupState', topic)['errorCode'] == INVALID_REQUEST
@@ -59,3 +65,15 @@ def test_state_is_fenced_pruned_and_survives_a_kill(cluster):
     assert ask(node, 'DeleteShareGroupState', topic)['errorCode'] == 0
     assert ask(node, 'ReadShareGroupStateSummary', topic)['startOffset'] == -1
     assert 'would lose their state' in kraft.admin(node.address, 'topics', 'alter', '--topic', STATE_TOPIC, '--partitions', '2', check=False).stderr
+
+
+def test_one_request_cannot_merge_a_large_state_over_and_over(cluster):
+    node, topic = start(cluster)
+    assert ask(node, 'InitializeShareGroupState', topic)['errorCode'] == 0
+    batches = [{'firstOffset': 2 * i, 'lastOffset': 2 * i, 'deliveryState': ACKNOWLEDGED} for i in range(5000)]
+    assert ask(node, 'WriteShareGroupState', topic, stateBatches=batches)['errorCode'] == 0
+    with guarded.Connection(node.port) as connection:
+        answer = connection.ask('WriteShareGroupState', 1, {'groupId': GROUP, 'topics': [{'topicId': topic, 'partitions': [{}] * 1000}]})
+    errors = guarded.error_codes(answer)
+    assert (errors[0], errors[-1]) == (0, 15)
+    assert len(ask(node, 'ReadShareGroupState', topic)['stateBatches']) == len(batches)

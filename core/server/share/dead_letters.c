@@ -109,7 +109,9 @@ static void report(const struct attempt *a, const char *message, int16_t error, 
     if (!q->stopped &&
         log_limit_allow(&q->warnings, node_now(loop_of(q)), WARNING_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
         log_warn(q->loop->broker->log, "share", message,
-                 "group=%s topic=%s partition=%d dead_letter_topic=%s error=%s reason=%s", AUDIT_TEXT(key->group), AUDIT_TEXT(source), key->partition, AUDIT_TEXT(a->topic), kafka_error_name(error), reason);
+                 "group=%s topic=%s partition=%d dead_letter_topic=%s error=%s reason=%s",
+                 AUDIT_TEXT(key->group), AUDIT_TEXT(source), key->partition, AUDIT_TEXT(a->topic),
+                 kafka_error_name(error), reason);
 }
 
 static void finish(struct attempt *a, int16_t error, const char *reason)

@@ -7,9 +7,14 @@
 #include "core/share/state_key.h"
 #include "core/share/state_shard.h"
 
+// Stored batches that the writes of one request may go through. It can name a large share partition many
+// times.
+#define MERGED_BATCHES_MAX (4 << 20)
+
 struct state_request {
     enum share_state_op op;
     struct share_items list;
+    _Atomic int64_t merged_batches; // so far, on all loops
 };
 
 // NULL: the request is gone. As in Kafka, a request without a group id gets a response without results.
@@ -20,7 +25,7 @@ static struct state_request *decode(struct request *rq)
     if (!request_decoded(rq, kp_message_decode(type, in, &rq->reader, rq->version)))
         return NULL;
     struct state_request *r = arena_alloc(&rq->arena, sizeof *r);
-    r->op = share_wire_op(rq->api_key);
+    *r = (struct state_request){.op = share_wire_op(rq->api_key)};
     struct share_wire_size size = share_wire_measure(r->op, KP_REQUEST, in);
     size_t each = sizeof(struct share_item) + sizeof(struct coordinator_item) + SHARE_ITEM_WIRE_BYTES;
     if (!request_has_room(rq, (size_t)size.items,
@@ -53,8 +58,15 @@ static void send_response(struct request *rq)
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
 {
-    const struct state_request *r = state;
-    return share_state_run(s, call, r->op, &r->list.items[item].key, &r->list.items[item].state);
+    struct state_request *r = state;
+    struct share_item *it = &r->list.items[item];
+    if (r->merged_batches > MERGED_BATCHES_MAX)
+        return shard_refuse(call, KE_COORDINATOR_NOT_AVAILABLE,
+                            "The request changes too much state; send the rest again.");
+    int16_t error = share_state_run(s, call, r->op, &it->key, &it->state);
+    if (r->op == SHARE_STATE_WRITE)
+        r->merged_batches += it->state.batches_count;
+    return error;
 }
 
 static void reply(struct request *rq, const struct coordinator_item *items)
