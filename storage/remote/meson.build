@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 storage_sources += files(
+  'cache_file.c',
+  'cached_chunk.c',
+  'catalog.c',
   'directory_store.c',
   'envelope.c',
   'footer.c',
   'keys.c',
   'manifest.c',
   'marker.c',
+  'span.c',
   'store.c',
   'store_check.c',
 )

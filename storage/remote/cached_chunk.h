@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// A downloaded chunk of a remote object: whole batches in a file, with what is needed to read them.
+//
+// It does not change once it has its file, so any number of threads may read it.
+#ifndef KRAFT_STORAGE_REMOTE_CACHED_CHUNK_H
+#define KRAFT_STORAGE_REMOTE_CACHED_CHUNK_H
+
+#include "storage/log/log.h"
+#include "storage/remote/span.h"
+
+struct chunk_mark {
+    log_offset base; // of a batch
+    uint32_t pos;    // where it begins
+};
+
+struct cached_chunk {
+    struct vfs_file *file;    // the batches; the caller of cached_chunk_init sets it
+    uint32_t len;             // bytes of them
+    log_offset end;           // offset after the last one
+    struct chunk_mark *marks; // a sparse index that begins with the first batch
+    uint32_t marks_count;
+    struct txn_index aborted; // transactions that overlap the chunk
+};
+
+// Indexes the bytes of span_load_chunk. `aborted` is that of the segment. ERR_CORRUPT.
+int cached_chunk_init(struct cached_chunk *c, const struct span *span, struct slice bytes,
+                      const struct txn_index *aborted, struct errmsg *msg);
+void cached_chunk_fini(struct cached_chunk *c); // a zeroed one is allowed
+
+// As plog_read, for args->offset < c->end. out->limited tells that max_bytes ended the range.
+int cached_chunk_read(const struct cached_chunk *c, const struct plog_read_args *args,
+                      struct plog_range *out);
+// As plog_aborted_in.
+void cached_chunk_aborted_in(const struct cached_chunk *c, log_offset from, log_offset to,
+                             struct plog_aborted **out, unsigned *count);
+
+struct chunk_search {
+    log_offset from, bound; // only records in [from, bound) count
+    time_ms timestamp;      // and only those that are not older
+    bool largest;           // the first of those with the largest timestamp, instead of the first of all
+    bool markers;           // transaction markers count too
+};
+// out->offset is -1 if there is no such record. Reads and decompresses: call it on a pool.
+int cached_chunk_search(const struct cached_chunk *c, const struct chunk_search *search,
+                        struct plog_timestamp *out, struct errmsg *msg);
+
+#endif
