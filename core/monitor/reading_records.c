@@ -6,8 +6,10 @@
 //  - the offset counts from the end: ListOffsets finds the end;
 //  - the offset is out of range: ListOffsets finds the start, and the page begins there;
 //  - all records are wanted, and the offset is behind an open transaction: the fetch is repeated uncommitted.
+// A fetch is also repeated while the leader downloads the records from the object store.
 #include "core/base/mem.h"
 #include "core/config/check.h"
+#include "core/metadata/tier_heads.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/reply.h"
 #include "core/protocol/gen/errors.h"
@@ -20,6 +22,7 @@
 #define PREVIEW_BYTES_MAX (256 << 10)
 #define FETCH_BYTES (256 << 10)
 #define SEARCH_FETCH_BYTES (2 << 20)
+#define DOWNLOAD_FETCHES_MAX 20      // each waits for remote.fetch.max.wait.ms
 #define RESPONSE_ELEMENTS_MAX 100000 // mostly aborted transactions
 
 struct browsing {
@@ -28,6 +31,7 @@ struct browsing {
     struct leader_call call;
     bool asked_start; // the offset was out of range
     bool undecided;   // the fetch is read_uncommitted
+    int download_fetches;
     struct kp_fetch_response_partition_data *fetched;
     struct node_job job;
     struct record_page page;
@@ -150,6 +154,14 @@ static void page_cb(struct node_job *job)
 
 // ---- fetching
 
+static bool awaits_download(const struct browsing *b)
+{
+    struct remote_head head;
+    return b->fetched->records.bytes.len == 0 && b->query.offset < b->fetched->last_stable_offset &&
+           tier_head_of(b->base.image, topic_id(b->base.topic), b->base.partition, &head) == 0 &&
+           b->query.offset < head.end;
+}
+
 static void take_fetched(struct browsing *b, int32_t throttle_ms)
 {
     const struct kp_fetch_response_partition_data *p = b->fetched;
@@ -159,6 +171,12 @@ static void take_fetched(struct browsing *b, int32_t throttle_ms)
         fail(b, 0, p->error_code);
     } else if (throttle_ms > 0 && p->records.bytes.len == 0) {
         fail(b, 0, KE_THROTTLING_QUOTA_EXCEEDED);
+    } else if (awaits_download(b) && ++b->download_fetches < DOWNLOAD_FETCHES_MAX) {
+        fetch(b);
+    } else if (awaits_download(b)) {
+        reply_error(b->base.call, 503, "unavailable",
+                    "The records are still being downloaded from the object store. Try again.");
+        reading_end(&b->base);
     } else if (b->query.all && !b->undecided && b->query.offset >= p->last_stable_offset &&
                b->query.offset < p->high_watermark) {
         b->undecided = true;

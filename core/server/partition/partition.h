@@ -175,7 +175,9 @@ struct partition_read_args {
 struct partition_read {
     int16_t error;             // enum kafka_error
     bool cold;                 // an index or the bytes of `range` are not in memory: read ahead and ask again
-    int32_t throttled_ms;      // a replication throttle holds the records back for this long; 0 not
+    int32_t throttled_ms;      // the records are held back for this long; 0 not
+    bool downloading;          // the object store has the records, and a watch fires once they are here. With
+                               // `throttled_ms`, ask again after that time. An `error` of the store may pass
     bool charged;              // `range` was charged to the leader's throttle
     bool older_segment;        // `range` ends with its segment, and there is more after it
     log_offset high_watermark; // -1 on error

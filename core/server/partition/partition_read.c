@@ -7,6 +7,7 @@
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
+#include "core/server/partition/remote_read.h"
 #include "core/server/partition/replica_internal.h"
 
 static void refuse(struct partition_read *out, int16_t error)
@@ -124,6 +125,18 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
     out->older_segment = out->range.len > 0 && !out->range.limited && out->range.next_offset < out->bound;
 }
 
+static void read_from_store(struct partition *p, struct partition_read_args args, time_ms now,
+                            struct partition_read *out)
+{
+    if ((args.max_bytes == 0 && !args.min_one) || remote_read_locked(p, &args, out)) {
+        return;
+    }
+    args.offset = partition_local_start_locked(p);
+    if (args.offset < out->bound) {
+        read_bytes(p, &args, now, out);
+    }
+}
+
 // A follower that producers wait for is never throttled.
 static bool is_throttled(const struct partition *p, broker_id replica, time_ms now)
 {
@@ -199,6 +212,8 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
         if (args->offset < out->bound && is_throttled(p, args->replica, now)) {
             read_throttled(p, *args, now, out);
+        } else if (args->offset < out->bound && !follower && args->offset < partition_local_start_locked(p)) {
+            read_from_store(p, *args, now, out);
         } else if (args->offset < out->bound) {
             read_bytes(p, args, now, out);
         }

@@ -3,6 +3,7 @@
 #include "core/server/partition/replica_aside.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_aside.h"
 
@@ -125,6 +126,7 @@ static void review_dir(struct replica_manager *m, unsigned index)
 
 void replica_aside_review(struct replica_manager *m)
 {
+    remote_cache_review(m); // copies go before records that may have no other
     bool changed = atomic_exchange(&m->aside->changed, false);
     for (unsigned i = 0; i < m->dirs_count; i++)
         if (changed ? replica_manager_dir_is_online(m, i)

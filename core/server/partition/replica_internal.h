@@ -57,6 +57,7 @@ enum upkeep {
     UPKEEP_FLUSH,           // flush.ms, rolled segments, write-behind
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
     UPKEEP_ASIDE,           // the bound on cutoff files
+    UPKEEP_REMOTE_CACHE,    // idle chunks, and those on a filling disk
     UPKEEP_COUNT
 };
 
@@ -106,6 +107,7 @@ struct replica_manager {
     struct damage_tracker *damage;             // suspected and known damage
     struct realigner *realigner;               // for replicas that need their remote tier
     struct scrubber *scrubber;                 // checks the logs in the background
+    struct remote_cache *remote;               // of remote reads; NULL without an object store
     struct traffic *traffic;                   // counters per topic
 };
 

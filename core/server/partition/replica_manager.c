@@ -7,6 +7,7 @@
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/realigner.h"
+#include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
@@ -44,6 +45,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     m->damage = damage_tracker_create(m);
     m->realigner = realigner_create(m);
     m->scrubber = scrubber_create(m);
+    m->remote = remote_cache_create(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
         (void)replica_manager_close(m, -1, NULL);
@@ -185,6 +187,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     log_mover_destroy(m->mover);
     damage_tracker_destroy(m->damage);
     realigner_destroy(m->realigner);
+    remote_cache_destroy(m->remote);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);

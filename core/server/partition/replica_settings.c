@@ -4,6 +4,7 @@
 #include "core/config/server_config.h"
 #include "core/metadata/metadata_version.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 
@@ -51,6 +52,7 @@ void replica_read_settings(struct replica_manager *m, const struct image *image)
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
         throttle_set_rate(&m->throttles[i], config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
+    remote_cache_configure(m->remote, &chain);
     bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
     struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
     for (unsigned i = 0; i < m->dirs_count; i++)

@@ -9,6 +9,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/cleaner.h"
+#include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/local_retention.h"
@@ -269,6 +270,8 @@ void replica_manager_start_upkeep(struct replica_manager *m)
         [UPKEEP_REMOVAL] = {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
         [UPKEEP_ASIDE] = {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review,
                           replica_aside_review_due},
+        [UPKEEP_REMOTE_CACHE] = {REMOTE_CACHE_REVIEW_MS, m->broker->pool_short, remote_cache_review,
+                                 remote_cache_review_due},
     };
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         struct upkeep_job *u = &m->upkeep[i];
@@ -279,7 +282,9 @@ void replica_manager_start_upkeep(struct replica_manager *m)
         u->due = kinds[i].due;
         u->job = (struct node_job){.work = run_upkeep, .done = upkeep_done, .loop = upkeep_loop(m)};
         u->timer.fire = upkeep_due;
-        node_timer_start(upkeep_loop(m), &u->timer, u->every_ms);
+        if (i != UPKEEP_REMOTE_CACHE || m->remote != NULL) {
+            node_timer_start(upkeep_loop(m), &u->timer, u->every_ms);
+        }
     }
 }
 

@@ -12,6 +12,9 @@
 //
 // Logs that are not loaded and bytes that are not in the page cache are read on pools, several partitions
 // at a time, so a cold reader never stalls the loop. That job runs exactly while READING (or ENDED after it).
+//
+// Remote records are downloaded without the fetch: it parks, and the end of a download wakes it like an
+// append.
 #include "core/base/assert.h"
 #include "core/config/server_config.h"
 #include "core/metadata/release.h"
@@ -24,6 +27,7 @@
 #include "core/server/link/failure_detector.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/fan_out.h"
+#include "core/server/partition/remote_cache.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/request/quota_meter.h"
@@ -157,11 +161,12 @@ static void interrupt(struct request *rq)
 static bool park(struct fetch_op *op, const struct fetch_tally *t)
 {
     fetch_slots_release(op);
-    if (!watch_set_park(&op->session->watches, &op->waiter, op->min_bytes - t->counted)) {
+    bool overtime = now_of(op) >= op->deadline; // for a download; any record ends it
+    if (!watch_set_park(&op->session->watches, &op->waiter, overtime ? 1 : op->min_bytes - t->counted)) {
         return false;
     }
     op->state = FETCH_PARKED;
-    uint64_t left_ms = (op->deadline - now_of(op) + 999) / 1000;
+    uint64_t left_ms = ((overtime ? op->download_deadline : op->deadline) - now_of(op) + 999) / 1000;
     if (t->throttled_ms > 0 && (uint64_t)t->throttled_ms < left_ms) {
         left_ms = (uint64_t)t->throttled_ms;
     }
@@ -233,6 +238,12 @@ static void start_reading(struct fetch_op *op, struct node_pool *pool, size_t pa
 
 // ---- a try ----------------------------------------------------------------------------------------------
 
+// Even a fetch that asks not to wait would get nothing but empty responses otherwise.
+static bool awaits_download(const struct fetch_op *op, const struct fetch_tally *t)
+{
+    return t->downloading && t->bytes == 0 && now_of(op) < op->download_deadline;
+}
+
 // `final`: answer with whatever is there.
 static void try_fetch(struct fetch_op *op, bool final)
 {
@@ -246,7 +257,7 @@ static void try_fetch(struct fetch_op *op, bool final)
         }
         // What is cold is left to the next fetch where there is enough to tell now, but not if it comes
         // first: what was served goes to the end, and a busy partition would keep it waiting for ever.
-        bool enough = final || t.urgent || t.counted >= op->min_bytes;
+        bool enough = t.urgent || ((final || t.counted >= op->min_bytes) && !awaits_download(op, &t));
         if (t.cold_first || (t.cold > 0 && !enough)) {
             op->waited = true;
             start_reading(op, op->broker->pool_read, t.cold, read_ahead);
@@ -388,6 +399,7 @@ static void handle(struct request *rq)
         return;
     }
     op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
+    op->download_deadline = now + (mono_us)remote_cache_fetch_wait_ms(b->replicas) * 1000;
     op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
     fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
     fetch_slots_begin(op);

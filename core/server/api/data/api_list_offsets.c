@@ -2,7 +2,7 @@
 // ListOffsets: the ends of a log, and offsets by time.
 //
 // Ends are answered at once; a search by time may read and unpack batches, so it runs on the read pool and
-// the answer follows.
+// the answer follows. Searches that need a download run again after a pause, until the request's timeout.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
@@ -11,10 +11,11 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/partition_damage.h"
-#include "core/server/request/error_map.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/partition_search.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/preload.h"
+#include "core/server/partition/remote_cache.h"
 
 // Times that stand for something else, with the first version that knows them.
 enum special_time {
@@ -22,20 +23,19 @@ enum special_time {
     TIME_EARLIEST = -2,         // log start
     TIME_MAX_TIMESTAMP = -3,    // record with the largest timestamp; version 7
     TIME_EARLIEST_LOCAL = -4,   // log start on this broker's disk; version 8
-    TIME_LATEST_TIERED = -5,    // version 9; nothing is tiered here
-    TIME_EARLIEST_PENDING = -6, // version 11; nothing is to be uploaded here
+    TIME_LATEST_TIERED = -5,    // last offset in the object store; version 9
+    TIME_EARLIEST_PENDING = -6, // next offset to upload; version 11
 };
 #define NOT_AVAILABLE_FROM 5 // version that knows OFFSET_NOT_AVAILABLE
+#define PAUSE_MS_MAX 100     // between two runs of searches that wait for the object store
 
 typedef struct kp_list_offsets_response_list_offsets_partition_response partition_answer;
 
 // A search by time.
 struct search {
     struct partition *partition; // one reference
-    time_ms timestamp;           // wanted, or TIME_MAX_TIMESTAMP
-    leader_epoch current_epoch;  // check
-    partition_answer *answer;    // its place
-    log_offset from;             // KP_TAG_SEARCH_FROM_OFFSET, or 0
+    struct partition_search state;
+    partition_answer *answer; // its place
 };
 
 // A partition that the request names.
@@ -48,6 +48,9 @@ struct named {
 struct list_op {
     struct request *rq;                  // the request
     struct node_job job;                 // searches
+    struct node_timer timer;             // runs the job again
+    uint64_t pause_ms;                   // before that
+    mono_us deadline;                    // for downloads
     struct search *searches;             // to be done
     int32_t searches_count;              // number of them
     int8_t isolation;                    // as asked
@@ -80,6 +83,11 @@ static int16_t check(const struct list_op *op, const struct partition *p, leader
     return partition_check_locked(p, current_epoch, op->leader_only);
 }
 
+static int16_t not_available(const struct list_op *op)
+{
+    return op->rq->version >= NOT_AVAILABLE_FROM ? KE_OFFSET_NOT_AVAILABLE : KE_LEADER_NOT_AVAILABLE;
+}
+
 // Where this reader's view of the log ends.
 static int16_t view_end(const struct list_op *op, struct partition *p, log_offset *end)
 {
@@ -88,10 +96,29 @@ static int16_t view_end(const struct list_op *op, struct partition *p, log_offse
         return KE_NONE;
     }
     *end = op->isolation == 1 ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
-    if (!partition_state_knows_end(&p->state)) {
-        return op->rq->version >= NOT_AVAILABLE_FROM ? KE_OFFSET_NOT_AVAILABLE : KE_LEADER_NOT_AVAILABLE;
+    return partition_state_knows_end(&p->state) ? KE_NONE : not_available(op);
+}
+
+static void answer_start(struct partition *p, log_offset start, partition_answer *a)
+{
+    a->offset = start;
+    a->leader_epoch = plog_epoch_of(p->log, start);
+}
+
+// KIP-1005 and KIP-1023. A topic without tiering has neither offset.
+static void answer_tiered(struct partition *p, int64_t time, partition_answer *a)
+{
+    const struct remote_head *head = partition_head_locked(p);
+    bool uploaded = head != NULL && head->objects > 0;
+    if (!p->rules->tier.enabled) {
+        return;
     }
-    return KE_NONE;
+    if (time == TIME_EARLIEST_PENDING) {
+        answer_start(p, uploaded && head->end > p->state.log_start ? head->end : p->state.log_start, a);
+    } else if (uploaded) {
+        a->offset = head->end - 1;
+        a->leader_epoch = head->last_epoch;
+    }
 }
 
 static void answer_end(const struct list_op *op, struct partition *p, int64_t time,
@@ -105,9 +132,12 @@ static void answer_end(const struct list_op *op, struct partition *p, int64_t ti
     if (a->error_code == KE_NONE && time == TIME_LATEST) {
         a->error_code = view_end(op, p, &a->offset);
         a->leader_epoch = p->state.epoch;
-    } else if (a->error_code == KE_NONE && (time == TIME_EARLIEST || time == TIME_EARLIEST_LOCAL)) {
-        a->offset = p->state.log_start;
-        a->leader_epoch = plog_epoch_of(p->log, a->offset);
+    } else if (a->error_code == KE_NONE && time == TIME_EARLIEST) {
+        answer_start(p, p->state.log_start, a);
+    } else if (a->error_code == KE_NONE && time == TIME_EARLIEST_LOCAL) {
+        answer_start(p, partition_local_start_locked(p), a);
+    } else if (a->error_code == KE_NONE) {
+        answer_tiered(p, time, a);
     }
     if (a->error_code != KE_NONE) {
         a->offset = -1;
@@ -116,57 +146,67 @@ static void answer_end(const struct list_op *op, struct partition *p, int64_t ti
     mutex_unlock(&p->lock);
 }
 
-static void run_search(const struct list_op *op, const struct search *s)
-{
-    struct partition *p = s->partition;
-    partition_answer *a = s->answer;
-    struct plog_timestamp found = {.offset = -1, .timestamp = -1, .epoch = -1};
-    log_offset end = -1;
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    a->error_code = check(op, p, s->current_epoch);
-    if (a->error_code == KE_NONE) {
-        int16_t unknown_end = view_end(op, p, &end);
-        bool largest = s->timestamp == TIME_MAX_TIMESTAMP;
-        struct plog_time_search search = {.largest = largest,
-                                          .timestamp = s->timestamp,
-                                          .from = s->from,
-                                          .bound = largest && op->consumer ? p->state.high_watermark : end};
-        int err = plog_search_time(p->log, &search, &p->lock, &found, NULL);
-        if (found.offset >= end) { // the largest timestamp is not stable yet
-            found = (struct plog_timestamp){.offset = -1, .timestamp = -1, .epoch = -1};
-        }
-        // Below the known end the answer is sure; else it is as unknown as the end.
-        a->error_code = err != 0 ? (int16_t)error_map(err) : found.offset < 0 ? unknown_end : KE_NONE;
-        if (err == ERR_CORRUPT) {
-            partition_suspect_locked(p, p->state.log_start, p->state.log_end);
-            a->error_code = partition_damage_error_locked(p);
-        }
-    }
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    if (a->error_code == KE_NONE) {
-        a->offset = found.offset;
-        a->timestamp = found.timestamp;
-        a->leader_epoch = found.epoch;
-    }
-}
-
+// Leaves those in op->searches that wait for a download.
 static void search_all(struct node_job *j)
 {
-    struct list_op *op = (struct list_op *)(void *)((char *)j - offsetof(struct list_op, job));
+    struct list_op *op = LIST_ENTRY(j, struct list_op, job);
+    int32_t waiting = 0;
     for (int32_t i = 0; i < op->searches_count; i++) {
-        run_search(op, &op->searches[i]);
+        struct search *s = &op->searches[i];
+        if (!partition_search_run(s->partition, &s->state)) {
+            op->searches[waiting++] = *s;
+            continue;
+        }
+        s->answer->error_code =
+            s->state.error == KE_OFFSET_NOT_AVAILABLE ? not_available(op) : s->state.error;
+        s->answer->offset = s->state.found.offset;
+        s->answer->timestamp = s->state.found.timestamp;
+        s->answer->leader_epoch = s->state.found.epoch;
+        partition_unref(s->partition);
     }
+    op->searches_count = waiting;
+}
+
+static void finish(struct list_op *op)
+{
+    for (int32_t i = 0; i < op->searches_count; i++) {
+        op->searches[i].answer->error_code = KE_REQUEST_TIMED_OUT;
+        partition_unref(op->searches[i].partition);
+    }
+    if (request_gone(op->rq)) {
+        request_abandon(op->rq);
+        return;
+    }
+    REQUEST_REPLY(op->rq, list_offsets_response, &op->out);
+}
+
+static void cancel(struct request *rq)
+{
+    struct list_op *op = rq->state;
+    node_timer_stop(rq->loop->loop, &op->timer);
+    finish(op);
+}
+
+static void search_again(struct node_timer *t)
+{
+    struct list_op *op = LIST_ENTRY(t, struct list_op, timer);
+    op->rq->cancel = NULL;
+    node_pool_run(request_broker(op->rq)->pool_read, &op->job);
 }
 
 static void searched(struct node_job *j)
 {
-    struct list_op *op = (struct list_op *)(void *)((char *)j - offsetof(struct list_op, job));
-    for (int32_t i = 0; i < op->searches_count; i++) {
-        partition_unref(op->searches[i].partition);
+    struct list_op *op = LIST_ENTRY(j, struct list_op, job);
+    struct node_loop *loop = op->rq->loop->loop;
+    if (op->searches_count == 0 || request_gone(op->rq) || node_now(loop) >= op->deadline) {
+        finish(op);
+        return;
     }
-    REQUEST_REPLY(op->rq, list_offsets_response, &op->out);
+    op->pause_ms += op->pause_ms < PAUSE_MS_MAX ? PARTITION_SEARCH_RETRY_MS : 0;
+    op->rq->state = op;
+    op->rq->cancel = cancel;
+    op->timer.fire = search_again;
+    node_timer_start(loop, &op->timer, op->pause_ms);
 }
 
 static void take(struct list_op *op, struct slice topic,
@@ -184,8 +224,14 @@ static void take(struct list_op *op, struct slice topic,
     if (in->timestamp >= 0 || in->timestamp == TIME_MAX_TIMESTAMP) {
         struct slice tag = kp_tag_get(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET);
         log_offset from = tag.len == sizeof from ? (log_offset)bytes_load_be64(tag.data) : 0;
-        op->searches[op->searches_count++] =
-            (struct search){p, in->timestamp, in->current_leader_epoch, a, from};
+        struct partition_search search = {.timestamp = in->timestamp,
+                                          .largest = in->timestamp == TIME_MAX_TIMESTAMP,
+                                          .from = from,
+                                          .current_epoch = in->current_leader_epoch,
+                                          .leader_only = op->leader_only,
+                                          .consumer = op->consumer,
+                                          .committed = op->isolation == 1};
+        op->searches[op->searches_count++] = (struct search){p, search, a};
         return;
     }
     answer_end(op, p, in->timestamp, in->current_leader_epoch, a);
@@ -271,6 +317,9 @@ static void handle(struct request *rq)
         REQUEST_REPLY(rq, list_offsets_response, &op->out);
         return;
     }
+    int64_t wait_ms =
+        in->timeout_ms > 0 ? in->timeout_ms : remote_cache_search_wait_ms(request_broker(rq)->replicas);
+    op->deadline = node_now(rq->loop->loop) + (mono_us)(wait_ms < INT32_MAX ? wait_ms : INT32_MAX) * 1000;
     op->job = (struct node_job){.work = search_all, .done = searched, .loop = rq->loop->loop};
     node_pool_run(request_broker(rq)->pool_read, &op->job);
 }

@@ -25,6 +25,7 @@ struct fetch_tally {
     uint32_t unloaded;    // logs that have to be loaded first
     uint32_t cold;        // partitions whose records are not in the page cache
     bool cold_first;      // and no records come before them
+    bool downloading;     // a partition waits for the object store
     bool urgent;          // something must be reported without waiting
 };
 
@@ -55,6 +56,7 @@ struct fetch_op {
     int64_t min_bytes;              // that it waits for; no more than max_bytes
     enum fetch_state state;         // see above
     mono_us deadline;               // when it answers with what is there
+    mono_us download_deadline;      // until when it waits for the object store if it has no records
     struct fetch_slot *slots;       // partitions that may have something to report, in order of serving
     int32_t slots_count, slots_cap; // used, room
     struct waiter waiter;           // woken by the partitions

@@ -130,7 +130,9 @@ static uint8_t wakes_on(const struct fetch_op *op, const struct fetch_item *item
 static bool is_urgent(const struct fetch_op *op, const struct fetch_slot *s)
 {
     const struct partition_read *r = &s->read;
-    if (r->error != KE_NONE || r->diverging_epoch >= 0 || r->older_segment || s->preferred >= 0) {
+    // An error of the object store is reported at the end of the wait, or the consumer would spin.
+    bool refused = r->error != KE_NONE && !r->downloading;
+    if (refused || r->diverging_epoch >= 0 || r->older_segment || s->preferred >= 0) {
         return true;
     }
     // DeleteRecords waits until the followers have learned the new log start.
@@ -147,6 +149,7 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
     if (r->throttled_ms > 0 && (t->throttled_ms == 0 || r->throttled_ms < t->throttled_ms)) {
         t->throttled_ms = r->throttled_ms;
     }
+    t->downloading |= r->downloading;
     if (r->cold) {
         t->cold++;
         t->cold_first |= t->bytes == 0;

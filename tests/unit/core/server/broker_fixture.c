@@ -143,7 +143,7 @@ static void start_broker(void *data)
 {
     struct fixture *f = data;
     struct node *n = world_host_node(f->host);
-    f->broker = (struct broker){.node = n, .vfs = world_host_fs(f->host), .ops_data = f};
+    f->broker = (struct broker){.node = n, .vfs = world_host_fs(f->host), .store = f->store, .ops_data = f};
     f->broker.settings = (struct broker_settings){.id = 1,
                                                   .cluster_id = CLUSTER_ID,
                                                   .log_dirs = dirs,
@@ -300,9 +300,16 @@ void fixture_change(struct fixture *f, void (*fill)(struct record_list *l))
     world_run(f->world, 10);
 }
 
+void fixture_stop_broker(struct fixture *f)
+{
+    if (world_host_node(f->host) != NULL) {
+        stop_broker(f, true);
+    }
+}
+
 void fixture_stop(struct fixture *f)
 {
-    stop_broker(f, true);
+    fixture_stop_broker(f);
     for (unsigned i = 0; i < 4; i++) {
         for (unsigned k = 0; k < f->clients[i].replies_count; k++) {
             free((void *)(uintptr_t)f->clients[i].replies[k].data);

@@ -45,6 +45,7 @@ struct fixture {
     bool disk_failed;                           // the test broke the disk: a clean stop may fail
     bool topics_again;                          // from the next start on topics have other ids
     void (*more_topics)(struct record_list *l); // of the next starts' images; NULL: none
+    struct object_store *store;                 // of the next starts; NULL: none
     unsigned created_topics;                    // topics that auto creation was asked for
     struct client clients[4];                   // connections
 };
@@ -53,6 +54,7 @@ void fixture_start(struct fixture *f, uint64_t seed);
 void fixture_start_with(struct fixture *f, uint64_t seed,
                         unsigned dirs_count);        // so many log directories, 1 or 2
 void fixture_stop(struct fixture *f);                // clean stop and end
+void fixture_stop_broker(struct fixture *f);         // the clean stop alone
 void fixture_restart(struct fixture *f, bool clean); // the same disk; unclean: the process dies
 // A change of the metadata: this broker leads partition 0 of "t" in a new epoch.
 void fixture_lead_t_again(struct record_list *l);
