@@ -13,7 +13,7 @@
         "override", "KEY=VALUE", "replaces a key of the file; may be repeated"                               \
     }
 
-extern const struct admin_verb tier_check_verbs[], tier_status_verbs[];
+extern const struct admin_verb tier_check_verbs[], tier_restore_verbs[], tier_status_verbs[];
 
 // ADMIN_OK, or an exit code after printing the error. The caller closes the store.
 int tier_open_store(struct admin *a, struct object_store **out);
