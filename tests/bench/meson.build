@@ -11,3 +11,5 @@ executable('bench_groups', 'bench_groups.c', bench_common, include_directories: 
 executable('bench_transactions', 'bench_transactions.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_planner', 'bench_planner.c', include_directories: root_inc, dependencies: [controller_dep])
 shared_module('lock_counter', 'lock_counter.c', name_prefix: '', override_options: ['b_sanitize=none'], dependencies: dependency('dl'))
+executable('fill_remote', 'fill_remote.c', '../unit/core/server/remote_log_builder.c', include_directories: root_inc,
+  dependencies: [storage_dep, record_dep, base_dep])
