@@ -25,6 +25,7 @@ subdir('replication')
 subdir('active')
 subdir('coordinator')
 subdir('share')
+subdir('tier')
 subdir('api')
 
 server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep, recovery_dep]

@@ -22,6 +22,7 @@
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
+#include "core/server/tier/tier.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_foreign.h"
@@ -500,6 +501,7 @@ void server_free(struct server *s)
     txn_service_free(&s->broker);
     group_service_free(&s->broker);
     replica_fetchers_free(s->fetchers);
+    tier_free(s->broker.tier);
     // After a registration that may have succeeded, the old epoch would pass for an old copy of the disk.
     if (s->broker_ready && s->registration_in_doubt)
         atomic_store(&s->broker.epoch, -1);

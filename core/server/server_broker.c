@@ -18,6 +18,7 @@
 #include "core/server/partition/replica_retention.h"
 #include "core/server/server_copies.h"
 #include "core/server/server_history.h"
+#include "core/server/tier/tier.h"
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
@@ -272,6 +273,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
     if (delta->partitions_count > 0 || delta->brokers_count > 0)
         log_reports_wake(s->log_reports);
+    tier_follow(s->broker.tier, delta);
     react_to_image(s, image);
 }
 
@@ -434,6 +436,7 @@ static void close_lines(struct server *s)
     replica_fetchers_stop(s->fetchers);
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
+    tier_stop(s->broker.tier);
     controller_channel_close(s->isr_changes);
     controller_channel_close(s->forwards);
     controller_channel_close(s->heartbeats);
@@ -512,6 +515,7 @@ void server_broker_start(struct server *s)
     s->broker.forwarder = s->forwarder;
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
+    s->broker.tier = tier_create(&s->broker, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);

@@ -14,6 +14,7 @@ storage_sources += files(
   'log_dir_losses.c',
   'log_dir_sync.c',
   'log_epochs.c',
+  'log_export.c',
   'log_files.c',
   'log_flush.c',
   'log_foreign.c',

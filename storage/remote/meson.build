@@ -9,6 +9,7 @@ storage_sources += files(
   'keys.c',
   'manifest.c',
   'marker.c',
+  'segment_upload.c',
   'span.c',
   'store.c',
   'store_check.c',

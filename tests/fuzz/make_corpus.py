@@ -116,6 +116,23 @@ def storage_files(v):
         yield b"\x07" + name
 
 
+def remote_formats(v):
+    """A byte that chooses the format, then its fields."""
+    def text(value):
+        return struct.pack(">I", len(value)) + value
+
+    def entry(base, objects):
+        return struct.pack(">24s16s8qII", b"cluster", bytes(range(16)), 9, 1, 1, base, base + 10, 300, 1000, 2000, 99, objects)
+    head = b"1 8 00000000000000ff 0000000000000abc 0000000000000000 0 3 5 90 1200 4 c AQIDAAAAAAAAAAAAAAAAAA 0000000000000abc 7 fedcba9876543210"
+    seeds = [b"\x00" + struct.pack(">qqI", 1, 1, 1) + entry(0, 256) + struct.pack(">I", 2) + entry(10, 1) + entry(20, 1),
+             b"\x01" + struct.pack(">qqIIIqqqIIqqqIiqIqqq", 1, 1, 2, 100, 0, 10, 14, 5, 200, 0, 14, 20, 6, 1, 3, 0, 1, 7, 2, 30) + text(b"state"),
+             b"\x02" + struct.pack(">qq", 1000, 2000) + text(head),
+             b"\x02" + struct.pack(">16sqii", bytes(16), 1000, 3, 2) + text(b"topic") + struct.pack(">I", 1) + text(b"key") + text(b"value"),
+             b"\x03" + head,
+             b"\x03c/t/0/head/00000000000000000007-fedcba9876543210-0000000000000abc"]
+    yield from seeds + seeds[1:] + seeds[:1]  # --every 2 takes each once
+
+
 def storage_log(v):
     """A byte of choices, then a segment of some batches of the vectors."""
     batches = [bytes.fromhex(line["hex"]) for line in v.lines("batches")]
@@ -179,7 +196,7 @@ def properties(v):
 
 
 TARGETS = (jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, legacy_message, storage_files, storage_log,
-           properties)
+           properties, remote_formats)
 
 
 def main():

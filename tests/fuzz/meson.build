@@ -13,6 +13,7 @@ targets = {
   'metadata_records': [protocol_dep],
   'properties': [base_dep, config_dep],
   'raft_messages': [raft_room_dep],
+  'remote_formats': [storage_dep],
   'requests': [protocol_dep],
   'responses': [protocol_dep],
   'sasl': [security_dep],

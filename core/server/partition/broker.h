@@ -152,6 +152,7 @@ struct broker {
     struct node_task stop_task;   // stops it; both can be posted at the same time
 
     struct object_store *store;    // of tiered storage; NULL: none is configured
+    struct tier *tier;             // its write side (core/server/tier); NULL without a store
     struct disk_stats *disk_stats; // for each log directory; may be NULL
     struct node_pool *pool_stats;  // of DescribeBrokerStats; created on first use, under `image_lock`
     atomic_int stats_collections;  // such requests in progress

@@ -20,6 +20,7 @@ foreach t : [
     'producer_state',
     'read',
     'recovery',
+    'remote_formats',
     'retention',
     'side_files',
     'stops',

@@ -44,3 +44,5 @@ foreach name : ['dead_letters', 'share_client']
 endforeach
 test('server_broker_remote_reads', executable('test_server_broker_remote_reads', 'test_broker_remote_reads.c', 'broker_fixture.c',
     'remote_log_builder.c', dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
+test('server_tier', executable('test_server_tier', 'test_tier.c', 'tier_fixture.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')

@@ -169,6 +169,7 @@ static void start_server(void *data)
                             .fs = world_host_fs(s->host),
                             .config = s->config,
                             .data_loops = 1,
+                            .store = s->all->store,
                             .cluster_id = CLUSTER_ID,
                             .log_dir_ids = s->dirs,
                             .metadata_dir_id = s->dirs[0],

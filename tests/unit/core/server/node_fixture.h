@@ -49,6 +49,7 @@ struct nodes {
     const char *extra;               // properties of every node added from now on; may be NULL
     char target[32];                 // host that the client dials
     uint32_t metadata_segment_bytes; // smaller than the configuration allows; 0: as it says
+    struct object_store *store;      // of every node started from now on; may be NULL
 };
 
 // Three controllers (1-3) and brokers from 11 on, or combined nodes; formatted, not started.

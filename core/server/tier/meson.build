@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'tier.c',
+  'tier_branch.c',
+  'tier_commits.c',
+  'tier_figures.c',
+  'tier_garbage.c',
+  'tier_retention.c',
+  'tier_turn.c',
+  'tier_upload.c',
+)

@@ -1,0 +1,327 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps a task for each tiered partition that this broker leads and for each tombstone, and gives them turns.
+//
+// Once a second a scan looks at the logs. It has a thread of its own, so that the backlog is still measured
+// while every other thread waits for the store.
+#include "core/server/tier/tier_priv.h"
+
+#include "core/base/mem.h"
+#include "core/config/check.h"
+#include "core/recovery/generation.h"
+#include "core/server/partition/image_configs.h"
+#include "core/server/partition/replica_manager.h"
+
+#define THREADS_MAX 256 // of the pool, whatever the configuration says
+
+struct tier_scan {
+    struct node_job job; // first, so that pointers convert
+    struct tier *tier;
+    size_t count;
+    struct scan_item {
+        struct tier_task *task; // only its key is read
+        log_offset upload_from; // in: the head's end
+        log_offset start;       // in: the head's start; INT64_MAX without objects
+        struct plog_backlog backlog;
+        bool has_work;
+    } items[];
+};
+
+static struct slice key_bytes(const struct tier_key *key)
+{
+    return slice_of(key, sizeof *key);
+}
+
+static int64_t setting(const struct tier *t, const struct image *image, const char *key)
+{
+    const struct broker_settings *s = &t->broker->settings;
+    struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_LIT(""));
+    return config_resolve_long(&chain, CONFIG_KIND_BROKER, key);
+}
+
+// ---- turns ----------------------------------------------------------------------------------------------
+static void report_backlog(struct tier_task *task, uint32_t backlog)
+{
+    atomic_fetch_add(&task->tier->delete_backlog, (int64_t)backlog - task->backlog_reported);
+    task->backlog_reported = backlog;
+}
+
+static void free_task(struct tier_task *task)
+{
+    report_backlog(task, 0);
+    tier_objects_clear(&task->garbage);
+    tier_objects_clear(&task->proposal.fresh);
+    tier_objects_clear(&task->proposal.dropped);
+    mem_free(task->work.error);
+    mem_free(task->cleanup.error);
+    mem_free(task);
+}
+
+static bool is_busy(const struct tier_task *task)
+{
+    return task->running || list_is_linked(&task->link);
+}
+
+static void start_if_due(struct tier_task *task)
+{
+    struct tier *t = task->tier;
+    mono_us now = tier_now(t);
+    if (t->stopped || is_busy(task))
+        return;
+    if (task->proposal.pending) {
+        if (now >= task->work.at)
+            tier__commit(task);
+    } else if (task->woken || (!task->finished && now >= task->wake_at)) {
+        task->woken = false;
+        task->running = true;
+        atomic_store(&task->canceled, false);
+        node_pool_run(t->pool, &task->job);
+    }
+}
+
+void tier__settle(struct tier_task *task)
+{
+    task->upload_from = task->head.end;
+    task->start = task->head.objects > 0 ? task->head.start : INT64_MAX;
+    report_backlog(task, task->garbage.count + (uint32_t)task->key.burial);
+    start_if_due(task);
+}
+
+static void turn_work(struct node_job *j)
+{
+    tier__take_turn(LIST_ENTRY(j, struct tier_task, job));
+}
+
+static void turn_done(struct node_job *j)
+{
+    struct tier_task *task = LIST_ENTRY(j, struct tier_task, job);
+    task->running = false;
+    tier__settle(task);
+}
+
+// ---- the scan -------------------------------------------------------------------------------------------
+static void scan_work(struct node_job *j)
+{
+    struct tier_scan *scan = (struct tier_scan *)j;
+    for (struct scan_item *item = scan->items; item < scan->items + scan->count; item++) {
+        const struct tier_key *key = &item->task->key;
+        struct partition *p = replica_manager_find(scan->tier->broker->replicas, &key->topic, key->index);
+        if (!p)
+            continue;
+        mutex_lock(&p->lock);
+        struct tier_view v = tier__view_locked(scan->tier, p, item->upload_from);
+        mutex_unlock(&p->lock);
+        partition_unref(p);
+        item->backlog = v.backlog;
+        item->has_work = v.leads && (v.uploadable || v.roll_due || v.log_start > item->start);
+    }
+}
+
+static void scan_done(struct node_job *j)
+{
+    struct tier_scan *scan = (struct tier_scan *)j;
+    struct tier *t = scan->tier;
+    for (const struct scan_item *item = scan->items; item < scan->items + scan->count; item++) {
+        struct tier_task *task = item->task;
+        mutex_lock(&t->lock);
+        task->backlog = item->backlog;
+        mutex_unlock(&t->lock);
+        if (item->has_work && !is_busy(task)) {
+            task->woken = true;
+            start_if_due(task);
+        }
+    }
+    t->scan = NULL;
+    mem_free(scan);
+}
+
+static void start_scan(struct tier *t)
+{
+    struct tier_scan *scan = mem_zalloc(sizeof *scan + hmap_count(&t->tasks) * sizeof *scan->items);
+    scan->job = (struct node_job){.work = scan_work, .done = scan_done, .loop = t->loop};
+    scan->tier = t;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
+        struct tier_task *task = slot->value;
+        if (!task->key.burial)
+            scan->items[scan->count++] =
+                (struct scan_item){task, task->upload_from, task->start, {.due_since = PLOG_NOT_DUE}, false};
+    }
+    t->scan = scan;
+    node_pool_run(t->scan_pool, &scan->job);
+}
+
+static void arm_tick(struct tier *t)
+{
+    node_timer_start(t->loop, &t->tick,
+                     (uint64_t)(t->interval_ms < TIER_TICK_MS ? t->interval_ms : TIER_TICK_MS));
+}
+
+static void tick(struct node_timer *timer)
+{
+    struct tier *t = LIST_ENTRY(timer, struct tier, tick);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
+        struct tier_task *task = slot->value;
+        start_if_due(task);
+        if (is_busy(task) || !task->finished || task->proposal.pending || t->scan)
+            continue;
+        mutex_lock(&t->lock);
+        (void)hmap_remove(&t->tasks, key_bytes(&task->key));
+        mutex_unlock(&t->lock);
+        free_task(task);
+    }
+    if (hmap_count(&t->tasks) == 0)
+        return;
+    if (!t->scan)
+        start_scan(t);
+    arm_tick(t);
+}
+
+// ---- images ---------------------------------------------------------------------------------------------
+static struct tier_task *add_task(struct tier *t, const struct tier_key *key)
+{
+    if (!t->pool) {
+        int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
+        t->pool = node_pool_create(t->broker->node, "tier",
+                                   threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
+        t->scan_pool = node_pool_create(t->broker->node, "tier-scan", 1);
+    }
+    struct tier_task *task = mem_zalloc(sizeof *task);
+    task->key = *key;
+    task->tier = t;
+    task->job = (struct node_job){.work = turn_work, .done = turn_done, .loop = t->loop};
+    task->start = INT64_MAX;
+    task->backlog.due_since = PLOG_NOT_DUE;
+    task->created = tier_now(t);
+    mutex_lock(&t->lock);
+    (void)hmap_put(&t->tasks, key_bytes(&task->key), task);
+    mutex_unlock(&t->lock);
+    if (!node_timer_running(&t->tick))
+        arm_tick(t);
+    return task;
+}
+
+static struct tier_task *wake(struct tier *t, const struct tier_key *key, bool create)
+{
+    struct tier_task *task = hmap_get(&t->tasks, key_bytes(key));
+    if (!task && create)
+        task = add_task(t, key);
+    if (task) {
+        task->woken = true;
+        start_if_due(task);
+    }
+    return task;
+}
+
+static bool asks_for_tiering(const struct image *image, const struct image_topic *topic)
+{
+    bool on = false;
+    struct slice value =
+        image_config_value(image, CONFIG_RESOURCE_TOPIC, topic_name(topic), SLICE_LIT(TIER_ENABLE_KEY));
+    return !slice_is_null(value) && config_read_bool(value, &on) && on;
+}
+
+// `elected`: this broker has just become the leader. After a restore of the metadata, a topic may have lost
+// both its head and its keys, so each new leader looks once.
+static void consider(struct tier *t, const struct image *image, struct uuid id, partition_id index,
+                     bool elected)
+{
+    const struct image_topic *topic = image_topic(image, id);
+    const struct image_partition *p = topic ? topic_partition(topic, index) : NULL;
+    bool leads = p && p->leader == t->broker->settings.id,
+         has_section = tier_section(image, id, index) != NULL;
+    struct tier_task *task = wake(
+        t, &(struct tier_key){id, index, 0},
+        leads && (has_section || asks_for_tiering(image, topic) || (elected && generation_of(image) > 0)));
+    if (task && task->leads && !leads)
+        atomic_store(&task->canceled, true);
+    if (task)
+        task->leads = leads;
+    struct remote_head last;
+    (void)wake(t, &(struct tier_key){id, index, 1},
+               has_section && tier_tombstone_of(image, id, index, &last));
+}
+
+static void follow_config(struct tier *t, const struct image *image, const struct delta_config *c)
+{
+    struct uuid id;
+    partition_id index;
+    if (tier_section_parse(c->type, c->name, &id, &index))
+        consider(t, image, id, index, false);
+    const struct image_topic *topic =
+        c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
+    for (index = 0; topic && index < topic_partition_count(topic); index++)
+        consider(t, image, topic_id(topic), index, false);
+    if (c->type == CONFIG_RESOURCE_BROKER) {
+        int64_t rate = setting(t, image, "remote.log.manager.copy.max.bytes.per.second");
+        mutex_lock(&t->lock);
+        if (rate != t->copy_rate)
+            t->copy_free_at = 0;
+        t->copy_rate = rate;
+        mutex_unlock(&t->lock);
+    }
+}
+
+void tier_follow(struct tier *t, const struct image_delta *delta)
+{
+    if (!t || t->stopped)
+        return;
+    broker_id self = t->broker->settings.id;
+    for (int64_t i = 0; i < delta->configs_count; i++)
+        follow_config(t, delta->to, &delta->configs[i]);
+    for (const struct delta_partition *p = delta->partitions;
+         p && p < delta->partitions + delta->partitions_count; p++) {
+        bool led = p->before && p->before->leader == self, leads = p->after && p->after->leader == self;
+        if (led || leads || !p->after)
+            consider(t, delta->to, topic_id(p->topic), p->index, leads && !led);
+    }
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+struct tier *tier_create(struct broker *b, struct node_loop *loop, struct controller_channel *channel)
+{
+    if (!b->store)
+        return NULL;
+    struct tier *t = mem_zalloc(sizeof *t);
+    t->broker = b;
+    t->loop = loop;
+    t->channel = channel;
+    remote_cluster_name(b->settings.cluster_id, t->cluster);
+    t->interval_ms = setting(t, NULL, "remote.log.manager.task.interval.ms");
+    t->backoff_ms = setting(t, NULL, "remote.log.manager.task.retry.backoff.ms");
+    t->backoff_ms_max = setting(t, NULL, "remote.log.manager.task.retry.backoff.max.ms");
+    t->upload_interval_ms = setting(t, NULL, "kraft.remote.log.upload.interval.ms");
+    t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
+    t->burial_delay_ms = b->settings.file_delete_delay_ms;
+    t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
+    t->tick.fire = tick;
+    list_init(&t->waiting);
+    list_init(&t->sent);
+    mutex_init(&t->lock);
+    hmap_init(&t->tasks, HMAP_SLICE);
+    return t;
+}
+
+void tier_stop(struct tier *t)
+{
+    if (!t)
+        return;
+    t->stopped = true;
+    node_timer_stop(t->loop, &t->tick);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
+        atomic_store(&((struct tier_task *)slot->value)->canceled, true);
+}
+
+void tier_free(struct tier *t)
+{
+    if (!t)
+        return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
+        free_task(slot->value);
+    hmap_fini(&t->tasks);
+    mem_free(t->scan);
+    mutex_fini(&t->lock);
+    mem_free(t);
+}

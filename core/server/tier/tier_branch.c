@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps each branch to one history of the metadata, although copies of a cluster share all their ids.
+//
+// A leader begins by committing the head again (the claim) and putting its marker. It lists the markers after
+// that, and before every commit and deletion. Another marker at or above its own sequence is another
+// history's. It then moves to a new branch and leaves a note, which makes the other move too. From then on
+// both only borrow the old objects, and neither deletes them. A deposed leader sees the same as a copy would,
+// but the controller refuses its move.
+#include "core/server/tier/tier_priv.h"
+
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "storage/remote/footer.h"
+#include "storage/remote/marker.h"
+
+struct counting {
+    const struct remote_head *head;
+    struct tier_census *census;
+};
+
+static int count_marker_cb(void *data, const struct store_entry *entry)
+{
+    const struct counting *c = data;
+    struct tier_census *census = c->census;
+    struct remote_id id = {0};
+    uint64_t branch;
+    bool is_note = remote_shared_name_parse(entry->key, &branch);
+    if (!is_note && !remote_marker_name_parse(entry->key, &id, &branch))
+        return 0;
+    census->highest = id.sequence > census->highest ? id.sequence : census->highest;
+    if (branch != c->head->branch)
+        census->others++;
+    else if (is_note || (id.sequence >= c->head->id.sequence && !remote_id_equal(id, c->head->id)))
+        census->shared = true;
+    else if (census->markers && census->markers->count < TIER_GARBAGE_MAX)
+        tier_objects_add(census->markers, id, REMOTE_MARKER, 0);
+    return 0;
+}
+
+int tier__census(struct tier_turn *turn, const struct remote_head *head, struct tier_census *census)
+{
+    char directory[REMOTE_KEY_BYTES];
+    return store_list(turn->store, remote_marker_directory(&turn->place, turn->task->key.index, directory),
+                      STORE_ALL, count_marker_cb, &(struct counting){head, census}, &turn->call, &turn->msg);
+}
+
+static void move_to_new_branch(struct tier_turn *turn, struct remote_head *next, int64_t highest)
+{
+    next->parent = next->branch;
+    next->branch = node_random_u64(turn->tier->broker->node) | 1;
+    if (highest >= next->id.sequence && highest < REMOTE_NUMBER_MAX)
+        next->id.sequence = highest + 1;
+}
+
+int tier__leave_branch(struct tier_turn *turn, int64_t highest)
+{
+    struct remote_head next = tier__next_head(turn);
+    tier__discard_fresh(turn);
+    turn->task->proposal.copied_bytes = turn->task->proposal.copied_segments = 0;
+    move_to_new_branch(turn, &next, highest);
+    tier__propose(turn, &next);
+    return ERR_FENCED;
+}
+
+int tier__check_branch(struct tier_turn *turn, struct tier_objects *markers)
+{
+    struct tier_census census = {.markers = markers};
+    int rc = tier__census(turn, &turn->task->head, &census);
+    return rc == 0 && census.shared ? tier__leave_branch(turn, census.highest) : rc;
+}
+
+// ---- the claim ------------------------------------------------------------------------------------------
+// Whether this log continues the one that `head` was uploaded from.
+static bool continues(struct tier_turn *turn, const struct remote_head *head)
+{
+    const struct tier_view *v = &turn->view;
+    if (v->log_end < head->end || (v->local_start > head->end && v->log_start < v->local_start))
+        return false;
+    if (head->objects == 0 || v->local_start >= head->end)
+        return true;
+    struct partition *p = turn->p;
+    bool loaded = partition_load(p) == KE_NONE;
+    mutex_lock(&p->lock);
+    bool same = loaded && partition_check_locked(p, v->epoch, true) == KE_NONE &&
+                plog_epoch_of(p->log, head->end - 1) == head->last_epoch;
+    mutex_unlock(&p->lock);
+    return same;
+}
+
+// The metadata was rebuilt, and the store has a head that it has lost. If our disks wrote that head, the
+// branch is ours again. Otherwise its objects are only borrowed, and only if records would be missing without
+// them.
+static int claim_lost_head(struct tier_turn *turn, bool has_gap, const struct remote_head *own)
+{
+    struct remote_place anywhere = turn->place;
+    struct remote_marker found;
+    anywhere.branch = 0;
+    int rc = remote_marker_load_latest(turn->store, &anywhere, turn->task->key.index, &found, &turn->call,
+                                       &turn->msg);
+    if (rc)
+        return rc;
+    bool is_ours = found.head.generation < own->generation && continues(turn, &found.head);
+    if ((!is_ours && !has_gap) || found.head.id.sequence < own->id.sequence ||
+        found.head.start < own->start || found.head.id.sequence == REMOTE_NUMBER_MAX)
+        return 0;
+    struct remote_head next = found.head;
+    next.id = (struct remote_id){found.head.id.sequence + 1, own->id.nonce};
+    next.generation = own->generation;
+    if (!is_ours)
+        move_to_new_branch(turn, &next, 0);
+    tier__log(turn, LOG_LEVEL_WARN, "the store has a newer head than the metadata; adopting it");
+    tier__propose(turn, &next);
+    return 0;
+}
+
+int tier__claim(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    const struct tier_view *v = &turn->view;
+    struct remote_head next = tier__next_head(turn);
+    struct tier_census census = {0};
+    int rc = tier__census(turn, &task->head, &census);
+    bool rebuilt = next.generation > task->head.generation;
+    bool has_gap = v->local_start > task->head.end && v->log_start < v->local_start;
+    if (rc == 0 && (rebuilt || has_gap) && census.highest > task->head.id.sequence)
+        rc = claim_lost_head(turn, has_gap, &next);
+    if (rc || task->proposal.pending)
+        return rc;
+    if (!remote_head_is_off(&next)) {
+        if (census.shared || (rebuilt && has_gap)) // the gap may be a lost commit that has no marker
+            move_to_new_branch(turn, &next, census.highest);
+    } else if (!v->config.enabled) {
+        task->finished = true;
+        return 0;
+    } else if (has_gap && task->head.id.sequence == 0) {
+        return err_set(
+            &turn->msg, ERR_NOTFOUND,
+            "offsets %lld to %lld are neither on this disk nor in %s: check the store's settings, or "
+            "give them up with DeleteRecords",
+            (long long)v->log_start, (long long)v->local_start - 1, store_location(turn->store));
+    } else {
+        move_to_new_branch(turn, &next, census.highest);
+        next.start = next.end = v->local_start > next.start ? v->local_start : next.start;
+        next.last_epoch = -1;
+    }
+    tier__propose(turn, &next);
+    return 0;
+}
+
+// ---- markers --------------------------------------------------------------------------------------------
+// Partition 0 keeps the topic object up to date.
+static int publish_topic(struct tier_turn *turn)
+{
+    const struct image_topic *t = image_topic(turn->image, turn->task->key.topic);
+    const struct image_config *set = image_config(turn->image, CONFIG_RESOURCE_TOPIC, topic_name(t));
+    struct remote_topic topic = {.id = topic_id(t),
+                                 .name = topic_name(t),
+                                 .partitions = topic_partition_count(t),
+                                 .replication_factor = topic_partition(t, 0)->replicas_count -
+                                                       topic_partition(t, 0)->adding_count,
+                                 .configs_count = set ? (uint32_t)set->entries_count : 0};
+    struct remote_config *configs = mem_calloc(topic.configs_count + 1, sizeof *configs);
+    for (uint32_t i = 0; i < topic.configs_count; i++)
+        configs[i] = (struct remote_config){set->entries[i].key, set->entries[i].value};
+    topic.configs = configs;
+    topic.replication_factor = topic.replication_factor > 0 ? topic.replication_factor : 1;
+    struct strbuf bytes;
+    strbuf_init(&bytes);
+    remote_topic_encode(&topic, &bytes);
+    uint64_t hash = hash_bytes(bytes.data, bytes.len) | 1;
+    strbuf_fini(&bytes);
+    topic.written = node_wall(turn->tier->broker->node);
+    int rc = hash == turn->task->topic_hash
+                 ? 0
+                 : remote_topic_put(turn->store, &turn->place, &topic, &turn->call, &turn->msg);
+    turn->task->topic_hash = rc == 0 ? hash : 0;
+    mem_free(configs);
+    return rc;
+}
+
+static int announce(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    struct remote_place parent = turn->place;
+    char key[REMOTE_KEY_BYTES];
+    parent.branch = task->head.parent;
+    int rc = parent.branch == 0
+                 ? 0
+                 : store_put_bytes(turn->store, remote_shared_key(&parent, task->key.index, key),
+                                   SLICE_LIT("More than one cluster uses this branch.\n"), &turn->call,
+                                   &turn->msg);
+    rc = rc ? rc : tier__check_branch(turn, NULL);
+    task->announced = rc == 0;
+    if (task->announced && parent.branch != 0)
+        tier__log(turn, LOG_LEVEL_WARN,
+                  "older remote objects are shared with another copy of this cluster, and are never deleted");
+    return rc;
+}
+
+int tier__publish(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    struct remote_marker marker = {task->head, node_wall(turn->tier->broker->node),
+                                   image_next_producer_id(turn->image)};
+    int rc = task->key.index == 0 ? publish_topic(turn) : 0;
+    if (rc == 0 && !task->published)
+        rc = remote_marker_put(turn->store, &turn->place, task->key.index, &marker, &turn->call, &turn->msg);
+    task->published = task->published || rc == 0;
+    return rc || task->announced ? rc : announce(turn);
+}
+
+// ---- a manifest that is gone ----------------------------------------------------------------------------
+// Keeps the segments that end at or below `end`.
+static int cut_manifest(struct tier_turn *turn, struct remote_manifest *m, log_offset end)
+{
+    m->segments_count = remote_entry_search(m->segments, m->segments_count, end);
+    while (m->segments_count == 0 && m->pages_count > 0) {
+        const struct remote_entry *last = &m->pages[--m->pages_count];
+        struct remote_manifest page;
+        if (last->base >= end)
+            continue;
+        int rc = remote_page_load(turn->store, last, turn->task->key.index, &page, &turn->call, &turn->msg);
+        if (rc)
+            return rc;
+        mem_free(m->segments);
+        m->segments = page.segments;
+        m->segments_count = remote_entry_search(page.segments, page.segments_count, end);
+    }
+    return 0;
+}
+
+// The other history went on from our head and deleted its manifest. Its latest one lists our segments too,
+// except those that it has expired.
+static int replace_manifest(struct tier_turn *turn)
+{
+    const struct remote_head *head = &turn->task->head;
+    struct remote_marker latest;
+    struct remote_manifest m = {0};
+    partition_id index = turn->task->key.index;
+    int rc = remote_marker_load_latest(turn->store, &head->manifest.place, index, &latest, &turn->call,
+                                       &turn->msg);
+    rc = rc ? rc : remote_manifest_load(turn->store, &latest.head, index, &m, &turn->call, &turn->msg);
+    rc = rc ? rc : cut_manifest(turn, &m, head->end);
+    struct remote_entry sum = remote_manifest_summary(&m);
+    if (rc == 0 && sum.objects > 0 && sum.end != head->end)
+        rc = err_set(&turn->msg, ERR_NOTFOUND, "its successor does not continue this log");
+    if (rc == 0) {
+        struct remote_head next = tier__next_head(turn);
+        log_offset kept = sum.objects > 0 ? latest.head.start : head->end;
+        kept = kept < turn->view.local_start ? kept : turn->view.local_start;
+        next.start = kept > next.start ? kept : next.start;
+        rc = tier__propose_manifest(turn, &next, &m);
+    }
+    remote_manifest_fini(&m);
+    if (rc && rc != ERR_FENCED)
+        err_prefix(&turn->msg, "the borrowed manifest is gone and cannot be replaced");
+    return rc ? rc : ERR_FENCED;
+}
+
+int tier__load_manifest(struct tier_turn *turn, struct remote_manifest *out)
+{
+    const struct remote_head *head = &turn->task->head;
+    int rc = remote_manifest_load(turn->store, head, turn->task->key.index, out, &turn->call, &turn->msg);
+    if (rc != ERR_NOTFOUND)
+        return rc;
+    if (!remote_place_equal(&head->manifest.place, &turn->place))
+        return replace_manifest(turn);
+    struct errmsg missing = turn->msg;
+    rc = tier__check_branch(turn, NULL);
+    return rc ? rc
+              : err_set(&turn->msg, ERR_NOTFOUND,
+                        "%s; do all brokers use the same store, and does nothing else delete from it?",
+                        missing.text);
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads the figures of tiered storage from the image and the tasks.
+#include "core/server/tier/tier_figures.h"
+
+#include <stdio.h>
+
+#include "core/server/tier/tier_priv.h"
+
+static void add_leader_figures(struct tier *t, const struct partition *p, struct tier_figures *out)
+{
+    struct tier_key key = {p->topic_id, p->index, 0};
+    time_ms now = node_wall(t->broker->node);
+    mutex_lock(&t->lock);
+    const struct tier_task *task = hmap_get(&t->tasks, slice_of(&key, sizeof key));
+    if (task) {
+        const char *error = task->work.error ? task->work.error : task->cleanup.error;
+        out->pending_bytes = task->backlog.bytes;
+        out->pending_segments = task->backlog.segments;
+        out->lag_ms = task->backlog.due_since < now ? now - task->backlog.due_since : 0;
+        (void)snprintf(out->error, sizeof out->error, "%s", error ? error : "");
+    }
+    mutex_unlock(&t->lock);
+}
+
+void tier_figures_of(struct broker *b, struct partition *p, struct tier_figures *out)
+{
+    *out = (struct tier_figures){.remote_start = -1, .remote_end = -1};
+    mutex_lock(&p->lock);
+    struct tier_config config = p->rules->tier;
+    bool leads = p->state.role == REPLICA_LEADER;
+    mutex_unlock(&p->lock);
+    struct remote_head head;
+    const struct image *image = broker_image(b);
+    (void)tier_head_of(image, p->topic_id, p->index, &head);
+    image_unref(image);
+    if (!config.enabled && remote_head_is_off(&head))
+        return;
+    out->status = !b->store ? TIER_NO_STORE : config.enabled && !config.frozen ? TIER_ON : TIER_FROZEN;
+    if (head.objects > 0) {
+        out->remote_start = head.start;
+        out->remote_end = head.end;
+        out->remote_bytes = head.bytes;
+        out->remote_objects = head.objects;
+    }
+    if (leads && b->tier)
+        add_leader_figures(b->tier, p, out);
+}
+
+void tier_counters_of(struct broker *b, struct tier_counters *out)
+{
+    struct tier *t = b->tier;
+    *out = (struct tier_counters){0};
+    if (t)
+        *out = (struct tier_counters){.copied_bytes = atomic_load(&t->copied_bytes),
+                                      .copied_segments = atomic_load(&t->copied_segments),
+                                      .copy_errors = atomic_load(&t->copy_errors),
+                                      .deleted_objects = atomic_load(&t->deleted_objects),
+                                      .orphans = atomic_load(&t->orphans),
+                                      .delete_errors = atomic_load(&t->delete_errors),
+                                      .delete_backlog = (uint64_t)atomic_load(&t->delete_backlog)};
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+// Deletes objects: those that a commit has replaced, orphans, and the whole branch of a tombstone.
+//
+// An object that the head does not name, with a sequence at or below the head's, can never be committed. A
+// sweep finds those that a crash, a lost leadership or a late put has left. Nothing is deleted because a read
+// has failed, and nothing outside the head's own branch.
+#include "core/server/tier/tier_priv.h"
+
+#include <stdlib.h>
+
+#include "core/base/mem.h"
+
+#define SWEEP_GAP_GROWTH 4 // sweeps come soon after a claim or a failure, and then ever more rarely
+#define BURIAL_STAND_IN_MS (10 * 60000) // after this long, every broker helps with a tombstone
+
+void tier_objects_add(struct tier_objects *o, struct remote_id id, enum remote_kind kind, mono_us due)
+{
+    if (o->count == o->cap) {
+        o->cap = o->cap ? 2 * o->cap : 4;
+        o->list = mem_realloc(o->list, o->cap * sizeof *o->list);
+    }
+    o->list[o->count++] = (struct tier_object){id, kind, due};
+}
+
+void tier_objects_clear(struct tier_objects *o)
+{
+    mem_free(o->list);
+    *o = (struct tier_objects){0};
+}
+
+// Deletes from the front of the list while objects are due.
+static int delete_due(struct tier_turn *turn, uint64_t branch, struct tier_objects *o)
+{
+    struct remote_ref ref = {.place = turn->place};
+    char key[REMOTE_KEY_BYTES];
+    mono_us now = tier_now(turn->tier);
+    uint32_t done = 0;
+    int rc = 0;
+    ref.place.branch = branch;
+    while (rc == 0 && done < o->count && done < TIER_DELETES_PER_TURN && o->list[done].due <= now) {
+        ref.id = o->list[done].id;
+        rc = store_delete(turn->store, remote_key(&ref, turn->task->key.index, o->list[done].kind, key),
+                          &turn->call, &turn->msg);
+        done += rc == 0;
+    }
+    atomic_fetch_add(&turn->tier->deleted_objects, done);
+    o->count -= done;
+    if (o->count == 0)
+        tier_objects_clear(o);
+    else
+        memmove(o->list, o->list + done, o->count * sizeof *o->list);
+    return rc;
+}
+
+// One attempt; a sweep finds what it leaves.
+void tier__discard_fresh(struct tier_turn *turn)
+{
+    struct tier_proposal *proposal = &turn->task->proposal;
+    (void)delete_due(turn, proposal->branch, &proposal->fresh);
+    tier_objects_clear(&proposal->fresh);
+}
+
+// ---- sweeps ---------------------------------------------------------------------------------------------
+static void plan_sweep(struct tier_task *task, int64_t gap_ms)
+{
+    task->sweep_gap_ms = gap_ms < task->tier->sweep_interval_ms ? gap_ms : task->tier->sweep_interval_ms;
+    task->sweep_at = tier_after(task->tier, task->sweep_gap_ms);
+}
+
+void tier__sweep_soon(struct tier_task *task)
+{
+    mono_us planned = task->sweep_at;
+    plan_sweep(task, task->delete_delay_ms > TIER_TICK_MS ? task->delete_delay_ms : TIER_TICK_MS);
+    if (task->claimed && planned < task->sweep_at) // steady failures must not put it off for ever
+        task->sweep_at = planned;
+}
+
+struct sweep {
+    struct tier_turn *turn;
+    struct tier_objects known; // in use, or waiting for deletion; sorted before the listing
+    int64_t highest;           // sequence of any object
+    bool overflowed;           // there are more orphans than the queue takes
+};
+
+static int by_id(const void *a, const void *b)
+{
+    const struct tier_object *x = a, *y = b;
+    if (x->id.sequence != y->id.sequence)
+        return x->id.sequence < y->id.sequence ? -1 : 1;
+    return (x->id.nonce > y->id.nonce) - (x->id.nonce < y->id.nonce);
+}
+
+static void know(struct sweep *s, const struct remote_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        tier_objects_add(&s->known, entries[i].ref.id, REMOTE_SEGMENT, 0);
+}
+
+static int collect_known(struct sweep *s)
+{
+    struct tier_turn *turn = s->turn;
+    const struct tier_task *task = turn->task;
+    struct remote_manifest m;
+    int rc = tier__load_manifest(turn, &m);
+    know(s, m.pages, m.pages_count);
+    know(s, m.segments, m.segments_count);
+    for (uint32_t i = 0; rc == 0 && i < m.pages_count; i++) {
+        struct remote_manifest page = {0};
+        if (remote_place_equal(&m.pages[i].ref.place, &turn->place)) // a borrowed page lists nothing of ours
+            rc = remote_page_load(turn->store, &m.pages[i], task->key.index, &page, &turn->call, &turn->msg);
+        know(s, page.segments, page.segments_count);
+        remote_manifest_fini(&page);
+    }
+    remote_manifest_fini(&m);
+    tier_objects_add(&s->known, task->head.id, REMOTE_MARKER, 0);
+    tier_objects_add(&s->known, task->head.manifest.id, REMOTE_MANIFEST, 0);
+    for (uint32_t i = 0; i < task->garbage.count; i++)
+        tier_objects_add(&s->known, task->garbage.list[i].id, task->garbage.list[i].kind, 0);
+    qsort(s->known.list, s->known.count, sizeof *s->known.list, by_id);
+    return rc;
+}
+
+// An orphan waits like any other garbage: it may be a manifest that a reader still uses.
+static void judge(struct sweep *s, struct remote_id id, enum remote_kind kind)
+{
+    struct tier_task *task = s->turn->task;
+    s->highest = id.sequence > s->highest ? id.sequence : s->highest;
+    if (id.sequence > task->head.id.sequence ||
+        bsearch(&(struct tier_object){.id = id}, s->known.list, s->known.count, sizeof *s->known.list, by_id))
+        return;
+    s->overflowed = task->garbage.count >= TIER_GARBAGE_MAX;
+    if (s->overflowed)
+        return;
+    tier_objects_add(&task->garbage, id, kind, tier_after(task->tier, task->delete_delay_ms));
+    atomic_fetch_add(&task->tier->orphans, 1);
+}
+
+static int judge_cb(void *data, const struct store_entry *entry)
+{
+    struct remote_id id;
+    enum remote_kind kind;
+    if (remote_object_name_parse(entry->key, &id, &kind))
+        judge(data, id, kind);
+    return 0;
+}
+
+static int sweep(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    struct sweep s = {.turn = turn};
+    struct tier_objects markers = {0};
+    char directory[REMOTE_KEY_BYTES];
+    int rc = tier__check_branch(turn, &markers);
+    rc = rc ? rc : collect_known(&s);
+    for (uint32_t i = 0; rc == 0 && i < markers.count; i++)
+        judge(&s, markers.list[i].id, REMOTE_MARKER);
+    if (rc == 0)
+        rc = store_list(turn->store, remote_branch_directory(&turn->place, task->key.index, directory),
+                        STORE_ALL, judge_cb, &s, &turn->call, &turn->msg);
+    tier_objects_clear(&markers);
+    tier_objects_clear(&s.known);
+    if (rc)
+        return rc;
+    task->topic_hash = 0; // the burial of an earlier tier may have removed it
+    plan_sweep(task, s.overflowed ? task->sweep_gap_ms
+                     : task->sweep_gap_ms > INT64_MAX / SWEEP_GAP_GROWTH
+                         ? INT64_MAX
+                         : task->sweep_gap_ms * SWEEP_GAP_GROWTH);
+    if (s.highest > task->head.id.sequence + 1) // no leader of this history can have written that
+        return tier__leave_branch(turn, s.highest);
+    if (s.highest > task->head.id.sequence) { // an attempt that was given up: a commit makes it an orphan
+        struct remote_head next = tier__next_head(turn);
+        tier__sweep_soon(task);
+        tier__propose(turn, &next);
+    }
+    return 0;
+}
+
+int tier__clean(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    mono_us now = tier_now(turn->tier);
+    int rc = 0;
+    if (task->garbage.count > 0 && task->garbage.list[0].due <= now) {
+        rc = tier__check_branch(turn, NULL);
+        rc = rc ? rc : delete_due(turn, task->head.branch, &task->garbage);
+    }
+    return rc == 0 && task->sweep_at <= now ? sweep(turn) : rc;
+}
+
+// ---- tombstones -----------------------------------------------------------------------------------------
+static bool is_undertaker(const struct tier_turn *turn)
+{
+    const struct tier_task *task = turn->task;
+    uint64_t active = 0, position = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(turn->image, b)) != NULL;) {
+        if (b->id == turn->tier->broker->settings.id)
+            position = active;
+        active += image_broker_active(b);
+    }
+    return (active > 0 && (uuid_hash(task->key.topic) + (uint64_t)task->key.index) % active == position) ||
+           tier_now(turn->tier) > task->created + (mono_us)BURIAL_STAND_IN_MS * 1000;
+}
+
+static int collect_cb(void *data, const struct store_entry *entry)
+{
+    struct tier_objects *found = data;
+    struct remote_id id;
+    enum remote_kind kind;
+    if (remote_object_name_parse(entry->key, &id, &kind))
+        tier_objects_add(found, id, kind, 0);
+    return found->count >= TIER_DELETES_PER_TURN ? ERR_EXISTS : 0;
+}
+
+// One pass, markers first, so that a restore never finds half a tier. *empty: it found nothing to delete.
+static int empty_branch(struct tier_turn *turn, const struct remote_head *last, bool *empty)
+{
+    struct tier_task *task = turn->task;
+    struct tier_objects found = {0};
+    struct tier_census census = {.markers = &found};
+    char key[REMOTE_KEY_BYTES];
+    int rc = tier__census(turn, last, &census);
+    if (rc == 0 && census.shared) {
+        tier__log(turn, LOG_LEVEL_WARN,
+                  "another copy of this cluster uses the deleted remote records; keeping them");
+        found.count = 0;
+    } else if (rc == 0 && last->branch != 0) {
+        rc = store_list(turn->store, remote_branch_directory(&turn->place, task->key.index, key), STORE_ALL,
+                        collect_cb, &found, &turn->call, &turn->msg);
+        rc = rc == ERR_EXISTS ? 0 : rc;
+    }
+    *empty = found.count == 0;
+    if (found.count >= TIER_DELETES_PER_TURN)
+        task->sweep_at = 0;
+    rc = rc ? rc : delete_due(turn, last->branch, &found);
+    tier_objects_clear(&found);
+    if (rc == 0 && *empty && task->key.index == 0 && !census.shared && census.others == 0)
+        rc = store_delete(turn->store, remote_topic_key(&turn->place, key), &turn->call, &turn->msg);
+    return rc;
+}
+
+// Passes are log.segment.delete.delay.ms apart, for readers before the first and for late puts after it. The
+// tombstone is released when one finds nothing.
+int tier__bury(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    struct remote_head last;
+    task->finished = !tier_tombstone_of(turn->image, task->key.topic, task->key.index, &last);
+    if (task->finished)
+        return 0;
+    mono_us later = tier_after(turn->tier, turn->tier->burial_delay_ms);
+    if (!remote_id_equal(task->head.id, last.id)) {
+        task->head = last;
+        task->sweep_at = later;
+    }
+    int rc = 0;
+    if (tier_now(turn->tier) >= task->sweep_at) {
+        bool empty = false;
+        task->sweep_at = tier_after(turn->tier, TIER_TICK_MS);
+        if (is_undertaker(turn)) {
+            turn->place.branch = last.branch;
+            task->sweep_at = later > task->sweep_at ? later : task->sweep_at;
+            rc = empty_branch(turn, &last, &empty);
+        }
+        if (rc)
+            task->sweep_at = 0;
+        else if (empty)
+            tier__propose(turn, &last);
+    }
+    task->wake_at = task->sweep_at;
+    return rc;
+}

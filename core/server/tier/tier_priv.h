@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the files of core/server/tier share.
+//
+// Each partition has a task, which does one thing at a time:
+//
+//   idle --timer, scan, image--> turn on the pool --proposal--> commit on the loop --answer--> idle
+//
+// The loop owns a task except during its turn. A commit without a definite answer is sent again, and the task
+// takes no turn meanwhile, so a partition never has two changes under way.
+#ifndef KRAFT_SERVER_TIER_PRIV_H
+#define KRAFT_SERVER_TIER_PRIV_H
+
+#include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/metadata/tier_heads.h"
+#include "core/server/controller_client/controller_channel.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/partition.h"
+#include "core/server/tier/tier.h"
+#include "storage/log/log_export.h"
+#include "storage/remote/manifest.h"
+
+#define TIER_TICK_MS 1000         // how soon a closed segment is noticed
+#define TIER_GARBAGE_MAX 4096     // objects of a partition that wait for deletion; more hold up retention
+#define TIER_DELETES_PER_TURN 256 // so that a long cleanup does not hold up uploads
+
+// Objects of the task's own branch.
+struct tier_objects {
+    struct tier_object {
+        struct remote_id id;
+        enum remote_kind kind;
+        mono_us due; // for deletion
+    } * list;
+    uint32_t count, cap;
+};
+void tier_objects_add(struct tier_objects *o, struct remote_id id, enum remote_kind kind, mono_us due);
+void tier_objects_clear(struct tier_objects *o);
+
+// Something that is tried again after growing pauses.
+struct tier_retry {
+    uint32_t failures; // in a row
+    mono_us at;        // not before
+    char *error;       // of the last one; NULL after a success. Under the service's lock
+};
+
+struct tier_key {
+    struct uuid topic;
+    partition_id index;
+    int32_t burial; // 1: the task removes a deleted tier, and may exist beside the leader's
+};
+
+struct tier_proposal {
+    bool pending;                // the controller may have it
+    leader_epoch epoch;          // in which it was made
+    struct remote_head head;     // the new one, or the tombstone to release
+    uint64_t branch;             // of `fresh`
+    struct tier_objects fresh;   // written for it. While it is not pending they can never be committed
+    struct tier_objects dropped; // unused once it is committed
+    int64_t copied_bytes, copied_segments;
+};
+
+struct tier_task {
+    struct tier_key key;   // constant
+    struct tier *tier;     // constant
+    struct node_job job;   // a turn
+    struct list_node link; // in the queue of commits, or the request
+    atomic_bool canceled;  // ends the turn's calls to the store
+
+    // The loop's own.
+    bool running;                // a turn is under way
+    bool woken;                  // there is news since the last turn began
+    bool leads;                  // as of the newest image
+    log_offset upload_from;      // copy of head.end, for the scan
+    log_offset start;            // copy of head.start; INT64_MAX without objects
+    uint32_t backlog_reported;   // this task's share of the deletion backlog
+    struct plog_backlog backlog; // of the last scan. Under the service's lock
+
+    // The turn's while it runs.
+    bool finished;                 // nothing is left to do
+    mono_us wake_at;               // of the next turn
+    struct tier_retry work;        // uploads, commits and burials
+    struct tier_retry cleanup;     // deletions and sweeps, which must not hold up the others
+    struct remote_head head;       // the newest that is known to be committed; zero: none
+    struct tier_proposal proposal; // the next
+    bool claimed;                  // this process has committed `head`
+    int64_t claim_sequence;        // of its first commit in this branch
+    bool published;                // its marker is in the store
+    bool announced;                // the branch was checked since the claim, and its parent has a note
+    uint64_t topic_hash;           // of the topic object as last written; 0: write it
+    struct remote_entry oldest;    // first segment of `head`; `objects` is 0 if it is not known
+    struct tier_objects garbage;   // in the order of their deletion
+    int64_t delete_delay_ms;       // file.delete.delay.ms
+    mono_us sweep_at;              // next search for orphans; in a burial, the next pass
+    int64_t sweep_gap_ms;          // before that; grows
+    mono_us copy_at;               // reserved for the next upload under the byte rate; 0 none
+    int64_t copy_rate;             // the rate of that reservation
+    mono_us created;               // of the task
+};
+
+struct tier {
+    struct broker *broker;
+    struct node_loop *loop;
+    struct controller_channel *channel;
+    char cluster[REMOTE_CLUSTER_BYTES];
+    int64_t interval_ms;        // remote.log.manager.task.interval.ms
+    int64_t backoff_ms;         // remote.log.manager.task.retry.backoff.ms
+    int64_t backoff_ms_max;     // remote.log.manager.task.retry.backoff.max.ms
+    int64_t upload_interval_ms; // kraft.remote.log.upload.interval.ms
+    int64_t sweep_interval_ms;  // kraft.remote.log.sweep.interval.ms
+    int64_t burial_delay_ms;    // log.segment.delete.delay.ms
+
+    // The loop's own.
+    struct node_pool *pool, *scan_pool; // NULL before the first task
+    struct node_timer tick;             // runs while there are tasks
+    struct tier_scan *scan;             // under way, or NULL; tasks are not freed meanwhile
+    struct list waiting, sent;          // tasks with a proposal
+    struct channel_request request;     // for `sent`
+    bool stopped;
+
+    struct mutex lock;    // taken last; guards the next three and what the tasks say
+    struct hmap tasks;    // by key; only the loop changes it
+    int64_t copy_rate;    // remote.log.manager.copy.max.bytes.per.second
+    mono_us copy_free_at; // uploads are reserved up to then
+
+    struct log_limit warnings;
+    _Atomic uint64_t copied_bytes, copied_segments, copy_errors, deleted_objects, orphans, delete_errors;
+    _Atomic int64_t delete_backlog;
+};
+
+// A leader's log at one moment.
+struct tier_view {
+    bool leads;                  // and serves; else the rest is not set
+    leader_epoch epoch;          // of the leadership
+    struct tier_config config;   // of the topic
+    bool compacted;              // by the cleanup policy
+    int64_t retention_ms;        // total; -1 no limit
+    int64_t retention_bytes;     // likewise
+    int64_t delete_delay_ms;     // file.delete.delay.ms
+    log_offset log_start;        // over both tiers
+    log_offset local_start;      // at least that
+    log_offset log_end;          // next offset
+    log_offset upload_from;      // first local offset that is not in the store
+    struct plog_backlog backlog; // from there; empty unless the partition uploads
+    bool uploadable;             // its first segment is due, and below the last stable offset
+    bool roll_due;               // the active segment has reached the upload interval
+};
+
+// One turn of a task.
+struct tier_turn {
+    struct tier_task *task;
+    struct tier *tier;
+    struct object_store *store;
+    struct store_call call;
+    const struct image *image; // one reference
+    struct partition *p;       // one reference; NULL in a burial
+    bool has_claim;            // the image, and so the partition, has seen the task's claim
+    struct tier_view view;     // of `p` when the turn began
+    struct remote_place place; // the branch of the task's head
+    struct errmsg msg;         // of the last error
+};
+
+static inline mono_us tier_now(const struct tier *t)
+{
+    return node_clock(t->broker->node);
+}
+mono_us tier_after(const struct tier *t, int64_t delay_ms); // saturates
+
+// ---- tier.c, on the loop ----
+void tier__settle(struct tier_task *task); // after a turn or an answer: starts what comes next
+
+// ---- tier_commits.c, on the loop ----
+void tier__commit(struct tier_task *task);
+
+// ---- tier_turn.c ----
+// Each may be called by the owner of the task.
+void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error);
+void tier__succeeded(struct tier_task *task, struct tier_retry *retry);
+void tier__forget_head(struct tier_task *task); // the next turn starts from the image's
+void tier__committed(struct tier_task *task);
+void tier__take_turn(struct tier_task *task); // blocks
+struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end);
+void tier__log(struct tier_turn *turn, enum log_level level, const char *message);
+struct remote_id tier__next_id(const struct tier_turn *turn); // for an object of the next commit
+// The task's head with the next id.
+struct remote_head tier__next_head(const struct tier_turn *turn);
+void tier__propose(struct tier_turn *turn, const struct remote_head *head);
+// Writes the manifest, with full pages spilled, and proposes `head` with its sums.
+int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, struct remote_manifest *m);
+// Lists the object for deletion after the next commit, unless it is borrowed.
+void tier__drop(struct tier_turn *turn, const struct remote_ref *ref, enum remote_kind kind);
+
+// The steps of a turn block. Each returns 0 if it had nothing to do or has made a proposal.
+
+// ---- tier_branch.c ----
+// What the markers of a partition show.
+struct tier_census {
+    bool shared;                  // another history uses the head's branch
+    int64_t highest;              // sequence, in any branch; 0 no markers
+    uint32_t others;              // markers and notes of other branches
+    struct tier_objects *markers; // set by the caller, or NULL: takes those of the head's branch
+};
+int tier__census(struct tier_turn *turn, const struct remote_head *head, struct tier_census *census);
+int tier__claim(struct tier_turn *turn);
+int tier__publish(struct tier_turn *turn);
+// ERR_FENCED if the branch is shared; a move to a new one has been proposed then.
+int tier__check_branch(struct tier_turn *turn, struct tier_objects *markers);
+int tier__leave_branch(struct tier_turn *turn, int64_t highest); // ERR_FENCED, as above
+// The head's manifest. If another history has deleted it, a replacement is proposed: ERR_FENCED.
+int tier__load_manifest(struct tier_turn *turn, struct remote_manifest *out);
+
+// ---- tier_upload.c, tier_retention.c ----
+int tier__upload(struct tier_turn *turn);
+int tier__expire(struct tier_turn *turn);
+
+// ---- tier_garbage.c ----
+void tier__discard_fresh(struct tier_turn *turn);
+void tier__sweep_soon(struct tier_task *task);
+int tier__clean(struct tier_turn *turn);
+int tier__bury(struct tier_turn *turn);
+
+#endif

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies retention.ms, retention.bytes and the log start to the remote segments.
+//
+// The head with the new start is committed first. Replicas take their log start from it, and the objects are
+// deleted file.delete.delay.ms later, when no reader needs them any more.
+#include "core/server/tier/tier_priv.h"
+
+#include "core/server/partition/replica_retention.h"
+
+struct expiry {
+    const struct tier_view *view;
+    time_ms now;        // as far as another node confirms it
+    int64_t bytes;      // of the partition, each counted once, without the segments that have expired so far
+    log_offset dropped; // end of the last of those; 0 none
+};
+
+static bool is_expired(const struct expiry *x, const struct remote_entry *e)
+{
+    const struct tier_view *v = x->view;
+    time_ms newest = e->max_timestamp >= 0 ? e->max_timestamp : e->uploaded;
+    return e->end <= v->log_start || (v->retention_ms >= 0 && x->now - newest > v->retention_ms) ||
+           (v->retention_bytes >= 0 && x->bytes - e->bytes >= v->retention_bytes);
+}
+
+// False: the leadership has ended.
+static bool measure(struct tier_turn *turn, struct expiry *x)
+{
+    struct partition *p = turn->p;
+    const struct remote_head *head = &turn->task->head;
+    *x = (struct expiry){.view = &turn->view, .bytes = head->bytes};
+    mutex_lock(&p->lock);
+    bool leads = partition_check_locked(p, turn->view.epoch, true) == KE_NONE;
+    if (leads) {
+        x->now = replica_retention_time_locked(turn->tier->broker->replicas, p);
+        if (turn->view.retention_bytes >= 0 && turn->view.upload_from < plog_end_offset(p->log))
+            x->bytes += (int64_t)plog_size_from(p->log, turn->view.upload_from);
+    }
+    mutex_unlock(&p->lock);
+    return leads;
+}
+
+static void drop_expired(struct tier_turn *turn, struct expiry *x, struct remote_manifest *list)
+{
+    uint32_t count = 0;
+    for (; count < list->segments_count && is_expired(x, &list->segments[count]); count++) {
+        x->bytes -= list->segments[count].bytes;
+        x->dropped = list->segments[count].end;
+        tier__drop(turn, &list->segments[count].ref, REMOTE_SEGMENT);
+    }
+    if (count == 0)
+        turn->task->oldest = list->segments[0];
+    list->segments_count -= count;
+    memmove(list->segments, list->segments + count, list->segments_count * sizeof *list->segments);
+}
+
+// One page for each commit. A page that keeps some segments stays in the store, under a narrower summary.
+static int drop_from_page(struct tier_turn *turn, struct expiry *x, struct remote_manifest *m)
+{
+    struct remote_manifest page;
+    struct remote_ref ref = m->pages[0].ref;
+    int rc =
+        remote_page_load(turn->store, &m->pages[0], turn->task->key.index, &page, &turn->call, &turn->msg);
+    if (rc)
+        return rc;
+    drop_expired(turn, x, &page);
+    m->pages[0] = remote_manifest_summary(&page);
+    m->pages[0].ref = ref;
+    if (page.segments_count == 0) {
+        tier__drop(turn, &ref, REMOTE_PAGE);
+        memmove(m->pages, m->pages + 1, --m->pages_count * sizeof *m->pages);
+    }
+    remote_manifest_fini(&page);
+    return 0;
+}
+
+static log_offset highest_of(log_offset a, log_offset b)
+{
+    return a > b ? a : b;
+}
+
+int tier__expire(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    log_offset log_start = turn->view.log_start;
+    struct expiry x;
+    if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(turn, &x))
+        return 0;
+    if (log_start <= task->head.start && task->oldest.objects > 0 && !is_expired(&x, &task->oldest))
+        return 0;
+    struct remote_manifest m;
+    int rc = tier__load_manifest(turn, &m);
+    if (rc)
+        return rc;
+    if (m.pages_count > 0)
+        rc = drop_from_page(turn, &x, &m);
+    else
+        drop_expired(turn, &x, &m);
+    struct remote_head next = tier__next_head(turn);
+    if (m.segments_count > 0 && log_start >= next.end) // later commits drop the other pages
+        log_start = next.end - 1;
+    next.start = highest_of(next.start, highest_of(log_start, x.dropped));
+    if (rc == 0 && x.dropped > 0) {
+        rc = tier__propose_manifest(turn, &next, &m);
+    } else if (rc == 0 && next.start > task->head.start) {
+        rc = tier__check_branch(turn, NULL);
+        if (rc == 0)
+            tier__propose(turn, &next);
+    }
+    remote_manifest_fini(&m);
+    return rc;
+}

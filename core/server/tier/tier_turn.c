@@ -1,0 +1,406 @@
+// SPDX-License-Identifier: Apache-2.0
+// A leader's turn, and the life of a proposal.
+//
+// A turn ends at its first proposal. In order: turn the tier off, claim it, publish the head's marker, delete
+// what is due, apply retention, upload.
+#include "core/server/tier/tier_priv.h"
+
+#include "core/base/mem.h"
+#include "core/metadata/release.h"
+#include "core/recovery/generation.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/replica_manager.h"
+
+#define DELAY_MS_MAX (10LL * 366 * 86400000) // any longer one means never
+#define WARNINGS_PERIOD_US 60000000
+#define WARNINGS_PER_PERIOD 10 // an outage fails every partition alike
+
+mono_us tier_after(const struct tier *t, int64_t delay_ms)
+{
+    return tier_now(t) + (mono_us)(delay_ms < DELAY_MS_MAX ? delay_ms : DELAY_MS_MAX) * 1000;
+}
+
+// ---- errors ---------------------------------------------------------------------------------------------
+static void log_about(struct tier_task *task, enum log_level level, const char *message, const char *reason)
+{
+    const struct image *image = broker_image(task->tier->broker);
+    const struct image_topic *topic = image_topic(image, task->key.topic);
+    char id[UUID_TEXT_BYTES];
+    uuid_format(task->key.topic, id);
+    struct slice name = topic ? topic_name(topic) : SLICE_LIT("-");
+    log_write(task->tier->broker->log, level, "tier", message,
+              "topic=" SLICE_FMT " topic_id=%s partition=%d%s%s", SLICE_ARG(name), id, task->key.index,
+              reason ? " reason=" : "", reason ? reason : "");
+    image_unref(image);
+}
+
+void tier__log(struct tier_turn *turn, enum log_level level, const char *message)
+{
+    log_about(turn->task, level, message, NULL);
+}
+
+static void set_error(struct tier *t, struct tier_retry *retry, const char *error)
+{
+    char *copy = error ? mem_strdup(error) : NULL, *old = retry->error;
+    mutex_lock(&t->lock);
+    retry->error = copy;
+    mutex_unlock(&t->lock);
+    mem_free(old);
+}
+
+void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error)
+{
+    struct tier *t = task->tier;
+    bool deleting = retry == &task->cleanup || task->key.burial;
+    int64_t pause = t->backoff_ms;
+    for (uint32_t i = 0; i < retry->failures && pause < t->backoff_ms_max && pause < DELAY_MS_MAX; i++)
+        pause *= 2;
+    pause = pause < t->backoff_ms_max ? pause : t->backoff_ms_max;
+    retry->at =
+        tier_after(t, pause - (int64_t)(node_random_u64(t->broker->node) % (uint64_t)(pause / 4 + 1)));
+    retry->failures++;
+    atomic_fetch_add(deleting ? &t->delete_errors : &t->copy_errors, 1);
+    set_error(t, retry, error);
+    if (log_limit_allow(&t->warnings, tier_now(t), WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
+        log_about(task, LOG_LEVEL_WARN,
+                  deleting ? "unused remote objects cannot be deleted; trying again"
+                           : "the remote tier cannot be updated; records stay on the local disk",
+                  error);
+}
+
+void tier__succeeded(struct tier_task *task, struct tier_retry *retry)
+{
+    if (retry->error)
+        set_error(task->tier, retry, NULL);
+    retry->failures = 0;
+    retry->at = 0;
+}
+
+// ---- proposals ------------------------------------------------------------------------------------------
+void tier__forget_head(struct tier_task *task)
+{
+    task->head = (struct remote_head){0};
+    task->claimed = task->published = task->announced = false;
+    task->oldest.objects = 0;
+    tier_objects_clear(&task->garbage);
+}
+
+struct remote_id tier__next_id(const struct tier_turn *turn)
+{
+    return (struct remote_id){turn->task->head.id.sequence + 1, node_random_u64(turn->tier->broker->node)};
+}
+
+struct remote_head tier__next_head(const struct tier_turn *turn)
+{
+    struct remote_head next = turn->task->head;
+    next.id = tier__next_id(turn);
+    next.generation = generation_of(turn->image);
+    return next;
+}
+
+void tier__propose(struct tier_turn *turn, const struct remote_head *head)
+{
+    struct tier_proposal *proposal = &turn->task->proposal;
+    proposal->pending = true;
+    proposal->epoch = turn->view.epoch;
+    proposal->head = *head;
+    turn->task->work.at = 0;
+}
+
+void tier__drop(struct tier_turn *turn, const struct remote_ref *ref, enum remote_kind kind)
+{
+    if (remote_place_equal(&ref->place, &turn->place))
+        tier_objects_add(&turn->task->proposal.dropped, ref->id, kind, 0);
+}
+
+static int put_list(struct tier_turn *turn, const struct remote_manifest *m, enum remote_kind kind,
+                    struct remote_ref *out)
+{
+    char key[REMOTE_KEY_BYTES];
+    struct strbuf bytes;
+    strbuf_init(&bytes);
+    *out = (struct remote_ref){turn->place, tier__next_id(turn)};
+    remote_manifest_encode(m, kind, out->id, &bytes);
+    tier_objects_add(&turn->task->proposal.fresh, out->id, kind, 0);
+    int rc = store_put_bytes(turn->store, remote_key(out, turn->task->key.index, kind, key),
+                             strbuf_slice(&bytes), &turn->call, &turn->msg);
+    strbuf_fini(&bytes);
+    return rc;
+}
+
+static int spill_page(struct tier_turn *turn, struct remote_manifest *m)
+{
+    if (m->pages_count == REMOTE_PAGES_MAX)
+        return err_set(&turn->msg, ERR_TOO_LARGE,
+                       "the partition has too many remote segments: lower its retention");
+    struct remote_manifest page = {.segments = m->segments, .segments_count = REMOTE_PAGE_ENTRIES};
+    struct remote_entry summary = remote_manifest_summary(&page);
+    int rc = put_list(turn, &page, REMOTE_PAGE, &summary.ref);
+    m->pages = mem_realloc(m->pages, (m->pages_count + 1) * sizeof *m->pages);
+    m->pages[m->pages_count++] = summary;
+    m->segments_count -= REMOTE_PAGE_ENTRIES;
+    memmove(m->segments, m->segments + REMOTE_PAGE_ENTRIES, m->segments_count * sizeof *m->segments);
+    return rc;
+}
+
+int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, struct remote_manifest *m)
+{
+    struct remote_entry sum = remote_manifest_summary(m);
+    if (head->objects > 0)
+        tier__drop(turn, &head->manifest, REMOTE_MANIFEST);
+    head->bytes = sum.bytes;
+    head->objects = sum.objects;
+    head->manifest = (struct remote_ref){0};
+    int rc = 0;
+    if (sum.objects == 0) {
+        head->end = head->start;
+        head->last_epoch = -1;
+    } else {
+        head->end = sum.end;
+        while (rc == 0 && m->segments_count > REMOTE_PAGE_ENTRIES)
+            rc = spill_page(turn, m);
+        rc = rc ? rc : put_list(turn, m, REMOTE_MANIFEST, &head->manifest);
+    }
+    // Last, so that another history has the least time to take the new objects for its own orphans.
+    rc = rc ? rc : tier__check_branch(turn, NULL);
+    if (rc == 0)
+        tier__propose(turn, head);
+    return rc;
+}
+
+void tier__committed(struct tier_task *task)
+{
+    struct tier *t = task->tier;
+    struct tier_proposal *proposal = &task->proposal;
+    tier__succeeded(task, &task->work);
+    if (task->key.burial) { // the image without the tombstone wakes it
+        task->wake_at = tier_after(t, t->interval_ms);
+        task->work.at = tier_after(t, TIER_TICK_MS);
+        return;
+    }
+    mono_us due = tier_after(t, task->delete_delay_ms);
+    bool same_branch = proposal->head.branch == task->head.branch;
+    if (!same_branch) {
+        tier_objects_clear(&task->garbage);
+    } else if (task->garbage.count < 2 * TIER_GARBAGE_MAX) { // else a sweep finds them
+        tier_objects_add(&task->garbage, task->head.id, REMOTE_MARKER, due);
+        for (uint32_t i = 0; i < proposal->dropped.count; i++)
+            tier_objects_add(&task->garbage, proposal->dropped.list[i].id, proposal->dropped.list[i].kind,
+                             due);
+    }
+    if (!task->claimed || !same_branch) {
+        task->claim_sequence = proposal->head.id.sequence;
+        task->announced = false;
+        task->topic_hash = 0;
+        tier__sweep_soon(task);
+    }
+    if (proposal->copied_segments == 0)
+        task->oldest.objects = 0;
+    atomic_fetch_add(&t->copied_bytes, (uint64_t)proposal->copied_bytes);
+    atomic_fetch_add(&t->copied_segments, (uint64_t)proposal->copied_segments);
+    tier_objects_clear(&proposal->fresh);
+    task->head = proposal->head;
+    task->claimed = true;
+    task->published = false;
+    task->wake_at = 0;
+}
+
+// ---- the turn -------------------------------------------------------------------------------------------
+struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end)
+{
+    struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
+    v.leads = partition_check_locked(p, -1, true) == KE_NONE;
+    if (!v.leads)
+        return v;
+    const struct log_config *log = p->rules->log;
+    v.epoch = p->state.epoch;
+    v.config = p->rules->tier;
+    v.retention_ms = log->cleanup_delete ? log->retention_ms : -1;
+    v.retention_bytes = log->cleanup_delete ? log->retention_bytes : -1;
+    v.delete_delay_ms = log->file_delete_delay_ms;
+    v.compacted = log->cleanup_compact;
+    v.log_start = p->state.log_start;
+    v.local_start = partition_local_start_locked(p);
+    v.log_end = p->state.log_end;
+    v.upload_from = remote_end > v.local_start ? remote_end : v.local_start;
+    if (!v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
+        return v;
+    time_ms now = node_wall(t->broker->node);
+    struct plog_copy_lag lag = {v.config.copy_lag_ms, v.config.copy_lag_bytes};
+    v.backlog = plog_backlog_of(p->log, v.upload_from, lag, now);
+    bool awaits_epochs = partition_lacks_epochs_locked(p) && !p->tier->confirmed; // a footer needs them
+    v.uploadable = v.backlog.due_since != PLOG_NOT_DUE && !awaits_epochs &&
+                   v.backlog.first_end <= plog_last_stable(p->log, p->state.high_watermark);
+    int64_t age = now - v.backlog.active_since;
+    v.roll_due = t->upload_interval_ms >= 0 && v.backlog.active_since >= 0 && v.backlog.segments == 0 &&
+                 age >= t->upload_interval_ms && (lag.bytes == 0 || (lag.ms >= 0 && age >= lag.ms));
+    return v;
+}
+
+static void look(struct tier_turn *turn)
+{
+    mutex_lock(&turn->p->lock);
+    turn->view = tier__view_locked(turn->tier, turn->p, turn->task->head.end);
+    mutex_unlock(&turn->p->lock);
+}
+
+// The image may lag behind this task's own commits.
+static int follow_head(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    struct remote_head head;
+    if (tier_head_of(turn->image, task->key.topic, task->key.index, &head) == ERR_UNSUPPORTED)
+        return err_set(&turn->msg, ERR_UNSUPPORTED,
+                       "a later release has written the partition's head: upgrade");
+    if (!task->claimed || head.id.sequence > task->head.id.sequence ||
+        task->head.generation < generation_of(turn->image)) {
+        tier__forget_head(task);
+        task->head = head;
+    }
+    turn->has_claim = head.id.sequence >= task->claim_sequence;
+    turn->place.branch = task->proposal.branch = task->head.branch;
+    return 0;
+}
+
+static void turn_off(struct tier_turn *turn)
+{
+    struct remote_head next = tier__next_head(turn);
+    log_offset start = turn->view.local_start > next.start ? turn->view.local_start : next.start;
+    tier__log(turn, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
+    tier__propose(
+        turn,
+        &(struct remote_head){
+            .id = next.id, .generation = next.generation, .last_epoch = -1, .start = start, .end = start});
+}
+
+// Whether a partition that is not tiered may have been, in metadata that a restore has lost.
+static bool may_have_lost_head(const struct tier_turn *turn)
+{
+    leader_epoch generation = generation_of(turn->image);
+    return generation > turn->task->head.generation && turn->view.local_start > 0 &&
+           !turn->view.config.delete_on_disable && !turn->view.compacted;
+}
+
+// A failure has its own retries, and does not end the turn.
+static int clean(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    int rc = 0;
+    if (tier_now(turn->tier) >= task->cleanup.at) {
+        rc = tier__clean(turn);
+        if (rc == 0)
+            tier__succeeded(task, &task->cleanup);
+        else if (rc != ERR_CANCELED && !task->proposal.pending)
+            tier__failed(task, &task->cleanup, turn->msg.text);
+    }
+    mono_us next = task->sweep_at;
+    if (task->garbage.count > 0 && task->garbage.list[0].due < next)
+        next = task->garbage.list[0].due;
+    next = next > task->cleanup.at ? next : task->cleanup.at;
+    task->wake_at = next < task->wake_at ? next : task->wake_at;
+    return rc == ERR_CANCELED ? rc : 0;
+}
+
+static int serve(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    if (!task->claimed)
+        return tier__claim(turn);
+    int rc = tier__publish(turn);
+    if (rc || !turn->has_claim) // a claim may adopt a head that moves the log's start or end
+        return rc;
+    rc = clean(turn);
+    if (rc == 0 && !task->proposal.pending)
+        rc = tier__expire(turn);
+    if (rc == 0 && !task->proposal.pending)
+        rc = tier__upload(turn);
+    return rc;
+}
+
+static int lead(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    int rc = follow_head(turn);
+    if (rc)
+        return rc;
+    look(turn);
+    if (!turn->view.leads) { // its log is being realigned, damaged or offline
+        task->wake_at = tier_after(turn->tier, TIER_TICK_MS);
+        return 0;
+    }
+    task->delete_delay_ms = turn->view.delete_delay_ms;
+    bool is_off = remote_head_is_off(&task->head);
+    if (is_off && !turn->view.config.enabled && !may_have_lost_head(turn)) {
+        task->finished = true;
+        return 0;
+    }
+    if (!release_cluster_can(turn->image, CAPABILITY_TIERING, &turn->msg))
+        return ERR_UNSUPPORTED;
+    if (!is_off && turn->view.config.delete_on_disable) {
+        turn_off(turn);
+        return 0;
+    }
+    if (turn->view.config.enabled || !is_off) {
+        int16_t error = partition_load(turn->p);
+        if (error != KE_NONE)
+            return err_set(&turn->msg, ERR_IO, "the log cannot be loaded: %s", kafka_error_name(error));
+        look(turn);
+    }
+    return turn->view.leads ? serve(turn) : 0;
+}
+
+static bool leads_in_image(const struct tier_turn *turn)
+{
+    const struct image_partition *p =
+        image_partition(turn->image, turn->task->key.topic, turn->task->key.index);
+    return p && p->leader == turn->tier->broker->settings.id;
+}
+
+static int run(struct tier_turn *turn)
+{
+    struct tier_task *task = turn->task;
+    if (task->key.burial)
+        return tier__bury(turn);
+    if (leads_in_image(turn))
+        turn->p = replica_manager_find(turn->tier->broker->replicas, &task->key.topic, task->key.index);
+    return turn->p ? lead(turn) : 0;
+}
+
+void tier__take_turn(struct tier_task *task)
+{
+    struct tier *t = task->tier;
+    struct tier_turn turn = {.task = task,
+                             .tier = t,
+                             .store = t->broker->store,
+                             .call = {.canceled = &task->canceled},
+                             .image = broker_image(t->broker),
+                             .place = {.topic = task->key.topic}};
+    memcpy(turn.place.cluster, t->cluster, sizeof t->cluster);
+    task->finished = !task->key.burial && !leads_in_image(&turn);
+    task->wake_at = tier_after(t, t->interval_ms);
+    if (task->finished) {
+        tier__discard_fresh(&turn);
+        tier__forget_head(task);
+        tier__succeeded(task, &task->work);
+        tier__succeeded(task, &task->cleanup);
+    } else if (tier_now(t) >= task->work.at) {
+        tier__discard_fresh(&turn);
+        tier_objects_clear(&task->proposal.dropped);
+        task->proposal.copied_bytes = task->proposal.copied_segments = 0;
+        int rc = run(&turn);
+        if (rc == ERR_CANCELED) {
+            task->work.at = tier_after(t, t->backoff_ms);
+        } else if (rc && !task->proposal.pending) {
+            tier__failed(task, &task->work, turn.msg.text);
+            tier__sweep_soon(task); // a put that failed may still land
+        } else if (!task->proposal.pending) {
+            tier__succeeded(task, &task->work);
+        }
+    } else {
+        task->wake_at = 0;
+    }
+    if (task->wake_at < task->work.at || task->work.failures > 0)
+        task->wake_at = task->work.at;
+    partition_unref(turn.p);
+    image_unref(turn.image);
+}

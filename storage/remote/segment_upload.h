@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copies an exported segment to the store as one object.
+#ifndef KRAFT_STORAGE_REMOTE_SEGMENT_UPLOAD_H
+#define KRAFT_STORAGE_REMOTE_SEGMENT_UPLOAD_H
+
+#include "storage/log/log_export.h"
+#include "storage/remote/footer.h"
+
+// The caller has set entry->ref and entry->uploaded; the rest is filled in. Every byte that is sent has
+// passed a checksum after it was read. Blocks. ERR_CORRUPT: the local segment is damaged.
+int remote_segment_upload(struct object_store *s, struct plog_export *x, partition_id partition,
+                          struct remote_entry *entry, const struct store_call *call, struct errmsg *msg);
+
+#endif
