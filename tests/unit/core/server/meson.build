@@ -38,10 +38,10 @@ foreach name : ['share_delivery', 'share_sessions']
       link_args: ['-Wl,--wrap=share_state_send,--wrap=dead_letters_write'],
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach
-foreach name : ['dead_letters', 'share_client']
-  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'node_fixture.c',
-      dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-endforeach
+test('server_dead_letters', executable('test_server_dead_letters', 'test_dead_letters.c', 'tier_fixture.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_share_client', executable('test_server_share_client', 'test_share_client.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_broker_remote_reads', executable('test_server_broker_remote_reads', 'test_broker_remote_reads.c', 'broker_fixture.c',
     'remote_log_builder.c', dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_tier', executable('test_server_tier', 'test_tier.c', 'tier_fixture.c', 'node_fixture.c',

@@ -23,7 +23,7 @@
 #include "core/protocol/gen/update_features_response.h"
 #include "core/record/builder.h"
 #include "core/server/share/dead_letters.h"
-#include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/core/server/tier_fixture.h"
 
 #define LONG_MS 30000
 #define SOURCE_PARTITION 2
@@ -45,8 +45,9 @@ struct letter {
 };
 
 struct fixture {
-    struct nodes n;
-    struct sim_node *leader; // of "jobs"
+    const char *source; // the topic whose records are rejected
+    partition_id partition;
+    struct sim_node *leader; // of that partition
     struct attempt attempts[WRITES_MAX];
     int count, outstanding;             // of `attempts`
     struct letter letters[LETTERS_MAX]; // that were read
@@ -58,9 +59,9 @@ struct fixture {
 
 static void *ask(struct fixture *f, node_id to, int16_t api, int16_t version, const void *request)
 {
-    void *response = nodes_ask(&f->n, nodes_get(&f->n, to), api, version, request, LONG_MS);
+    void *response = nodes_ask(&nodes, nodes_get(&nodes, to), api, version, request, LONG_MS);
     assert_non_null(response);
-    world_run(f->n.world, 600); // until every broker knows of a change
+    world_run(nodes.world, 600); // until every broker knows of a change
     return response;
 }
 
@@ -101,13 +102,9 @@ static void configure_queue(struct fixture *f, const char *key, const char *valu
 }
 
 // `queue_on` is the broker that has the one partition of "dlq.jobs"; 0: the topic does not exist.
-static void start(struct fixture *f, uint64_t seed, broker_id queue_on)
+static void set_up_group(struct fixture *f, broker_id queue_on)
 {
-    *f = (struct fixture){0};
-    nodes_init(&f->n, seed, 1, 2, false, NULL);
-    nodes_start_all(&f->n);
-    assert_true(nodes_wait_running(&f->n, LONG_MS));
-    f->leader = nodes_get(&f->n, 11);
+    f->leader = nodes_get(&nodes, 11);
     struct kp_update_features_request_feature_update_key level = {
         .feature = SLICE_LIT("share.version"), .max_version_level = 2, .upgrade_type = 1};
     struct kp_update_features_request q = {
@@ -115,12 +112,21 @@ static void start(struct fixture *f, uint64_t seed, broker_id queue_on)
     assert_int_equal(
         ((struct kp_update_features_response *)ask(f, 11, KP_API_UPDATE_FEATURES, 2, &q))->error_code,
         KE_NONE);
-    create_topic(f, "jobs", SOURCE_PARTITION + 1, 11);
     configure_group(f, TOPIC_KEY, "dlq.jobs");
     if (queue_on != 0) {
         create_topic(f, "dlq.jobs", 1, queue_on);
         configure_queue(f, GUARD, "true");
     }
+}
+
+static void start(struct fixture *f, uint64_t seed, broker_id queue_on)
+{
+    *f = (struct fixture){.source = "jobs", .partition = SOURCE_PARTITION};
+    nodes_init(&nodes, seed, 1, 2, false, NULL);
+    nodes_start_all(&nodes);
+    assert_true(nodes_wait_running(&nodes, LONG_MS));
+    create_topic(f, f->source, SOURCE_PARTITION + 1, 11);
+    set_up_group(f, queue_on);
 }
 
 // ---- records
@@ -134,7 +140,7 @@ static void produce(struct fixture *f, enum codec codec, const size_t *sizes, si
     builder_init(&b, &options);
     for (size_t i = 0; i < count; i++)
         builder_append(&b, world_host_wall(f->leader->host), SLICE_LIT("key"),
-                       slice_of(memset(arena_alloc(&f->n.arena, sizes[i]), 'v', sizes[i]), sizes[i]), NULL,
+                       slice_of(memset(arena_alloc(&nodes.arena, sizes[i]), 'v', sizes[i]), sizes[i]), NULL,
                        0);
     struct kp_produce_request_partition_produce_data p = {.index = SOURCE_PARTITION};
     assert_int_equal(builder_finish(&b, &p.records.bytes, NULL), 0);
@@ -151,8 +157,8 @@ static void keep_letter(struct fixture *f, const struct record *r)
 {
     assert_true(f->letters_count < LETTERS_MAX);
     struct letter *l = &f->letters[f->letters_count++];
-    *l = (struct letter){.key = arena_dup_slice(&f->n.arena, r->key),
-                         .value = arena_dup_slice(&f->n.arena, r->value)};
+    *l = (struct letter){.key = arena_dup_slice(&nodes.arena, r->key),
+                         .value = arena_dup_slice(&nodes.arena, r->value)};
     struct slice rest = r->headers;
     for (struct record_header h; record_header_next(&rest, &h);) {
         size_t used = strlen(l->headers);
@@ -193,7 +199,7 @@ static void expect_copies(struct fixture *f, const size_t *sizes, int count)
     assert_int_equal(f->letters_count, count);
     for (int i = 0; i < count; i++) {
         const struct letter *l = &f->letters[i];
-        assert_non_null(strstr(l->headers, arena_printf(&f->n.arena, ".offset=%d ", i)));
+        assert_non_null(strstr(l->headers, arena_printf(&nodes.arena, ".offset=%d ", i)));
         assert_int_equal(l->value.len, sizes[i]);
         assert_true(slice_equal(l->key, sizes[i] > 0 ? SLICE_LIT("key") : SLICE_NULL));
     }
@@ -216,10 +222,10 @@ static void start_attempts(void *data)
 
 static void begin(struct fixture *f, int times, const struct dead_letter_range *ranges, int32_t count)
 {
-    struct uuid jobs = topic_id(image_topic_named(f->leader->server->published, SLICE_LIT("jobs")));
+    struct uuid source = topic_id(image_topic_named(f->leader->server->published, slice_str(f->source)));
     f->count = f->outstanding = times;
     for (int i = 0; i < times; i++)
-        f->attempts[i] = (struct attempt){{.key = {SLICE_LIT("g"), jobs, SOURCE_PARTITION},
+        f->attempts[i] = (struct attempt){{.key = {SLICE_LIT("g"), source, f->partition},
                                            .ranges = ranges,
                                            .ranges_count = count,
                                            .done = attempt_done},
@@ -236,7 +242,7 @@ static const struct dead_letter_write *attempt(struct fixture *f, const struct d
                                                int32_t count)
 {
     begin(f, 1, ranges, count);
-    assert_true(world_run_until(f->n.world, LONG_MS, all_done, f));
+    assert_true(world_run_until(nodes.world, LONG_MS, all_done, f));
     return &f->attempts[0].write;
 }
 
@@ -287,7 +293,7 @@ static void letters_have_kafkas_headers_and_follow_the_topics_rules_on_any_broke
         assert_non_null(
             strstr(f.letters[2].headers, "count=5 __dlq.errors.message=Offset delivery count exceeded"));
         assert_true(figures(&f).written == 3 && figures(&f).uncopied == 0);
-        nodes_free(&f.n);
+        nodes_free(&nodes);
     }
 }
 
@@ -313,7 +319,7 @@ static void nothing_is_written_until_both_guards_allow_it(void **state)
     configure_group(&f, TOPIC_KEY, "");
     expect_failure(&f, KE_INVALID_CONFIG, "no dead-letter topic");
     assert_true(figures(&f).attempts == 7 && figures(&f).failures == 6);
-    nodes_free(&f.n);
+    nodes_free(&nodes);
 }
 
 static void the_topic_is_created_with_its_guard_if_the_broker_allows_it(void **state)
@@ -330,7 +336,7 @@ static void the_topic_is_created_with_its_guard_if_the_broker_allows_it(void **s
     assert_true(slice_equal_str(image_config_value(f.leader->server->published, CONFIG_RESOURCE_TOPIC,
                                                    SLICE_LIT("dlq.jobs"), SLICE_LIT(GUARD)),
                                 "true"));
-    nodes_free(&f.n);
+    nodes_free(&nodes);
 }
 
 static void copies_are_split_to_fit_the_topic_and_what_cannot_fit_keeps_its_headers(void **state)
@@ -345,7 +351,7 @@ static void copies_are_split_to_fit_the_topic_and_what_cannot_fit_keeps_its_head
         assert_int_equal(write_all(&f, 5), 3);
         expect_copies(&f, (size_t[]){10, 2000, 2001, 0, 2002, 20}, 6);
         assert_int_equal(figures(&f).uncopied, 1);
-        nodes_free(&f.n);
+        nodes_free(&nodes);
     }
 }
 
@@ -359,7 +365,7 @@ static void a_record_that_unpacks_to_a_huge_size_is_never_held(void **state)
     (void)write_all(&f, 5);
     expect_copies(&f, (size_t[]){10, 0, 11, 0, 0, 13}, 6);
     assert_true(world_host_memory_peak(f.leader->host) < 30 << 20);
-    nodes_free(&f.n);
+    nodes_free(&nodes);
 }
 
 static void a_deleted_record_gets_its_letter_and_an_unwritten_one_does_not(void **state)
@@ -378,7 +384,27 @@ static void a_deleted_record_gets_its_letter_and_an_unwritten_one_does_not(void 
               &(struct kp_delete_records_request){.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS});
     assert_int_equal(write_all(&f, 2), 1);
     expect_copies(&f, (size_t[]){0, 0, 12}, 3);
-    nodes_free(&f.n);
+    nodes_free(&nodes);
+}
+
+static void a_tiered_record_is_copied_once_the_store_answers(void **state)
+{
+    struct fixture f = {.source = "t"};
+    tier_start(1, "", "local.retention.ms=1000");
+    set_up_group(&f, 11);
+    configure_group(&f, COPY_KEY, "true");
+    tier_produce_keys("abcdefg");
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_local_start() >= 4);
+    bucket.down = true;
+    expect_failure(&f, KE_KAFKA_STORAGE_ERROR, "cannot be read");
+    bucket.down = false;
+    tier_run(TIER_SETTLE_MS);
+    (void)write_all(&f, 6);
+    read_letters(&f, 0);
+    assert_true(f.letters_count == 7 && figures(&f).uncopied == 0);
+    for (int i = 0; i < f.letters_count; i++)
+        assert_true(f.letters[i].key.data[0] == 'a' + i && f.letters[i].value.len == TIER_VALUE_BYTES);
 }
 
 static void stop_server(void *node)
@@ -392,25 +418,25 @@ static void many_attempts_take_turns_and_all_end_when_a_broker_does(void **state
     const struct dead_letter_range *first = REJECTED(0, 0);
     start(&f, 7, 12);
     begin(&f, WRITES_MAX, first, 1);
-    assert_true(world_run_until(f.n.world, LONG_MS, all_done, &f));
+    assert_true(world_run_until(nodes.world, LONG_MS, all_done, &f));
     read_letters(&f, 0);
     assert_int_equal(f.letters_count, WRITES_MAX);
 
-    world_pause(nodes_get(&f.n, 12)->host);
+    world_pause(nodes_get(&nodes, 12)->host);
     begin(&f, WRITES_MAX, first, 1);
-    assert_true(world_run_until(f.n.world, LONG_MS, all_done, &f));
+    assert_true(world_run_until(nodes.world, LONG_MS, all_done, &f));
     assert_int_equal(figures(&f).failures, WRITES_MAX);
     expect_failure(&f, KE_LEADER_NOT_AVAILABLE, "no leader");
 
-    world_resume(nodes_get(&f.n, 12)->host);
-    world_run(f.n.world, LONG_MS);
+    world_resume(nodes_get(&nodes, 12)->host);
+    world_run(nodes.world, LONG_MS);
     configure_group(&f, COPY_KEY, "true");
     begin(&f, WRITES_MAX, first, 1); // they wait for a record that nobody has produced
-    world_run(f.n.world, 100);
+    world_run(nodes.world, 100);
     assert_int_equal(f.outstanding, WRITES_MAX);
     assert_true(world_call(world_host_node(f.leader->host), stop_server, f.leader));
-    assert_true(world_run_until(f.n.world, 2000, all_done, &f));
-    nodes_free(&f.n);
+    assert_true(world_run_until(nodes.world, 2000, all_done, &f));
+    nodes_free(&nodes);
 }
 
 int main(void)
@@ -422,6 +448,7 @@ int main(void)
         cmocka_unit_test(copies_are_split_to_fit_the_topic_and_what_cannot_fit_keeps_its_headers),
         cmocka_unit_test(a_record_that_unpacks_to_a_huge_size_is_never_held),
         cmocka_unit_test(a_deleted_record_gets_its_letter_and_an_unwritten_one_does_not),
+        cmocka_unit_test_teardown(a_tiered_record_is_copied_once_the_store_answers, tier_teardown),
         cmocka_unit_test(many_attempts_take_turns_and_all_end_when_a_broker_does),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
