@@ -255,6 +255,20 @@ static struct window_verdict check(struct share_op *op, const struct share_named
     return form.error != KE_NONE ? form : verdict;
 }
 
+// The replica may have lost its leadership before the loop's image says so.
+static void explain_absence(struct partition *p, struct share_receipt *receipt)
+{
+    if (!partition_needs_load(p)) {
+        mutex_lock(&p->lock);
+        receipt->error = partition_check_locked(p, -1, true);
+        mutex_unlock(&p->lock);
+    }
+    if (receipt->error == KE_NONE) {
+        receipt->error = KE_UNKNOWN_TOPIC_OR_PARTITION;
+        receipt->message = "The group has acquired no records of the partition from this leader.";
+    }
+}
+
 static void acknowledge(struct share_op *op, const struct share_named *n)
 {
     struct session_item *item = share_session_find(op->session, n->key.topic_id, n->key.index);
@@ -271,8 +285,7 @@ static void acknowledge(struct share_op *op, const struct share_named *n)
         item && item->seat.partition && !share_partition_is_retired(&item->seat) ? &item->seat : &guest;
     struct share_key key = {.group = op->group, .topic_id = n->key.topic_id, .partition = n->key.index};
     if (seat == &guest && !share_partition_find(&guest, op->session->leader, key)) {
-        receipt->error = KE_UNKNOWN_TOPIC_OR_PARTITION;
-        receipt->message = "The group has acquired no records of the partition from this leader.";
+        explain_absence(request_partition(op->rq, key.topic_id, key.partition), receipt);
         return;
     }
     share_partition_acknowledge(seat, &op->settings, op->session->holder, n->acks, n->acks_count, now_of(op),
