@@ -295,7 +295,7 @@ void share_partition__run(struct share_partition *sp)
     if (!retired && sp->epoch < 0 && !sp->job) {
         share_partition__load_log(sp);
     } else if (!retired && sp->epoch >= 0) {
-        if (sp->phase == SHARE_STARTING && !sp->job)
+        if (sp->phase == SHARE_STARTING && !sp->job && sp->retry_at == 0)
             choose_start(sp, &settings);
         mono_us lock_deadline = window_expire(&sp->window, &sp->rules, now_of(sp));
         letters = prepare_letters(sp);

@@ -2,19 +2,19 @@
 // What a share partition leaves to a pool: loading the log, reading ahead and searching by time.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/server/request/error_map.h"
+#include "core/server/partition/partition_search.h"
 #include "core/server/share/share_partition_priv.h"
 
 struct share_job {
     struct node_job job;
     struct share_partition *owner;
     void (*finish)(struct share_job *j, struct wake_list *wl); // under the owner's lock
-    log_offset offset;                                         // to read from, or found
+    log_offset offset;                                         // to read from; in a search, the log's end
     size_t bytes;
     bool committed;
     struct partition_read cold;
-    time_ms timestamp;
-    int16_t error;
+    struct partition_search search;
+    bool search_ended; // else it waits for a download
 };
 
 static void done(struct node_job *job)
@@ -105,34 +105,27 @@ void share_partition__start_at(struct share_partition *sp, log_offset offset)
 static void search_work(struct node_job *job)
 {
     struct share_job *j = LIST_ENTRY(job, struct share_job, job);
-    struct partition *p = j->owner->partition;
-    struct plog_timestamp found = {.offset = -1};
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    j->error = partition_check_locked(p, -1, true);
-    struct plog_time_search search = {.timestamp = j->timestamp, .bound = j->offset};
-    if (j->error == KE_NONE)
-        j->error = (int16_t)error_map(plog_search_time(p->log, &search, &p->lock, &found, NULL));
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    if (found.offset >= 0 && found.offset < j->offset)
-        j->offset = found.offset;
-}
-
-static void searched(struct share_job *j, struct wake_list *wl)
-{
-    if (j->error == KE_NONE)
-        share_partition__start_at(j->owner, j->offset);
-    else
-        share_partition__retire(j->owner, j->error, NULL, wl);
+    j->search_ended = partition_search_run(j->owner->partition, &j->search);
 }
 
 // If every record is older, the group starts at the end.
+static void searched(struct share_job *j, struct wake_list *wl)
+{
+    struct share_partition *sp = j->owner;
+    log_offset found = j->search.found.offset;
+    if (!j->search_ended) {
+        sp->search_from = j->search.from;
+        sp->retry_at = node_now(share_partition__loop(sp)) + (mono_us)PARTITION_SEARCH_RETRY_MS * 1000;
+    } else if (j->search.error != KE_NONE) {
+        share_partition__retire(sp, j->search.error, NULL, wl);
+    } else {
+        share_partition__start_at(sp, found >= 0 ? found : j->offset);
+    }
+}
+
 void share_partition__search(struct share_partition *sp, time_ms timestamp)
 {
+    struct partition_search search = {.timestamp = timestamp, .from = sp->search_from, .current_epoch = -1, .leader_only = true, .consumer = true};
     start(sp, sp->leader->broker->pool_read,
-          &(struct share_job){.job.work = search_work,
-                              .finish = searched,
-                              .offset = sp->high_watermark,
-                              .timestamp = timestamp});
+          &(struct share_job){.job.work = search_work, .finish = searched, .offset = sp->high_watermark, .search = search});
 }

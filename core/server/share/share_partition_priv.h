@@ -35,6 +35,7 @@ struct share_partition {
     bool superseded;     // retired because of a new leader epoch
 
     enum share_phase phase;
+    log_offset search_from; // STARTING: a search by time has got this far
     struct window window;
     struct window_rules rules; // as of the last visit
     bool committed;            // read_committed

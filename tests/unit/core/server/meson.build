@@ -34,7 +34,7 @@ test('server_follower_start', executable('test_server_follower_start', 'test_fol
 test('server_follower_backlog', executable('test_server_follower_backlog', 'test_follower_backlog.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 foreach name : ['share_delivery', 'share_sessions']
-  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'share_fixture.c', 'broker_fixture.c',
+  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'share_fixture.c', 'broker_fixture.c', 'remote_log_builder.c',
       link_args: ['-Wl,--wrap=share_state_send,--wrap=dead_letters_write'],
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach

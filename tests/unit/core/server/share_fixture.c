@@ -17,6 +17,7 @@
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_client.h"
+#include "storage/remote/directory_store.h"
 #include "tests/unit/core/server/share_fixture.h"
 
 #define VERSION 2
@@ -195,8 +196,28 @@ int share_stop(void **unused)
     assert_int_equal(f.broker.share_leader->sessions_count, 0);
     assert_true(list_is_empty(&f.broker.share_leader->loops[0].partitions));
     assert_true(!f.broker.share_leader->budget || f.broker.share_leader->budget->used == 0);
+    fixture_stop_broker(&f);
+    if (f.store)
+        store_close(f.store);
     fixture_stop(&f);
     return 0;
+}
+
+static void (*more_records)(struct record_list *l);
+
+static void add_queue_and_more(struct record_list *l)
+{
+    add_queue(l);
+    if (more_records)
+        more_records(l);
+}
+
+void share_restart(void (*more)(struct record_list *l))
+{
+    more_records = more;
+    f.more_topics = add_queue_and_more;
+    fixture_restart(&f, true);
+    on_broker(create_leader, NULL);
 }
 
 static struct kp_config_record setting;

@@ -44,6 +44,8 @@ extern struct fake_coordinator coordinator;
 // cmocka's setup and teardown. Every partition starts at offset 0.
 int share_start(void **unused);
 int share_stop(void **unused);
+// A clean restart, whose image has these records too; `more` may be NULL.
+void share_restart(void (*more)(struct record_list *l));
 void share_release_calls(void);
 void share_set(int8_t resource_type, const char *name, const char *key, const char *value); // NULL deletes
 void share_set_group(const char *key, const char *value);

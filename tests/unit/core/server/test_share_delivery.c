@@ -7,15 +7,23 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/base/bytes.h"
+#include "core/controller/private_state.h"
+#include "core/controller/tier_store.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/builder.h"
+#include "core/server/partition/partition.h"
+#include "storage/remote/directory_store.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/core/server/remote_log_builder.h"
 #include "tests/unit/core/server/share_fixture.h"
 
 #define LOCK_MS 30000
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
 
-static void append_at(time_ms timestamp, size_t value_bytes)
+static struct vfs_faulty *bucket;
+
+static struct slice batch_at(time_ms timestamp, size_t value_bytes)
 {
     struct builder b;
     struct slice batch;
@@ -23,8 +31,14 @@ static void append_at(time_ms timestamp, size_t value_bytes)
     builder_append(&b, timestamp, SLICE_NULL, slice_of(arena_zalloc(&f.arena, value_bytes), value_bytes),
                    NULL, 0);
     assert_int_equal(builder_finish(&b, &batch, NULL), 0);
-    share_append_batch(0, batch);
+    batch = arena_dup_slice(&f.arena, batch);
     builder_fini(&b);
+    return batch;
+}
+
+static void append_at(time_ms timestamp, size_t value_bytes)
+{
+    share_append_batch(0, batch_at(timestamp, value_bytes));
 }
 
 static struct member *member_holding(int32_t records)
@@ -362,6 +376,72 @@ static void a_reset_fences_the_acknowledgements_of_an_old_member(void **unused)
     assert_string_equal(member_fetch(m), "ack:NOT_LEADER_OR_FOLLOWER 7-9x1");
 }
 
+static void a_log_that_was_stopped_cleanly_is_loaded_first(void **unused)
+{
+    share_append(0, 3);
+    share_restart(NULL);
+    assert_true(partition_needs_load(share_replica(0)));
+    assert_string_equal(member_fetch(member_connect(0, 1)), "0-2x1");
+}
+
+static void shift_second_batch(void)
+{
+    struct vfs *fs = world_host_fs(f.host);
+    struct vfs_file *file;
+    uint8_t base[8];
+    bytes_store_be64(base, 4);
+    assert_int_equal(fs->ops->open(fs, "/data/queue-0/00000000000000000000.log", VFS_WRITE, &file, NULL), 0);
+    struct iovec bytes = {base, sizeof base};
+    assert_int_equal(fs->ops->pwritev(file, &bytes, 1, fixture_batch(&f, 2, -1, -1).len), 0);
+    vfs_file_unref(file);
+}
+
+static void a_damaged_base_offset_is_not_taken_for_a_gap(void **unused)
+{
+    for (int i = 0; i < 4; i++)
+        share_append(0, 2);
+    shift_second_batch();
+    assert_string_equal(member_fetch(member_connect(0, 1)), "KAFKA_STORAGE_ERROR");
+    assert_int_equal(coordinator.writes, 0);
+}
+
+static struct remote_head remote_head;
+
+static void add_tiering(struct record_list *l)
+{
+    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("remote.storage.enable"), SLICE_LIT("true"));
+    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("retention.ms"), SLICE_LIT("-1"));
+    tier_head_set(l, SHARE_TOPIC_ID, 0, &remote_head);
+}
+
+// Offsets that are being downloaded look like the end of the log, and must not be skipped.
+static void records_in_the_object_store_are_found_by_time_and_delivered(void **unused)
+{
+    static struct remote_log_builder remote;
+    f.store = directory_store_open(vfs_faulty_fs(bucket), "/bucket", 1, 1);
+    remote = (struct remote_log_builder){.store = f.store, .place = {.cluster = "c", .topic = SHARE_TOPIC_ID, .branch = 1}};
+    for (int hours = 8; hours > 0; hours--) {
+        remote_log_add(&remote, batch_at(world_host_wall(f.host) - hours * 3600000LL, 100));
+        (hours % 3 == 1 ? remote_log_end_segment : remote_log_end_chunk)(&remote);
+    }
+    remote_head = remote_log_finish(&remote);
+    share_restart(add_tiering);
+    world_run(f.world, 2000);
+    share_append(0, 1);
+    share_set_group("share.auto.offset.reset", "by_duration:PT390M");
+    coordinator.states[0].start = SHARE_UNSET;
+    struct member *m = member_connect(0, 1);
+    for (log_offset next = 2; next < 9;) {
+        assert_string_not_equal(member_fetch(m), "");
+        const share_fetched *p = m->response->responses->partitions;
+        assert_int_equal(p->acquired_records_count, 1);
+        assert_int_equal(p->acquired_records->first_offset, next);
+        next = p->acquired_records->last_offset + 1;
+    }
+    member_add_ack(m, 2, 8, "araaaar");
+    assert_string_equal(member_fetch(m), "3-3x2 8-8x2");
+}
+
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_start, share_stop)
 
 int main(void)
@@ -386,6 +466,12 @@ int main(void)
         SHARE_TEST(the_latest_offset_is_stored_before_the_first_delivery),
         SHARE_TEST(a_reset_is_noticed_when_a_member_joins),
         SHARE_TEST(a_reset_fences_the_acknowledgements_of_an_old_member),
+        SHARE_TEST(a_log_that_was_stopped_cleanly_is_loaded_first),
+        SHARE_TEST(a_damaged_base_offset_is_not_taken_for_a_gap),
+        SHARE_TEST(records_in_the_object_store_are_found_by_time_and_delivered),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    bucket = vfs_faulty_new(1);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    vfs_faulty_free(bucket);
+    return failed;
 }
