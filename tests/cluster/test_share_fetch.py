@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""ShareFetch and ShareAcknowledge on real brokers: rights, several data loops, and partitions that move."""
+import concurrent.futures
+import random
+import threading
+
+import guarded
+import kraft
+import replicated
+import sasl
+import share_wire
+import wire
+from share_wire import ACCEPT, RELEASE, ShareSession
+
+SETTINGS = {'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 2}
+TOPIC_DENIED, GROUP_DENIED = 29, 30
+
+
+class LoggedIn(ShareSession, sasl.Client):
+    pass
+
+
+def join_at_earliest(nodes, topic, partitions=1):
+    for node in nodes:
+        share_wire.configure(node.port, 'workers', 'share.auto.offset.reset', 'earliest')
+    return share_wire.join(nodes, 'workers', 'member', [topic], partitions)
+
+
+def test_a_member_needs_read_on_the_group_and_on_the_topic(cluster):
+    node = guarded.Node(cluster, ['worker', 'stranger'])
+    with wire.Client(node.server.port) as client:
+        client.create_topics(['jobs'])
+        kraft.wait_for('a leader', lambda: client.produce('jobs', wire.batch())[0] == wire.NONE)
+    [partition] = join_at_earliest([node.server], 'jobs')
+
+    def session_of(user):
+        session = LoggedIn(node.ports['broker'], 'workers', [partition], 'same-id')
+        assert session.login('PLAIN', user, 'password') == wire.NONE
+        return session
+
+    with session_of('worker') as session:
+        assert (session.fetch(), session.error) == ({}, GROUP_DENIED)
+    node.allow('worker', 'read', '--group', 'workers')
+    node.allow('stranger', 'read', '--group', 'workers')
+    with session_of('worker') as session, session_of('stranger') as stranger:
+        assert session.fetch()[partition].error == TOPIC_DENIED
+        node.allow('worker', 'read', '--topic', 'jobs')
+        assert session.acquire() == {partition: [(0, 0, 1)]}
+        stranger.epoch, session.epoch = session.epoch, session.epoch + 1
+        assert stranger.acknowledge({partition: [(0, 0, RELEASE)]})[partition].ack_error == TOPIC_DENIED
+        assert session.acknowledge({partition: [(0, 0, ACCEPT)]})[partition].ack_error == wire.NONE
+
+
+def test_workers_on_several_loops_accept_each_record_once(cluster):
+    """They release some records, and drop their connections now and then."""
+    node = cluster.single(extra={**SETTINGS, 'kraft.network.loops': 4, 'group.share.partition.max.record.locks': 100,
+                                 'group.share.delivery.count.limit': 10})
+    batches, size, accepted, lock, done = 150, 10, [], threading.Lock(), threading.Event()
+
+    def work(seed):
+        dice = random.Random(seed)
+        while not done.is_set():
+            with ShareSession(node.port, 'workers', partitions) as session:
+                use(session, dice)
+
+    def use(session, dice):
+        while not done.is_set():
+            answers = session.fetch(wait_ms=100, max_records=dice.randint(1, 30), record_limit=dice.random() < 0.5)
+            held = [(p, offset, count) for p, a in answers.items() for first, last, count in a.acquired for offset in range(first, last + 1)]
+            if all(count == 1 for _, _, count in held) and dice.random() < 0.1:
+                return
+            verdicts = {(p, offset): RELEASE if count < 5 and dice.random() < 0.2 else ACCEPT for p, offset, count in held}
+            results = session.acknowledge({p: [(o, o, v) for (of, o), v in verdicts.items() if of == p] for p in partitions})
+            assert session.error == wire.NONE and not any(a.ack_error for a in results.values())
+            with lock:
+                accepted.extend(record for record, verdict in verdicts.items() if verdict == ACCEPT)
+                if len(accepted) >= len(partitions) * batches * size:
+                    done.set()
+
+    with wire.Client(node.port) as client, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        client.create_topics(['jobs'], 2)
+        partitions = join_at_earliest([node], 'jobs', 2)
+        workers = [pool.submit(work, seed) for seed in range(8)]
+        try:
+            batch = wire.batch([b'job'] * size)
+            for index in [0, 1] * batches:
+                assert client.produce('jobs', batch, index)[0] == wire.NONE
+            concurrent.futures.wait(workers, 120, concurrent.futures.FIRST_EXCEPTION)
+        finally:
+            done.set()
+        for worker in workers:
+            worker.result()
+    assert sorted(accepted) == [(p, offset) for p in partitions for offset in range(batches * size)]
+    node.stop()
+
+
+def test_a_moved_partition_continues_at_its_new_leader(cluster):
+    brokers = replicated.start(cluster, 2, extra={**SETTINGS, 'offsets.topic.replication.factor': 1,
+                                                  'share.coordinator.state.topic.replication.factor': 1})
+    brokers.create_topic('jobs', [[11]])
+    brokers.produce('jobs', wire.batch([b'job'] * 10))
+    [partition] = join_at_earliest(brokers.nodes, 'jobs')
+    with ShareSession(brokers[11].port, 'workers', [partition]) as session, guarded.Connection(brokers[11].port) as admin:
+        assert session.acquire() == {partition: [(0, 9, 1)]}
+        assert session.acknowledge({partition: [(0, 1, ACCEPT), (4, 5, ACCEPT)]})[partition].ack_error == wire.NONE
+        moved = admin.ask('AlterPartitionReassignments', 0, {'timeoutMs': 30000, 'topics': [{'name': 'jobs', 'partitions': [{'replicas': [12]}]}]})
+        assert not any(guarded.error_codes(moved))
+        kraft.wait_for('the hint', lambda: any(a.error == share_wire.NOT_LEADER and a.leader[0] == 12 for a in session.fetch().values()), 60)
+        assert session.acknowledge({partition: [(2, 3, ACCEPT)]})[partition].ack_error == share_wire.NOT_LEADER
+    with ShareSession(brokers[12].port, 'workers', [partition]) as session:
+        assert session.acquire() == {partition: [(2, 3, 1), (6, 9, 1)]}
+        session.send_fetch(wait_ms=600000)
+        brokers[12].stop()
