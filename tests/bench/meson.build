@@ -8,6 +8,7 @@ executable('null_broker', files('null_broker.c', 'null_followers.c', 'bench_tls.
 executable('bench_quorum', 'bench_quorum.c', include_directories: root_inc, dependencies: [raft_room_dep, net_dep])
 executable('fill_keyed', 'fill_keyed.c', dependencies: [kclient_dep, record_dep])
 executable('bench_groups', 'bench_groups.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
+executable('bench_share', 'bench_share.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_transactions', 'bench_transactions.c', bench_common, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_planner', 'bench_planner.c', include_directories: root_inc, dependencies: [controller_dep])
 shared_module('lock_counter', 'lock_counter.c', name_prefix: '', override_options: ['b_sanitize=none'], dependencies: dependency('dl'))
