@@ -4,8 +4,8 @@
 //   bench_share PORT GROUP TOPIC_ID PARTITIONS WORKERS MAX_RECORDS RECORDS MILLIS
 //
 // A worker fetches from one partition and accepts everything with its next ShareFetch. The run ends when the
-// broker has confirmed RECORDS acceptances, or after MILLIS. It fails if a record comes twice, is left out, or
-// lacks its batch. TOPIC_ID is in hexadecimal, and the group starts at offset 0.
+// broker has confirmed RECORDS acceptances, or after MILLIS. It fails if a record comes twice, is left out,
+// or lacks its batch. TOPIC_ID is in hexadecimal, and the group starts at offset 0.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,7 +107,8 @@ static void take_partition(struct worker *w, const uint8_t *p, const uint8_t *en
     for (struct range *r = w->held; r < w->held + w->held_count; r++, p += 19) {
         *r = (struct range){(int64_t)get_u64(p), (int64_t)get_u64(p + 8)};
         if (get_u16(p + 16) != 1 || r->first < sent.first || r->last > sent.last)
-            bench_die("offsets %lld to %lld came again or without records", (long long)r->first, (long long)r->last);
+            bench_die("offsets %lld to %lld came again or without records", (long long)r->first,
+                      (long long)r->last);
         w->held_records += r->last - r->first + 1;
         of->end = r->last >= of->end ? r->last + 1 : of->end;
     }
@@ -186,8 +187,8 @@ int main(int argc, char **argv)
     uint64_t begun = bench_now_ns();
     run(poller, bench_positive(argv[7]), begun + (uint64_t)bench_positive(argv[8]) * 1000000);
     double seconds = (double)(bench_now_ns() - begun) / 1e9;
-    printf("{\"seconds\":%.6f,\"records\":%lld,\"requests\":%lld,", seconds, (long long)(accepted - accepted_before),
-           (long long)(requests - requests_before));
+    printf("{\"seconds\":%.6f,\"records\":%lld,\"requests\":%lld,", seconds,
+           (long long)(accepted - accepted_before), (long long)(requests - requests_before));
     drain(count);
     printf("\"all_records\":%lld}\n", (long long)accepted);
     return 0;

@@ -85,7 +85,8 @@ static void release(struct request *rq)
         request_memory_charge(rq, 0);
     }
     rq->large |= rq->arena.used > REQUEST_ARENA_KEEP_BYTES;
-    if (rq->large && (l->free_count >= REQUEST_POOL_LARGE_MAX || (rq->api && (rq->api->flags & REQUEST_LEAN)))) {
+    if (rq->large &&
+        (l->free_count >= REQUEST_POOL_LARGE_MAX || (rq->api && (rq->api->flags & REQUEST_LEAN)))) {
         arena_fini(&rq->arena); // the pool does not fill with memory of rare large requests
         rq->large = false;
     } else {

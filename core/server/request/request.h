@@ -51,7 +51,8 @@ enum request_flags {
         2, // decode from the frame itself: slices are valid until the end of the turn only.
            // Without it the frame is copied into the request's arena, slices live as long as the request
     REQUEST_CLUSTER_ACTION = 4, // server to server only
-    REQUEST_LEAN = 8, // a large arena is not pooled, because the client's next request would hold it while it waits
+    REQUEST_LEAN =
+        8, // a large arena is not pooled, because the client's next request would hold it while it waits
 };
 
 typedef void request_handler(struct request *rq);

@@ -125,7 +125,12 @@ static void searched(struct share_job *j, struct wake_list *wl)
 
 void share_partition__search(struct share_partition *sp, time_ms timestamp)
 {
-    struct partition_search search = {.timestamp = timestamp, .from = sp->search_from, .current_epoch = -1, .leader_only = true, .consumer = true};
+    struct partition_search search = {.timestamp = timestamp,
+                                      .from = sp->search_from,
+                                      .current_epoch = -1,
+                                      .leader_only = true,
+                                      .consumer = true};
     start(sp, sp->leader->broker->pool_read,
-          &(struct share_job){.job.work = search_work, .finish = searched, .offset = sp->high_watermark, .search = search});
+          &(struct share_job){
+              .job.work = search_work, .finish = searched, .offset = sp->high_watermark, .search = search});
 }

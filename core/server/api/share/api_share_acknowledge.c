@@ -84,4 +84,5 @@ const struct request_api api_share_acknowledge = {.key = KP_API_SHARE_ACKNOWLEDG
                                                   .version_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
                                                   .version_max = KP_SHARE_ACKNOWLEDGE_REQUEST_MAX_VERSION,
                                                   .advertised_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
-                                                  .flags = REQUEST_LEAN, .on_broker = handle};
+                                                  .flags = REQUEST_LEAN,
+                                                  .on_broker = handle};

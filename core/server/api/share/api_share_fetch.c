@@ -97,4 +97,5 @@ const struct request_api api_share_fetch = {.key = KP_API_SHARE_FETCH,
                                             .version_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
                                             .version_max = KP_SHARE_FETCH_REQUEST_MAX_VERSION,
                                             .advertised_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
-                                            .flags = REQUEST_LEAN, .on_broker = handle};
+                                            .flags = REQUEST_LEAN,
+                                            .on_broker = handle};

@@ -409,8 +409,10 @@ static struct remote_head remote_head;
 
 static void add_tiering(struct record_list *l)
 {
-    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("remote.storage.enable"), SLICE_LIT("true"));
-    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("retention.ms"), SLICE_LIT("-1"));
+    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("remote.storage.enable"),
+                      SLICE_LIT("true"));
+    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("queue"), SLICE_LIT("retention.ms"),
+                      SLICE_LIT("-1"));
     tier_head_set(l, SHARE_TOPIC_ID, 0, &remote_head);
 }
 
@@ -419,7 +421,8 @@ static void records_in_the_object_store_are_found_by_time_and_delivered(void **u
 {
     static struct remote_log_builder remote;
     f.store = directory_store_open(vfs_faulty_fs(bucket), "/bucket", 1, 1);
-    remote = (struct remote_log_builder){.store = f.store, .place = {.cluster = "c", .topic = SHARE_TOPIC_ID, .branch = 1}};
+    remote = (struct remote_log_builder){.store = f.store,
+                                         .place = {.cluster = "c", .topic = SHARE_TOPIC_ID, .branch = 1}};
     for (int hours = 8; hours > 0; hours--) {
         remote_log_add(&remote, batch_at(world_host_wall(f.host) - hours * 3600000LL, 100));
         (hours % 3 == 1 ? remote_log_end_segment : remote_log_end_chunk)(&remote);
