@@ -18,6 +18,7 @@
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_client.h"
 #include "storage/remote/directory_store.h"
+#include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/share_fixture.h"
 
 #define VERSION 2
@@ -30,6 +31,7 @@ struct fake_coordinator coordinator;
 static struct member members[4];
 static struct share_state_call *held[HELD_CALLS_MAX];
 static int held_count;
+static struct vfs_faulty *bucket; // behind f.store
 
 static void on_broker(void (*fn)(void *data), void *data)
 {
@@ -197,10 +199,18 @@ int share_stop(void **unused)
     assert_true(list_is_empty(&f.broker.share_leader->loops[0].partitions));
     assert_true(!f.broker.share_leader->budget || f.broker.share_leader->budget->used == 0);
     fixture_stop_broker(&f);
-    if (f.store)
+    if (f.store) {
         store_close(f.store);
+        vfs_faulty_free(bucket);
+    }
     fixture_stop(&f);
     return 0;
+}
+
+void share_open_store(void)
+{
+    bucket = vfs_faulty_new(1);
+    f.store = directory_store_open(vfs_faulty_fs(bucket), "/bucket", 1, 1);
 }
 
 static void (*more_records)(struct record_list *l);

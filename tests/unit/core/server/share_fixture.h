@@ -44,6 +44,7 @@ extern struct fake_coordinator coordinator;
 // cmocka's setup and teardown. Every partition starts at offset 0.
 int share_start(void **unused);
 int share_stop(void **unused);
+void share_open_store(void); // sets f.store, which the broker uses after a restart
 // A clean restart, whose image has these records too; `more` may be NULL.
 void share_restart(void (*more)(struct record_list *l));
 void share_release_calls(void);

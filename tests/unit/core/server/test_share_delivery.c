@@ -13,15 +13,12 @@
 #include "core/protocol/gen/errors.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition.h"
-#include "storage/remote/directory_store.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 #include "tests/unit/core/server/share_fixture.h"
 
 #define LOCK_MS 30000
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
-
-static struct vfs_faulty *bucket;
 
 static struct slice batch_at(time_ms timestamp, size_t value_bytes)
 {
@@ -420,7 +417,7 @@ static void add_tiering(struct record_list *l)
 static void records_in_the_object_store_are_found_by_time_and_delivered(void **unused)
 {
     static struct remote_log_builder remote;
-    f.store = directory_store_open(vfs_faulty_fs(bucket), "/bucket", 1, 1);
+    share_open_store();
     remote = (struct remote_log_builder){.store = f.store,
                                          .place = {.cluster = "c", .topic = SHARE_TOPIC_ID, .branch = 1}};
     for (int hours = 8; hours > 0; hours--) {
@@ -473,8 +470,5 @@ int main(void)
         SHARE_TEST(a_damaged_base_offset_is_not_taken_for_a_gap),
         SHARE_TEST(records_in_the_object_store_are_found_by_time_and_delivered),
     };
-    bucket = vfs_faulty_new(1);
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    vfs_faulty_free(bucket);
-    return failed;
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }
