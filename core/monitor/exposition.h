@@ -63,5 +63,6 @@ void metrics_replicas(struct exposition *e);
 void metrics_damage(struct exposition *e);
 void metrics_failover(struct exposition *e);
 void metrics_groups(struct exposition *e);
+void metrics_shares(struct exposition *e); // after metrics_groups
 
 #endif

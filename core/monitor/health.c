@@ -15,6 +15,7 @@ enum problem {
     VOTERS_BEHIND,
     REPLICAS_DAMAGED,
     PARTITIONS_UNDER,
+    DEAD_LETTERS_BLOCKED,
     DISKS_LOW,
     PROBLEMS
 };
@@ -49,6 +50,9 @@ static const struct {
                           "kraft-admin partitions verify"},
     [PARTITIONS_UNDER] = {"1 partition is under-replicated", "%lld partitions are under-replicated",
                           "partitions", "kraft-admin topics describe --unhealthy"},
+    [DEAD_LETTERS_BLOCKED] = {"The dead letters of a share partition cannot be written",
+                              "The dead letters of %lld share partitions cannot be written", "shares",
+                              "kraft-admin groups describe GROUP"},
     [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
                    "kraft-admin log-dirs"},
 };
@@ -81,6 +85,8 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
             note(&found[REPLICAS_DAMAGED],
                  (long long)r->stats.damaged_replicas - r->stats.unrepairable_replicas, b->id);
         }
+        for (int32_t i = 0; r && i < r->stats.share_windows_count; i++)
+            note(&found[DEAD_LETTERS_BLOCKED], has_blocked_dead_letters(&r->stats.share_windows[i]), b->id);
         for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
             note(&found[DISKS_OFFLINE], r->stats.dirs[i].state == DISK_OFFLINE, b->id);
             note(&found[DISKS_FULL], r->stats.dirs[i].state == DISK_FULL, b->id);

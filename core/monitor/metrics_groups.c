@@ -50,7 +50,7 @@ static void write_offsets(struct exposition *e, const struct family *f, const st
     exposition_family(e, f->name, f->help);
     for (int32_t i = 0; i < r->groups_count; i++) {
         const struct group_lag *g = &r->groups[i];
-        if (g->coordinator != e->monitor->config->id)
+        if (g->coordinator != e->monitor->config->id || is_share_group(g->stats))
             continue;
         struct slice label = exposition_label(e, NO_LABELS, f->group_label, g->stats->name);
         for (const struct offset_lag *o = g->offsets, *end = o + g->offsets_count; o < end;)
@@ -71,6 +71,16 @@ static int64_t count_groups(const stats_response *own, const char *state_or_prot
     return count;
 }
 
+static void write_members(struct exposition *e, const stats_response *own, bool share)
+{
+    exposition_family(e, share ? "kraft_share_group_members" : "kafka_consumergroup_members",
+                      "Members of the group.");
+    for (const group_stats *g = own->groups; g < own->groups + own->groups_count; g++)
+        if (is_share_group(g) == share)
+            exposition_sample(e, exposition_label(e, NO_LABELS, share ? "group" : "consumergroup", g->name),
+                              g->size);
+}
+
 void metrics_groups(struct exposition *e)
 {
     static const char *const states[] = {"stable", "empty", "preparingrebalance", "completingrebalance",
@@ -89,10 +99,9 @@ void metrics_groups(struct exposition *e)
     exposition_family(e, "kafka_server_group_coordinator_metrics_group_count", "Groups by protocol.");
     exposition_sample(e, LABEL(e, "protocol", "classic"), count_groups(own, "classic"));
     exposition_sample(e, LABEL(e, "protocol", "consumer"), count_groups(own, "consumer"));
-    exposition_family(e, "kafka_consumergroup_members", "Members of the group.");
-    for (int32_t i = 0; i < own->groups_count; i++)
-        exposition_sample(e, exposition_label(e, NO_LABELS, "consumergroup", own->groups[i].name),
-                          own->groups[i].size);
+    exposition_sample(e, LABEL(e, "protocol", "share"), count_groups(own, "share"));
+    write_members(e, own, false);
+    write_members(e, own, true);
     for (size_t i = 0; i < COUNT_OF(families); i++)
         write_offsets(e, &families[i], r);
 }

@@ -201,6 +201,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
     if (m->broker) {
         write_disks(&e);
         metrics_groups(&e);
+        metrics_shares(&e);
     }
     exposition_family(&e, "kraft_metrics_series_left_out",
                       "Partitions, groups and committed offsets that the kraft.metrics settings exclude.");

@@ -57,6 +57,7 @@ static const struct route {
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},
+    {"/api/v1/shares", CONSOLE_API, .table = &table_shares},
     {"/api/v1/configs", CONSOLE_API, .table = &table_configs},
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},

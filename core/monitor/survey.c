@@ -149,6 +149,7 @@ static void ask_for_backlogs(struct monitor *m)
     s->second_step = true;
     s->outstanding = 0;
     round_list_offsets(r);
+    round_list_shares(r);
     for (struct report *leader = r->reports; leader < r->reports + r->reports_count; leader++) {
         stats_request request = round_backlog_request(r, leader);
         s->outstanding += leader->answered && leader->offsets && survey_peer_ask(m, leader->broker, &request);

@@ -26,6 +26,8 @@ typedef struct kp_describe_broker_stats_response_dir dir_stats;
 typedef struct kp_describe_broker_stats_response_topic topic_stats;
 typedef struct kp_describe_broker_stats_response_replica replica_stats;
 typedef struct kp_describe_broker_stats_response_group group_stats;
+typedef struct kp_describe_broker_stats_response_share_state share_state_stats;
+typedef struct kp_describe_broker_stats_response_share_window share_window_stats;
 
 // The sum of those that are known. It saturates, because clients can commit any offset.
 static inline int64_t add_known(int64_t a, int64_t b)
@@ -49,6 +51,16 @@ static inline int64_t count_groups_left_out(const stats_response *stats)
     return count;
 }
 
+static inline bool is_share_group(const group_stats *g)
+{
+    return slice_equal_str(g->protocol, "share");
+}
+
+static inline bool has_blocked_dead_letters(const share_window_stats *w)
+{
+    return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
+}
+
 struct rates {
     int64_t bytes_in, bytes_out, records_in; // per second
 };
@@ -60,6 +72,7 @@ struct offset_lag {
     log_offset committed, end;
     int64_t lag, lag_ms;
     struct offset_lag *next; // with the same leader
+    int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
 };
 
 struct group_lag {
@@ -67,6 +80,17 @@ struct group_lag {
     broker_id coordinator;
     struct offset_lag *offsets; // those of a topic are adjacent
     int32_t offsets_count;
+    bool partial; // its offsets were left out
+};
+
+// A share group's position in one partition.
+struct share_lag {
+    const share_state_stats *state;
+    broker_id coordinator; // the share coordinator that has reported it
+    struct offset_lag *offset;
+    const group_stats *group;         // NULL: not reported
+    const struct report *leader;      // NULL: none
+    const share_window_stats *window; // NULL: not reported
 };
 
 struct report {
@@ -92,6 +116,9 @@ struct round {
     int32_t reports_count;
     struct group_lag *groups;
     int32_t groups_count;
+    struct share_lag *shares; // by group, topic and partition
+    int32_t shares_count;
+    bool shares_complete; // every share coordinator has listed all that it has
 };
 
 struct traffic_point {
@@ -125,8 +152,12 @@ void survey_answered(struct monitor *m, broker_id id, struct slice body); // nul
 
 // survey_lag.c
 void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
+void report_add_offset(struct report *leader, struct offset_lag *o);
 stats_request round_backlog_request(struct round *r, const struct report *leader);
 void round_take_backlogs(const struct report *leader, const stats_response *response);
+
+// survey_shares.c: after round_list_offsets, fills `shares` and gives the share groups their offsets.
+void round_list_shares(struct round *r);
 
 // survey_peer.c. After true, survey_answered follows in a later turn unless the request is canceled.
 bool survey_peer_ask(struct monitor *m, const struct image_broker *broker, const stats_request *request);

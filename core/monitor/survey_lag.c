@@ -3,11 +3,19 @@
 // understated.
 #include "core/monitor/survey.h"
 
+void report_add_offset(struct report *leader, struct offset_lag *o)
+{
+    o->next = leader->offsets;
+    leader->offsets = o;
+    leader->offsets_count++;
+}
+
 static void add_group(struct round *r, const group_stats *stats, broker_id coordinator)
 {
     struct group_lag *g = &r->groups[r->groups_count++];
     *g = (struct group_lag){stats, coordinator,
-                            arena_alloc(&r->arena, (size_t)stats->offsets_count * sizeof *g->offsets), 0};
+                            arena_alloc(&r->arena, (size_t)stats->offsets_count * sizeof *g->offsets), 0,
+                            stats->partial};
     for (int32_t i = 0; i < stats->offsets_count; i++) {
         const struct kp_describe_broker_stats_response_position *at = &stats->offsets[i];
         const struct image_topic *t = image_topic(r->image, at->topic_id);
@@ -17,12 +25,9 @@ static void add_group(struct round *r, const group_stats *stats, broker_id coord
             continue;
         struct offset_lag *o = &g->offsets[g->offsets_count++];
         struct report *leader = round_report(r, p->leader);
-        *o = (struct offset_lag){t, at->partition_index, at->offset, UNKNOWN, UNKNOWN, UNKNOWN, NULL};
-        if (leader) {
-            o->next = leader->offsets;
-            leader->offsets = o;
-            leader->offsets_count++;
-        }
+        *o = (struct offset_lag){t, at->partition_index, at->offset, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
+        if (leader)
+            report_add_offset(leader, o);
     }
 }
 
@@ -54,7 +59,7 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
         if (response->backlogs[i].end_offset < 0)
             continue;
         o->end = response->backlogs[i].end_offset;
-        o->lag = o->end > o->committed ? o->end - o->committed : 0;
-        o->lag_ms = response->backlogs[i].age_ms;
+        o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
+        o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;
     }
 }

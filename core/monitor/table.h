@@ -58,6 +58,6 @@ void table_add(struct table *t, int64_t urgency, const struct cell *cells, size_
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call);
 
 extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
-    table_moves, table_groups, table_members, table_offsets, table_configs, table_transactions;
+    table_moves, table_groups, table_members, table_offsets, table_shares, table_configs, table_transactions;
 
 #endif

@@ -35,11 +35,11 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_slice(g->stats->state),
                          cell_slice(g->stats->protocol),
                          cell_number(g->stats->size),
-                         cell_number(g->stats->partial ? UNKNOWN : topics),
+                         cell_number(g->partial ? UNKNOWN : topics),
                          cell_number(g->coordinator),
                          cell_number(topics > 0 ? lag : UNKNOWN),
                          cell_number(lag >= 0 ? lag_ms : UNKNOWN)};
-    t->lacks_rows |= g->stats->partial && !slice_is_null(t->topic); // it may have offsets in the topic
+    t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
 }
@@ -118,8 +118,10 @@ static void add_offsets(struct table *t, const struct group_lag *g)
 {
     static const member_stats nobody;
     struct hmap owners;
+    if (is_share_group(g->stats))
+        return;
     map_owners(g->stats, &owners);
-    t->lacks_rows |= g->stats->partial;
+    t->lacks_rows |= g->partial;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
         m = m ? m : &nobody;

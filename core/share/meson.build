@@ -5,6 +5,7 @@ share_sources = files(
   'state_merge.c',
   'state_records.c',
   'state_requests.c',
+  'state_summary.c',
   'state_table.c',
   'state_upkeep.c',
   'window.c',

@@ -90,6 +90,8 @@ async function refresh() {
     if (topic) await loadTopic(topic);
     drawPlots();
     for (const card of cards) await card.load(); // one after the other, so that a page needs one connection
+    const [offsets, shares] = ['offsets', 'shares'].map(name => cards.find(card => card.name === name));
+    if (offsets?.filter.group !== undefined) offsets.node.hidden = !shares.node.hidden; // a share group commits no offsets
   } catch (error) {
     showFailure(error);
   }
@@ -97,8 +99,8 @@ async function refresh() {
   timer = setTimeout(refresh, POLL_MS);
 }
 
-const TABS = {overview: ['partitions', 'groups', 'offsets'], records: [], config: ['configs']};
-const DETAILS = new Map([['topic', TABS.overview], ['group', ['groups', 'offsets', 'members']]]);
+const TABS = {overview: ['partitions', 'groups', 'offsets', 'shares'], records: [], config: ['configs']};
+const DETAILS = new Map([['topic', TABS.overview], ['group', ['groups', 'offsets', 'shares', 'members']]]);
 
 function heading(page, name, tab) {
   const title = el('h2', {class: 'title'}, span('soft', `${page === 'topic' ? 'Topic' : 'Group'} `), el('bdi', {}, name));
@@ -112,7 +114,7 @@ function navigate() {
   const parameters = new URLSearchParams(location.hash.slice(1)), [[page, name] = ['']] = parameters;
   const tab = Object.hasOwn(TABS, parameters.get('tab')) ? parameters.get('tab') : 'overview';
   const details = page === 'topic' ? TABS[tab] : DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page);
-  const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'moves', 'disks'] : [page]);
+  const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : [page]);
   topic = page !== 'topic' ? null : topic?.name === name ? topic : {name, traffic: []};
   cards = names.map(table => new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
   recordsPanel?.close();

@@ -65,6 +65,9 @@ function voterRole(role, {caught_up: caughtUp, answers, error}) {
   return el('span', {title: error ?? ''}, state(answers ? 'answers' : 'no answer'));
 }
 
+const deadLetters = (pending, {dead_letter_error: error}) =>
+  error ? el('span', {class: 'state warning', title: error}, `${count(pending)} blocked`) : span('soft', pending ? `${count(pending)} waiting` : '–');
+
 function configValue(value, {name}) {
   const number = /^-?\d+$/.test(value) ? Number(value) : NaN, isTime = name.endsWith('.ms');
   let meaning = '';
@@ -110,7 +113,7 @@ const TABLES = {
       ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
   },
   groups: {
-    title: 'Consumer groups', empty: 'There are no consumer groups.', searchable: true, partial: unlisted('Groups'),
+    title: 'Groups', empty: 'There are no groups.', searchable: true, partial: unlisted('Groups'),
     columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
       ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'trend', trend]],
   },
@@ -124,6 +127,13 @@ const TABLES = {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
       ['Owner', 'client_id', (client, row) => el('span', {class: 'name', title: row.member_id}, client)], ['Host', 'host', text]],
+  },
+  shares: {
+    title: 'Share partitions', empty: 'No share group reads a topic.', searchable: true, partial: unlisted('Partitions'), optional: true,
+    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Start', 'start_offset', offsetLink, false], ...LAG,
+      ['In flight', 'in_flight', count], ['Redelivered', 'redelivered', count], ['Oldest held', 'oldest_offset', offsetLink, false],
+      ['Held by', 'client_id', (client, row) => el('span', {class: 'name', title: `${row.member_id} on ${row.host}`}, client), false],
+      ['Dead letters', 'dead_letters_pending', deadLetters]],
   },
   configs: {
     title: 'Config', empty: 'There is no such topic.', searchable: true,
@@ -176,6 +186,7 @@ class Card {
     const head = el('div', {class: 'head'}, el('h2', {}, this.type.title), this.note);
     if (this.type.searchable) head.append(this.searchBox());
     this.node = el('section', {class: 'card', id: `table-${name}`}, head, this.partial, this.table, this.empty, this.pager);
+    this.node.hidden = this.optional = Boolean(this.type.optional && !shared); // beside other tables, it shows only with rows
     if (!brief && this.type.command) this.node.append(el('div', {class: 'foot'}, command(`kraft-admin ${this.type.command(filter)}`)));
   }
 
@@ -231,6 +242,7 @@ class Card {
     this.note.textContent = this.type.note?.(overview, this.filter) || (total && complete ? count(total) : '');
     this.empty.textContent = search ? 'Nothing matches.' : this.type.empty;
     this.empty.hidden = total > 0 || (!complete && !search);
+    if (this.optional) this.node.hidden = total === 0 && !search;
     this.partial.hidden = complete;
     this.table.hidden = total === 0;
     this.pager.hidden = total <= limit;

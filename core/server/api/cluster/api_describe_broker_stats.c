@@ -12,11 +12,17 @@
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_sample.h"
 #include "core/server/partition/scrubber.h"
+#include "core/server/share/share_figures.h"
+#include "core/shard/printable.h"
+#include "core/share/state_shard.h"
+#include "core/share/state_summary.h"
 #include "core/txn/summary.h"
 #include "core/txn/txn.h"
 
 #define COLLECTIONS_MAX 64 // in progress
 #define LOW_DISK_PERCENT 10
+
+enum stage { STAGE_GROUPS, STAGE_SHARES, STAGE_TRANSACTIONS, STAGES };
 
 struct collection {
     struct broker *broker;
@@ -26,8 +32,9 @@ struct collection {
     struct kp_describe_broker_stats_response out;
     struct group_summary groups;
     struct txn_summary transactions;
-    bool in_transactions;      // the group shards are done
-    bool transactions_loading; // one of those shards could not be visited
+    struct share_state_summary shares;
+    enum stage stage;          // whose shards are being visited
+    bool transactions_loading; // one of their shards could not be visited
     partition_id shard;        // being visited
     struct node_task visit;
     struct node_job job;
@@ -96,6 +103,31 @@ static void list_backlogs(struct collection *c)
     }
 }
 
+static void list_share_windows(struct collection *c)
+{
+    struct share_figures all = share_figures_collect(c->broker, &c->arena);
+    c->out.share_windows = arena_alloc(&c->arena, all.partitions_count * sizeof *c->out.share_windows);
+    for (const struct share_partition_figures *f = all.partitions; f < all.partitions + all.partitions_count;
+         f++) {
+        if (c->out.share_windows_count >= c->in.rows_limit && !f->dead_letter_error) {
+            c->out.share_windows_partial = true;
+            continue;
+        }
+        c->out.share_windows[c->out.share_windows_count++] =
+            (struct kp_describe_broker_stats_response_share_window){
+                .group = printable(&c->arena, f->group),
+                .topic_id = f->topic_id,
+                .partition_index = f->partition,
+                .acquired = f->acquired,
+                .redelivered = f->counters.redelivered,
+                .dead_letters_pending = f->archiving,
+                .dead_letter_error_code = f->dead_letter_error,
+                .oldest_offset = f->oldest_offset,
+                .oldest_member =
+                    f->oldest_member.len ? printable(&c->arena, f->oldest_member) : SLICE_LIT("")};
+    }
+}
+
 static void describe_damage(struct collection *c)
 {
     struct damage_stats damage = damage_stats(c->broker->replicas);
@@ -121,6 +153,8 @@ static void read_replicas(struct node_job *j)
     if (c->in.summary)
         list_dirs(c, sample);
     list_replicas(c, sample);
+    if (c->in.details)
+        list_share_windows(c);
     list_backlogs(c);
     describe_damage(c);
     if (c->transactions_loading)
@@ -134,14 +168,26 @@ static void read_replicas(struct node_job *j)
 static void read_replicas_cb(struct node_job *j)
 {
     struct collection *c = LIST_ENTRY(j, struct collection, job);
-    c->broker->stats_collections--;
+    broker_stats_end(c->broker);
     c->done(c->data, &c->body);
     rope_clear(&c->body);
     mem_free(c);
 }
 
-// A pool of its own, so that monitoring never delays a flush or a cold read.
-static struct node_pool *pool_of(struct broker *b)
+bool broker_stats_begin(struct broker *b, int limit)
+{
+    if (b->stats_collections >= limit)
+        return false;
+    b->stats_collections++;
+    return true;
+}
+
+void broker_stats_end(struct broker *b)
+{
+    b->stats_collections--;
+}
+
+struct node_pool *broker_stats_pool(struct broker *b)
 {
     mutex_lock(&b->image_lock);
     if (!b->pool_stats)
@@ -150,14 +196,25 @@ static struct node_pool *pool_of(struct broker *b)
     return b->pool_stats;
 }
 
-// False: this broker leads no further shard.
-static bool visit_next(struct collection *c, const struct shard_type *type, struct coordinator *coordinator)
+static struct coordinator *coordinator_of(const struct collection *c)
 {
+    const struct broker *b = c->broker;
+    return c->stage == STAGE_GROUPS   ? b->groups
+           : c->stage == STAGE_SHARES ? b->share_states
+                                      : b->transactions;
+}
+
+// False: this broker leads no further shard.
+static bool visit_next(struct collection *c)
+{
+    static const struct shard_type *const types[STAGES] = {&group_shard_type, &share_shard_type,
+                                                           &txn_shard_type};
+    const struct shard_type *type = types[c->stage];
     const struct image_topic *t = image_topic_named(c->image, slice_str(type->topic));
     while (t && ++c->shard < topic_partition_count(t)) {
         const struct image_partition *p = topic_partition(t, c->shard);
         if (p && p->leader == c->broker->settings.id) {
-            node_loop_post(coordinator_loop_of(coordinator, c->shard), &c->visit);
+            node_loop_post(coordinator_loop_of(coordinator_of(c), c->shard), &c->visit);
             return true;
         }
     }
@@ -167,21 +224,22 @@ static bool visit_next(struct collection *c, const struct shard_type *type, stru
 
 static void advance(struct collection *c)
 {
-    if (!c->in_transactions && c->in.summary && visit_next(c, &group_shard_type, c->broker->groups))
-        return;
-    c->in_transactions = true;
-    if (!c->in.details || !visit_next(c, &txn_shard_type, c->broker->transactions))
-        node_pool_run(pool_of(c->broker), &c->job);
+    for (; c->stage < STAGES; c->stage++)
+        if ((c->stage == STAGE_TRANSACTIONS ? c->in.details : c->in.summary) && visit_next(c))
+            return;
+    node_pool_run(broker_stats_pool(c->broker), &c->job);
 }
 
 static void visit_cb(struct node_task *t)
 {
     struct collection *c = LIST_ENTRY(t, struct collection, visit);
-    struct shard *s =
-        coordinator_peek(c->in_transactions ? c->broker->transactions : c->broker->groups, c->shard);
+    struct shard *s = coordinator_peek(coordinator_of(c), c->shard);
+    bool *loading[STAGES] = {&c->out.groups_loading, &c->out.share_states_loading, &c->transactions_loading};
     if (!s)
-        *(c->in_transactions ? &c->transactions_loading : &c->out.groups_loading) = true;
-    else if (c->in_transactions)
+        *loading[c->stage] = true;
+    else if (c->stage == STAGE_SHARES)
+        share_state_summarize(s, &c->shares);
+    else if (c->stage == STAGE_TRANSACTIONS)
         txn_summarize(s, node_wall(c->broker->node), &c->transactions);
     else
         group_summarize(s, &c->groups);
@@ -191,9 +249,8 @@ static void visit_cb(struct node_task *t)
 bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,
                           struct node_loop *loop, void *data, void (*done)(void *data, struct rope *body))
 {
-    if (b->stats_collections >= COLLECTIONS_MAX)
+    if (!broker_stats_begin(b, COLLECTIONS_MAX))
         return false;
-    b->stats_collections++;
     struct collection *c = mem_alloc(sizeof *c);
     *c = (struct collection){.broker = b,
                              .image = broker_image(b),
@@ -206,6 +263,7 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
                                                           : GROUP_SUMMARY_ROWS_MIN,
                                         .members_left = in->details ? in->rows_limit : 0},
                              .transactions = {.out = &c->out, .arena = &c->arena},
+                             .shares = {.out = &c->out, .arena = &c->arena, .limit = in->rows_limit},
                              .shard = -1,
                              .visit.run = visit_cb,
                              .job = {.work = read_replicas, .done = read_replicas_cb, .loop = loop},

@@ -25,6 +25,7 @@ server_sources += files(
   'api_describe_quorum.c',
   'api_describe_remote_topics.c',
   'api_describe_replicas.c',
+  'api_describe_share_windows.c',
   'api_describe_topic_partitions.c',
   'api_describe_voters.c',
   'api_elect_leaders.c',
