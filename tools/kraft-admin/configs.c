@@ -79,18 +79,28 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
     return ADMIN_OK;
 }
 
-int configs_of_topic(struct admin *a, struct slice topic, json_t *out)
+static int own_configs(struct admin *a, int8_t type, int source, struct slice name, json_t *out)
 {
     struct kp_describe_configs_response r;
-    int status = describe(a, CONFIG_RESOURCE_TOPIC, topic, false, &r);
+    int status = describe(a, type, name, false, &r);
     for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++) {
         const struct kp_describe_configs_response_describe_configs_resource_result *c =
             &r.results[0].configs[i];
-        if (c->config_source == SOURCE_TOPIC)
+        if (c->config_source == source)
             json_object_set_new(out, (const char *)arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(c->name)),
                                 admin_text(c->value));
     }
     return status;
+}
+
+int configs_of_topic(struct admin *a, struct slice topic, json_t *out)
+{
+    return own_configs(a, CONFIG_RESOURCE_TOPIC, SOURCE_TOPIC, topic, out);
+}
+
+int configs_of_group(struct admin *a, struct slice group, json_t *out)
+{
+    return own_configs(a, CONFIG_RESOURCE_GROUP, SOURCE_GROUP, group, out);
 }
 
 int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out)

@@ -8,6 +8,7 @@
 #include "tools/kraft-admin/consumer.h"
 #include "tools/kraft-admin/group_member.h"
 #include "tools/kraft-admin/record_text.h"
+#include "tools/kraft-admin/share_consumer.h"
 #include "tools/kraft-admin/time_text.h"
 #include "tools/kraft-admin/topics.h"
 
@@ -123,6 +124,46 @@ static int consume_in_group(struct consume *c)
     return status;
 }
 
+// ---- in a share group
+
+static int check_share_options(struct consume *c)
+{
+    static const char assigns[] = "the group assigns the partitions",
+                      starts[] = "the group decides where to start; set its share.auto.offset.reset with "
+                                 "'kraft-admin groups alter', or use 'kraft-admin groups reset-offsets'",
+                      isolates[] = "set the group's share.isolation.level with 'kraft-admin groups alter'";
+    static const struct {
+        const char *option, *why;
+    } refused[] = {{"group", "give only one of them"},
+                   {"partition", assigns},
+                   {"from-beginning", starts},
+                   {"offset", starts},
+                   {"last", starts},
+                   {"since", starts},
+                   {"until", "end it with --exit-eof, --idle-timeout or --max-messages"},
+                   {"isolation-level", isolates},
+                   {"committed", isolates}};
+    struct admin *a = c->consumer.a;
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        if (args_flag(&a->args, refused[i].option))
+            return admin_usage(a, "--%s does not go with --share-group: %s", refused[i].option,
+                               refused[i].why);
+    return strchr(c->consumer.topic, ':') ? admin_usage(a, "%s; name only the topic", assigns) : ADMIN_OK;
+}
+
+static int consume_in_share_group(struct consume *c)
+{
+    int status = check_share_options(c);
+    if (status)
+        return status;
+    c->consumer.interrupted = &interrupted;
+    (void)signal(SIGPIPE, SIG_IGN);
+    handle_interrupts(note_interrupt);
+    status = share_consumer_run(&c->consumer);
+    handle_interrupts(SIG_DFL);
+    return status;
+}
+
 // ---- the verb
 
 static bool read_time(struct admin *a, const char *option, int64_t *out)
@@ -214,7 +255,9 @@ static int consume(struct admin *a)
     char *buffer = mem_alloc(output_bytes);
     setvbuf(stdout, buffer, _IOFBF, output_bytes);
     c.consumer.cache = codec_cache_create();
-    if (args_flag(&a->args, "group"))
+    if (args_flag(&a->args, "share-group"))
+        status = consume_in_share_group(&c);
+    else if (args_flag(&a->args, "group"))
         status = consume_in_group(&c);
     else if ((status = consumer_seek(&c.consumer, &c.range)) == ADMIN_OK)
         status = consumer_run(&c.consumer);
@@ -229,6 +272,7 @@ static int consume(struct admin *a)
 static const struct args_option consume_options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"group", "ID", "join this consumer group: start at its committed offsets, and commit what is printed"},
+    {"share-group", "ID", "join this share group, and accept each record once it is printed"},
     {"partition", "N", "the partition (default: all)"},
     {"from-beginning", NULL, "start at the first record (default: only new records)"},
     {"offset", "WHERE",
@@ -241,7 +285,7 @@ static const struct args_option consume_options[] = {
      "exit at the first record from this time on, or else at the end; starts at the first record by default"},
     {"max-messages", "N", "exit after N records"},
     {"idle-timeout", "MS", "exit after this long without a record"},
-    {"exit-eof", NULL, "exit at the end of all partitions"},
+    {"exit-eof", NULL, "exit at the end of all partitions; in a share group, when its lag is 0"},
     {"format", "FORMAT", "value (default), key-value, json or a template; one record per line"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
     {"isolation-level", "read_uncommitted|read_committed",

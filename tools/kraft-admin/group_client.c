@@ -126,13 +126,14 @@ static int try_call(struct group_client *g, int api_key, int version, json_t *re
     return rc;
 }
 
-int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+static int call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
 {
     int64_t since = 0;
     size_t held = json_array_size(g->held);
     int rc;
     while ((rc = try_call(g, api_key, version, request, response)) != 0) {
-        g->coordinator = -1;
+        if (rc != ERR_UNSUPPORTED)
+            g->coordinator = -1;
         *response = NULL;
         while (json_array_size(g->held) > held) // an outage may be long
             json_array_remove(g->held, held);
@@ -140,7 +141,19 @@ int group_call(struct group_client *g, int api_key, int version, json_t *request
             break;
     }
     json_decref(request);
+    return rc;
+}
+
+int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int rc = call(g, api_key, version, request, response);
     return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+}
+
+int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int rc = call(g, api_key, version, request, response);
+    return rc == 0 || (rc == ERR_UNSUPPORTED && g->coordinator >= 0) ? ADMIN_OK : admin_failed(g->a, rc);
 }
 
 static const char *state_topic(const struct group_client *g)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Requests about one consumer group: to its coordinator, and to the leaders of its partitions.
+// Requests about one group: to its coordinator, and to the leaders of its partitions.
 //
 // Requests and responses are in the protocol's JSON form. Functions take over the request they are given;
 // what they hand out belongs to the client until group_release. Unless noted they return ADMIN_OK, or an
@@ -15,6 +15,7 @@ struct group_client {
     struct admin *a;
     const char *id;                           // group.id
     bool transactional;                       // `id` is a transactional id instead
+    bool share;                               // it is a share group
     node_id coordinator;                      // -1 until it is found
     int extra_wait_ms;                        // how long the coordinator may hold the next requests
     const volatile sig_atomic_t *retry_until; // if set, --timeout ends retries only once this is true
@@ -32,6 +33,9 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
                     json_t **response);
 // Calls the coordinator, following it while it moves or loads. Other errors are left in the response.
 int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response);
+// The same, but succeeds without a response if the coordinator does not have the API.
+int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request,
+                         json_t **response);
 int group_error(json_t *response);                         // its first error code at any depth, or KE_NONE
 int group_check(struct group_client *g, json_t *response); // reports that error
 // Calls `list_broker` (0 or an ERR_ code) for every broker, to fill one object. Begins with group_release.
@@ -46,10 +50,13 @@ int64_t group_wall_ms(void);
 // A table of partitions is an object of rows, each with "topic" and "partition". Adds the row if it is new.
 json_t *group_row(json_t *table, const char *topic, int64_t partition);
 json_t *group_find_row(const json_t *table, const char *topic, int64_t partition);
+void group_put_row(json_t *table, json_t *row);
 // The values of an object, ordered by their field `name` and then by "partition".
 json_t *group_sorted(struct group_client *g, json_t *table, const char *name);
 // The existing partitions, with their "leader", of the topics in a table, or of all for NULL.
 int group_partitions(struct group_client *g, json_t *table, json_t **out);
+// Splits a table into one for each leader, under its id. Rows without a leader are left out and set a->err.
+json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *leaders);
 // The existing partitions that the --topic NAME[:P,P] options select.
 int group_select(struct group_client *g, json_t **out);
 int group_committed(struct group_client *g, json_t **out); // a table with "committed_offset"

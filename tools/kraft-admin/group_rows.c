@@ -36,6 +36,13 @@ json_t *group_row(json_t *table, const char *topic, int64_t partition)
     return row;
 }
 
+void group_put_row(json_t *table, json_t *row)
+{
+    char key[ROW_KEY_BYTES];
+    json_object_set_nocheck(table, row_key(key, field_text(row, "topic"), field_number(row, "partition")),
+                            row);
+}
+
 struct sort_key {
     const char *name;
     int64_t partition;
@@ -226,8 +233,7 @@ static size_t ask_leader(struct group_client *g, node_id leader, json_t *table,
     return answered;
 }
 
-static size_t ask_leaders(struct group_client *g, json_t *table, const json_t *leaders,
-                          const struct offsets_query *query)
+json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *leaders)
 {
     json_t *by_leader = group_hold(g, json_object());
     for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it)) {
@@ -243,6 +249,13 @@ static size_t ask_leaders(struct group_client *g, json_t *table, const json_t *l
             json_object_set_new(by_leader, id, json_object());
         json_object_set(json_object_get(by_leader, id), json_object_iter_key(it), row);
     }
+    return by_leader;
+}
+
+static size_t ask_leaders(struct group_client *g, json_t *table, const json_t *leaders,
+                          const struct offsets_query *query)
+{
+    json_t *by_leader = group_by_leader(g, table, leaders);
     size_t answered = 0;
     for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it))
         answered += ask_leader(g, (node_id)strtol(json_object_iter_key(it), NULL, 10),

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin groups: the table of its commands, and those that delete something.
+// kraft-admin groups: the table of its commands, and those that configure or delete something.
 #include "tools/kraft-admin/groups.h"
+
+#include "tools/kraft-admin/configs.h"
 
 #define DELETE_GROUPS_VERSION 2
 
@@ -24,6 +26,16 @@ static int groups_delete(struct group_client *g)
     return status;
 }
 
+static int delete_committed_offsets(struct group_client *g, json_t *table)
+{
+    json_t *r;
+    int status = group_call(g, KP_API_OFFSET_DELETE, 0,
+                            json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
+    if (status)
+        json_object_clear(table);
+    return status ? status : group_check_rows(g, r, table);
+}
+
 static int groups_delete_offsets(struct group_client *g)
 {
     static const struct view view = {.line = "deleted the offset of {topic}-{partition}",
@@ -32,13 +44,12 @@ static int groups_delete_offsets(struct group_client *g)
     if (!admin_need(g->a, "topic"))
         return ADMIN_USAGE;
     int status = group_select(g, &table);
-    if (status || (status = group_committed(g, &committed)))
+    if (status || (status = share_group_describe(g, &r)) ||
+        (status = g->share ? share_group_offsets(g, &committed) : group_committed(g, &committed)))
         return status;
-    status = group_call(g, KP_API_OFFSET_DELETE, 0,
-                        json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
-    if (status)
+    status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);
+    if (status == ADMIN_USAGE || status == ADMIN_UNREACHABLE)
         return status;
-    status = group_check_rows(g, r, table);
     // The coordinator also reports success for a partition that had no offset.
     json_t *rows = group_sorted(g, table, "topic"), *deleted = json_array(), *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
@@ -78,10 +89,12 @@ static int groups_remove_members(struct group_client *g)
     for (const char *id; (id = args_each(&a->args, "member", &next));)
         if (!select_members(group, id, leaving))
             return admin_refused(a, "group %s has no member %s; nothing was changed", g->id, id);
-    if (json_object_size(leaving) || select_members(group, NULL, leaving))
-        status = group_call(
-            g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
-            json_pack("{s:s, s:O}", "groupId", g->id, "members", group_sorted(g, leaving, "memberId")), &r);
+    if (json_object_size(leaving) || select_members(group, NULL, leaving)) {
+        json_t *members = group_sorted(g, leaving, "memberId");
+        status = g->share ? share_group_remove_members(g, members, &r)
+                          : group_call(g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
+                                       json_pack("{s:s, s:O}", "groupId", g->id, "members", members), &r);
+    }
     if (status)
         return status;
     json_t *removed = json_array();
@@ -122,6 +135,20 @@ static int run_reset_offsets(struct admin *a)
     return run(a, groups_reset_offsets);
 }
 
+static int run_alter(struct admin *a)
+{
+    const char *group = admin_need(a, "group");
+    if (!group)
+        return ADMIN_USAGE;
+    if (!args_flag(&a->args, "config") && !args_flag(&a->args, "delete-config"))
+        return admin_usage(a, "give --config KEY=VALUE or --delete-config KEY");
+    int status = configs_change(a, CONFIG_RESOURCE_GROUP, group, "config", "delete-config");
+    if (status == ADMIN_OK && a->json)
+        status = admin_print_json(json_pack("{s:o, s:b}", "group", admin_text(slice_str(group)), "dry_run",
+                                            args_flag(&a->args, "dry-run")));
+    return status;
+}
+
 static int run_delete(struct admin *a)
 {
     return run(a, groups_delete);
@@ -139,7 +166,7 @@ static int run_remove_members(struct admin *a)
 
 static const struct args_option list_options[] = {
     {"state", "STATE", "only groups in this state, such as Stable or Empty"},
-    {"type", "classic|consumer", "only groups of this protocol"},
+    {"type", "classic|consumer|share", "only groups of this protocol"},
     {"lag", NULL, "wait for the lag of every group (default: what is known within two seconds)"},
     {0},
 };
@@ -162,8 +189,16 @@ static const struct args_option reset_options[] = {
     {"by-duration", "DURATION", "to the first record of the last 90s, 1h30m, 7d, PT1H..."},
     {"shift-by", "N", "forward by N records, or back if N is negative"},
     {"from-file", "FILE", "to the offsets in a file of TOPIC,PARTITION,OFFSET lines"},
+    {"share", NULL, "if the group does not exist, create a share group instead of a consumer group"},
     {"dry-run", NULL, "show the new offsets and change nothing"},
     {"export", NULL, "like --dry-run, in the format of --from-file"},
+    {0},
+};
+static const struct args_option alter_options[] = {
+    {"group", "ID", "the group (required); it need not exist yet"},
+    {"config", "KEY=VALUE", "set a group config; repeatable"},
+    {"delete-config", "KEY", "restore the default; repeatable"},
+    {"dry-run", NULL, "validate the request without changing anything"},
     {0},
 };
 static const struct args_option delete_options[] = {
@@ -184,7 +219,7 @@ static const struct args_option remove_members_options[] = {
 
 const struct admin_verb groups_verbs[] = {
     {{.name = "groups list",
-      .purpose = "list consumer groups and their lag",
+      .purpose = "list consumer groups and share groups with their lag",
       .options = list_options,
       .example = "kraft-admin groups list"},
      run_list},
@@ -202,6 +237,13 @@ const struct admin_verb groups_verbs[] = {
       .options = reset_options,
       .example = "kraft-admin groups reset-offsets billing --topic orders --by-duration 2h --dry-run"},
      run_reset_offsets},
+    {{.name = "groups alter",
+      .positional = "GROUP",
+      .refuses_repeats = true,
+      .purpose = "change a group's configs",
+      .options = alter_options,
+      .example = "kraft-admin groups alter mailers --config share.record.lock.duration.ms=1m"},
+     run_alter},
     {{.name = "groups delete",
       .positional = "GROUP...",
       .purpose = "delete empty groups with their offsets",

@@ -7,12 +7,27 @@
 
 #define OFFSET_COMMIT_VERSION 9 // topics by name
 #define LEAVE_GROUP_VERSION 4   // several members, static ones too
+#define SHARE_GROUP_HEARTBEAT_VERSION 1
+#define SHARE_EPOCH_LEAVE (-1)
 
 int groups_list(struct group_client *g);
 int groups_describe(struct group_client *g);
 int groups_reset_offsets(struct group_client *g);
 
-// The state and "members" of a group of either protocol; *out is NULL if the group does not exist.
+// The state and "members" of a group of any type; *out is NULL if the group does not exist. Sets g->share.
 int group_lookup(struct group_client *g, json_t **out);
+
+// ---- groups_share.c
+// Sets g->share. Only then does the response describe the group, or say why it cannot.
+int share_group_describe(struct group_client *g, json_t **response);
+// A table with the start offset as "committed_offset", and "lag". Both may be null; "error" then may say why.
+int share_group_offsets(struct group_client *g, json_t **out);
+// Both report what fails, and leave in the table the rows that were changed.
+int share_group_reset(struct group_client *g, json_t *table); // to the rows' "new_offset"
+int share_group_delete_offsets(struct group_client *g, json_t *table);
+// Takes the members of a LeaveGroup request, and gives a response in the form of that API.
+int share_group_remove_members(struct group_client *g, json_t *members, json_t **response);
+// Adds the records in flight to an array of rows. They stay unknown where the leader does not tell.
+int share_group_add_windows(struct group_client *g, const json_t *group, json_t *rows);
 
 #endif

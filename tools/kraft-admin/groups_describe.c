@@ -7,6 +7,7 @@
 #include "core/base/strbuf.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/consumer_protocol_assignment.h"
+#include "tools/kraft-admin/configs.h"
 #include "tools/kraft-admin/groups.h"
 #include "tools/kraft-admin/topics.h"
 
@@ -36,7 +37,8 @@ static void add_assignment(json_t *member, const json_t *topics, const char *nam
 
 static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
 {
-    const char *protocol_type = classic ? field_text(d, "protocolType") : "consumer";
+    const char *type = classic ? "classic" : g->share ? "share" : "consumer";
+    const char *protocol_type = classic ? field_text(d, "protocolType") : type;
     json_t *members = group_hold(g, json_object()), *m;
     for (size_t i = 0; (m = field_at(d, "members", i)); i++) {
         json_t *member =
@@ -51,25 +53,29 @@ static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
         add_assignment(member, topics, classic ? "topic" : "topicName");
         json_object_set_new(members, field_text(m, "memberId"), member);
     }
-    return group_hold(g, json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:O}", "group", g->id, "type",
-                                   classic ? "classic" : "consumer", "protocol_type", protocol_type, "state",
-                                   field_text(d, "groupState"), "assignor",
-                                   field_text(d, classic ? "protocolData" : "assignorName"), "coordinator",
-                                   g->coordinator, "member_count", (int)json_object_size(members), "members",
-                                   group_sorted(g, members, "member_id")));
+    return group_hold(g,
+                      json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:O}", "group", g->id, "type", type,
+                                "protocol_type", protocol_type, "state", field_text(d, "groupState"),
+                                "assignor", field_text(d, classic ? "protocolData" : "assignorName"),
+                                "coordinator", g->coordinator, "member_count", (int)json_object_size(members),
+                                "members", group_sorted(g, members, "member_id")));
 }
 
 int group_lookup(struct group_client *g, json_t **out)
 {
     json_t *r;
     *out = NULL;
+    g->share = false;
     int status = group_call(g, KP_API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION,
                             json_pack("{s:[s]}", "groups", g->id), &r);
     bool classic = strcmp(field_text(field_at(r, "groups", 0), "groupState"), "Dead") != 0;
     if (status == ADMIN_OK && !classic)
         status =
             group_call(g, KP_API_CONSUMER_GROUP_DESCRIBE, 0, json_pack("{s:[s]}", "groupIds", g->id), &r);
-    if (status || group_error(r) == KE_GROUP_ID_NOT_FOUND || group_error(r) == KE_UNSUPPORTED_VERSION)
+    bool missing = group_error(r) == KE_GROUP_ID_NOT_FOUND || group_error(r) == KE_UNSUPPORTED_VERSION;
+    if (status == ADMIN_OK && missing)
+        status = share_group_describe(g, &r);
+    if (status || (missing && !g->share))
         return status;
     *out = group_of(g, field_at(r, "groups", 0), classic);
     return group_check(g, r);
@@ -116,8 +122,11 @@ static int64_t distance(int64_t from, int64_t to)
     return to > from ? to - from : 0;
 }
 
+// The coordinator computes a share group's lag, because records after its start offset may be finished.
 static int64_t lag_of(const json_t *row)
 {
+    if (json_object_get(row, "lag"))
+        return field_number(row, "lag");
     return distance(field_number(row, "committed_offset"), field_number(row, "end_offset"));
 }
 
@@ -144,8 +153,10 @@ static void sum_lag(json_t *group, json_t *rows)
 static int add_lag(struct group_client *g, json_t *group, json_t **rows)
 {
     json_t *table, *behind = group_hold(g, json_object());
-    int status = group_committed(g, &table);
-    add_owners(table, group);
+    g->share = strcasecmp(field_text(group, "type"), "share") == 0;
+    int status = g->share ? share_group_offsets(g, &table) : group_committed(g, &table);
+    if (!g->share)
+        add_owners(table, group);
     if (status == ADMIN_OK)
         status = group_list_offsets(
             g, table, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
@@ -176,6 +187,21 @@ static const struct view offsets_view = {.line = HEADLINE,
                                                      {"TIME LAG", "{lag_time|-}"},
                                                      {"HOST", "{host|-}"},
                                                      {"MEMBER", "{member_id|-}"}}};
+static const struct view share_view = {.line = HEADLINE,
+                                       .pairs = "configs",
+                                       .rows = "partitions",
+                                       .columns = {{"TOPIC", "{topic}"},
+                                                   {"PARTITION", "{partition}"},
+                                                   {"START", "{committed_offset|-}"},
+                                                   {"END", "{end_offset|-}"},
+                                                   {"LAG", "{lag|-}"},
+                                                   {"TIME LAG", "{lag_time|-}"},
+                                                   {"IN FLIGHT", "{in_flight|-}"},
+                                                   {"REDELIVERED", "{redelivered|-}"},
+                                                   {"OLDEST", "{oldest_offset|-}"},
+                                                   {"CLIENT", "{client_id|-}"},
+                                                   {"HOST", "{host|-}"},
+                                                   {"MEMBER", "{member_id|-}"}}};
 static const struct view members_view = {.line = HEADLINE,
                                          .rows = "members",
                                          .columns = {{"MEMBER", "{member_id}"},
@@ -183,6 +209,36 @@ static const struct view members_view = {.line = HEADLINE,
                                                      {"CLIENT", "{client_id|-}"},
                                                      {"HOST", "{host}"},
                                                      {"ASSIGNMENT", "{assignment_text|-}"}}};
+
+// The configs need a right of their own, so they are null for a caller who lacks it.
+static int add_share_details(struct group_client *g, json_t *group, json_t *rows)
+{
+    json_t *configs = group_hold(g, json_object());
+    g->a->muted = true;
+    bool known = configs_of_group(g->a, slice_str(g->id), configs) == ADMIN_OK;
+    g->a->muted = false;
+    json_object_set(group, "configs", known ? configs : json_null());
+    return share_group_add_windows(g, group, rows);
+}
+
+static void explain_stalls(struct admin *a, const json_t *rows)
+{
+    const json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        const char *topic = field_text(row, "topic"), *error = field_text(row, "dead_letter_error");
+        if (*error)
+            (void)admin_refused(a,
+                                "%s-%lld: dead letters cannot be written (%s), %lld waiting; the log of the "
+                                "partition's leader says why",
+                                topic, field_number(row, "partition"), error,
+                                field_number(row, "dead_letters_pending"));
+        else if (json_is_true(json_object_get(row, "window_full")))
+            (void)admin_refused(a,
+                                "%s-%lld: no new records are delivered until offset %lld is finished; see "
+                                "share.partition.max.record.locks",
+                                topic, field_number(row, "partition"), field_number(row, "committed_offset"));
+    }
+}
 
 static int describe_once(struct group_client *g, bool watch)
 {
@@ -192,7 +248,8 @@ static int describe_once(struct group_client *g, bool watch)
     if (status == ADMIN_OK && !group)
         return admin_refused(a, "group %s does not exist; 'kraft-admin groups list' shows those that do",
                              g->id);
-    if (status || (status = add_lag(g, group, &rows)))
+    if (status || (status = add_lag(g, group, &rows)) ||
+        (g->share && (status = add_share_details(g, group, rows))))
         return status;
     json_object_set(group, "partitions", rows);
     if (watch && !a->json && isatty(STDOUT_FILENO))
@@ -201,10 +258,15 @@ static int describe_once(struct group_client *g, bool watch)
         json_dumpf(group, stdout, JSON_COMPACT);
     else
         (void)admin_print(a, json_incref(group),
-                          args_flag(&a->args, "members") ? &members_view : &offsets_view);
+                          args_flag(&a->args, "members") ? &members_view
+                          : g->share                     ? &share_view
+                                                         : &offsets_view);
     if (watch)
         putchar('\n');
-    return admin_flush(a);
+    status = admin_flush(a);
+    if (!a->json)
+        explain_stalls(a, rows);
+    return status;
 }
 
 int groups_describe(struct group_client *g)

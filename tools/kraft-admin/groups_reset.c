@@ -194,7 +194,11 @@ static int plan_row(const struct reset *r, json_t *row)
     const char *topic = field_text(row, "topic");
     json_int_t partition = field_number(row, "partition"), start = field_number(row, "start_offset"),
                end = field_number(row, "end_offset");
-    json_int_t committed = field_number(group_find_row(r->committed, topic, partition), "committed_offset");
+    const json_t *current = group_find_row(r->committed, topic, partition);
+    json_int_t committed = field_number(current, "committed_offset");
+    if ((r->kind == SHIFT_BY || r->kind == TO_CURRENT) && *field_text(current, "error"))
+        return admin_refused(r->g->a, "%s-%lld: the start offset cannot be read (%s); nothing was changed",
+                             topic, partition, field_text(current, "error"));
     if (r->kind == SHIFT_BY && committed < 0)
         return admin_refused(r->g->a, "%s-%lld has no committed offset to shift; nothing was changed", topic,
                              partition);
@@ -205,13 +209,25 @@ static int plan_row(const struct reset *r, json_t *row)
                             wanted, offset);
     json_object_set_new(row, "committed_offset", committed < 0 ? json_null() : json_integer(committed));
     json_object_set_new(row, "new_offset", json_integer(offset));
+    json_object_del(row, "lag");
     return ADMIN_OK;
+}
+
+static int read_committed_offsets(struct reset *r)
+{
+    struct group_client *g = r->g;
+    json_t *described;
+    int status = share_group_describe(g, &described);
+    g->share |= args_flag(&g->a->args, "share");
+    if (status)
+        return status;
+    return g->share ? share_group_offsets(g, &r->committed) : group_committed(g, &r->committed);
 }
 
 static int plan(struct reset *r)
 {
     struct group_client *g = r->g;
-    int status = group_committed(g, &r->committed);
+    int status = read_committed_offsets(r);
     if (status == ADMIN_OK && r->kind == FROM_FILE)
         status = select_from_file(r);
     else if (status == ADMIN_OK)
@@ -269,6 +285,8 @@ int groups_reset_offsets(struct group_client *g)
         return status;
     if (dry_run) {
         status = warn_of_members(g);
+    } else if (g->share) {
+        status = share_group_reset(g, r.plan);
     } else {
         json_t *q = json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, r.plan)), *response;
         if ((status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response)))
