@@ -32,6 +32,7 @@ BEST_LOG = 'tests/unit/core/controller/test_controller_best_log'
 REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
+SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --fault crash,stop,cut,elect --seeds 20'
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
@@ -150,6 +151,14 @@ BUGS = [
     Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
+
+    # Share groups
+    Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.aborted = is_aborted(read, header)',
+        '.aborted = is_aborted(read, header) && false', SHARE),
+    Bug('held-records-acquired-again', 'core/share/window_acquire.c', 'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE))',
+        'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE) && !run_rests_in(&w->runs[i], SHARE_ACQUIRED))', SHARE),
+    Bug('acceptances-past-a-hole-not-stored', 'core/share/window_store.c', 'if (r->sent || w->restate)',
+        'if ((r->sent || w->restate) && state_once_stored(r) != SHARE_ACKNOWLEDGED)', SHARE),
 
     # Recovery of the quorum
     Bug('old-voters-are-followed', 'core/server/controller_client/controller_channel.c', 'if (term >= ch->term_min) {', 'if (true) {', OLD_VOTERS),

@@ -17,6 +17,7 @@ struct sim_cluster;
 struct sim_load;
 struct sim_checks;
 struct sim_node;
+struct sim_share;
 
 struct sim {
     const struct plan *plan;
@@ -65,6 +66,7 @@ enum sim_note_kind {
     NOTE_COMMIT_SENT, // client, partition, group: OffsetCommit of `offset`, which counts all commits from 1
     NOTE_COMMIT_ANSWER,  // the same, `error`; there is none for an unknown outcome
     NOTE_OFFSET_FETCHED, // client, partition, group, error: the coordinator has `offset`
+    NOTE_SHARE,          // client, share (share.h)
     NOTE_TXN,            // client, txn
     NOTE_ADMIN_SENT,     // client, admin
     NOTE_ADMIN_ANSWER,   // client, admin, error (-1: unknown outcome)
@@ -238,6 +240,7 @@ struct sim_note {
     const struct sim_request *request;
     const struct sim_group_request *group;
     const struct sim_txn *txn;
+    const struct sim_share *share;
     const struct sim_told *told;
     const struct sim_held *held; // of an orderly death: what the node did not give back
     const struct plan_event *event;

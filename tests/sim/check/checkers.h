@@ -38,5 +38,6 @@ extern const struct sim_checker check_move_plans;
 extern const struct sim_checker check_committed_reads;
 extern const struct sim_checker check_transactions_are_atomic;
 extern const struct sim_checker check_stable_offset;
+extern const struct sim_checker check_share_group;
 
 #endif

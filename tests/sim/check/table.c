@@ -34,6 +34,8 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_transactions_are_atomic,
     &check_stable_offset,
     &check_coordinators_match_their_logs,
+    // share groups
+    &check_share_group,
     // all of them
     &check_committed_is_durable,
     &check_logs,

@@ -7,6 +7,7 @@
 #include "core/base/assert.h"
 #include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
+#include "tests/sim/share.h"
 
 // ---- properties -----------------------------------------------------------------------------------------
 static void add_number(struct strbuf *b, const char *key, uint64_t value)
@@ -54,6 +55,25 @@ static void add_transactions(struct strbuf *b, const struct plan *p)
     add_number(b, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 500);
 }
 
+// Short locks, a small window in every other run, and a state topic that is pruned every few seconds.
+static void add_share_groups(struct strbuf *b, const struct plan *p)
+{
+    add_number(b, "group.share.min.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.share.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.share.min.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
+    add_number(b, "group.share.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
+    add_number(b, "group.share.min.record.lock.duration.ms", SIM_SHARE_LOCK_MS);
+    add_number(b, "group.share.record.lock.duration.ms", SIM_SHARE_LOCK_MS);
+    add_number(b, "group.share.delivery.count.limit", SIM_SHARE_DELIVERY_LIMIT);
+    add_number(b, "group.share.partition.max.record.locks", p->seed % 2 ? 100 : 2000);
+    add_number(b, "share.coordinator.state.topic.min.isr", p->min_isr);
+    strbuf_add_str(b, "errors.deadletterqueue.topic.name.prefix=" SIM_SHARE_DEAD_LETTERS "\n"
+                      "share.coordinator.state.topic.num.partitions=2\n"
+                      "share.coordinator.snapshot.update.records.per.snapshot=20\n"
+                      "share.coordinator.cold.partition.snapshot.interval.ms=3000\n"
+                      "share.coordinator.state.topic.prune.interval.ms=3000\n");
+}
+
 void cluster_write_properties(struct sim_node *n)
 {
     const struct plan *p = n->sim->plan;
@@ -79,6 +99,8 @@ void cluster_write_properties(struct sim_node *n)
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))
         add_groups(b, p);
+    if (plan_has_share_group(p))
+        add_share_groups(b, p);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
     add_number(b, "kraft.log.scrub.interval.ms", 7000); // several passes in a run
@@ -111,6 +133,14 @@ static void format_disk(void *data)
     struct format_call *c = data;
     struct sim_node *n = c->node;
     struct errmsg msg = {.text = ""};
+    const char *const share_configs[] = {"share.auto.offset.reset",
+                                         "earliest",
+                                         "errors.deadletterqueue.topic.name",
+                                         SIM_SHARE_DEAD_LETTERS,
+                                         "share.isolation.level",
+                                         sim_share_reads_committed(n->sim->plan) ? "read_committed"
+                                                                                 : "read_uncommitted",
+                                         NULL};
     struct node_format f = {.id = n->id,
                             .cluster_id = SIM_CLUSTER_ID,
                             .dirs_count = n->dirs_count,
@@ -119,6 +149,8 @@ static void format_disk(void *data)
                             .elr = n->sim->plan->elr,
                             .consumer_protocol = plan_is_replicated(n->sim->plan),
                             .transaction_version = (int16_t)n->sim->plan->transaction_version,
+                            .share_group = plan_has_share_group(n->sim->plan) ? SIM_SHARE_GROUP : NULL,
+                            .share_configs = share_configs,
                             .voters = c->voters,
                             .voters_count = c->count};
     memcpy(f.dirs, n->dirs, sizeof f.dirs);

@@ -4,11 +4,13 @@
 
 #include <stdio.h>
 #include "core/base/assert.h"
+#include "core/metadata/image.h"
 #include "core/protocol/metadata_record.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
 
-#define FEATURE_RECORD_BYTES 64
+#define RECORD_BYTES 96
+#define RECORDS_MAX 12
 
 const char *format_dir_path(unsigned i)
 {
@@ -31,22 +33,38 @@ struct quorum_voter format_voter(node_id id, struct uuid dir, const char *host, 
     return v;
 }
 
-static struct slice feature_record(const char *name, int16_t level, uint8_t out[FEATURE_RECORD_BYTES])
+static struct slice encode(const struct metadata_record *r, uint8_t out[RECORD_BYTES])
+{
+    MUST(metadata_record_size(r) <= RECORD_BYTES);
+    int err = metadata_record_encode_into(r, out);
+    MUST(err == 0);
+    return slice_of(out, metadata_record_size(r));
+}
+
+static struct slice group_config_record(const char *group, const char *const *pair, uint8_t out[RECORD_BYTES])
+{
+    struct metadata_record r;
+    metadata_record_init(&r, METADATA_CONFIG, 0);
+    r.body.config.resource_type = CONFIG_RESOURCE_GROUP;
+    r.body.config.resource_name = slice_str(group);
+    r.body.config.name = slice_str(pair[0]);
+    r.body.config.value = slice_str(pair[1]);
+    return encode(&r, out);
+}
+
+static struct slice feature_record(const char *name, int16_t level, uint8_t out[RECORD_BYTES])
 {
     struct metadata_record r;
     metadata_record_init(&r, METADATA_FEATURE_LEVEL, 0);
     r.body.feature_level.name = slice_str(name);
     r.body.feature_level.feature_level = level;
-    MUST(metadata_record_size(&r) <= FEATURE_RECORD_BYTES);
-    int err = metadata_record_encode_into(&r, out);
-    MUST(err == 0);
-    return slice_of(out, metadata_record_size(&r));
+    return encode(&r, out);
 }
 
 int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg *msg)
 {
-    uint8_t bytes[3][FEATURE_RECORD_BYTES];
-    struct slice features[3];
+    uint8_t bytes[RECORDS_MAX][RECORD_BYTES];
+    struct slice features[RECORDS_MAX];
     uint32_t count = 0;
     if (f->elr)
         features[count++] = feature_record("eligible.leader.replicas.version", 1, bytes[0]);
@@ -54,6 +72,12 @@ int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg 
         features[count++] = feature_record("group.version", 1, bytes[1]);
     if (f->transaction_version)
         features[count++] = feature_record("transaction.version", f->transaction_version, bytes[2]);
+    if (f->share_group)
+        features[count++] = feature_record("share.version", 2, bytes[3]);
+    for (size_t i = 0; f->share_group && f->share_configs[2 * i]; i++) {
+        MUST(4 + i < RECORDS_MAX);
+        features[count++] = group_config_record(f->share_group, &f->share_configs[2 * i], bytes[4 + i]);
+    }
     int err = 0;
     // The directory of the metadata log gets its meta.properties last, as kraft-format does.
     for (unsigned i = f->dirs_count; i-- > 0 && err == 0;) {

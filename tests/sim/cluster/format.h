@@ -21,6 +21,8 @@ struct node_format {
     bool dynamic;                      // kind of the quorum
     bool elr, consumer_protocol;       // eligible.leader.replicas.version and group.version are 1
     int16_t transaction_version;       // feature level
+    const char *share_group;           // NULL: share groups stay off
+    const char *const *share_configs;  // of that group: keys and values, then NULL
     const struct quorum_voter *voters; // dynamic: the first voters; NULL: it joins a quorum later
     uint32_t voters_count;             // of them
 };

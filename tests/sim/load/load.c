@@ -131,6 +131,10 @@ static const struct client_type *type_of(enum plan_client_kind kind)
         return &txn_producer_type;
     case PLAN_TXN_CONSUMER:
         return &txn_consumer_type;
+    case PLAN_SHARE_DISPATCHER:
+        return &share_dispatcher_type;
+    case PLAN_SHARE_WORKER:
+        return &share_worker_type;
     }
     return NULL;
 }

@@ -57,7 +57,7 @@ struct sim_load {
 };
 
 extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, member_type,
-    reader_type, txn_producer_type, txn_consumer_type;
+    reader_type, txn_producer_type, txn_consumer_type, share_dispatcher_type, share_worker_type;
 
 uint64_t client_random(struct client *c);
 uint64_t client_between(struct client *c, uint64_t min, uint64_t max); // inclusive

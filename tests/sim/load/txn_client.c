@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/find_coordinator_request.h"
 #include "core/protocol/gen/find_coordinator_response.h"
+#include "core/record/batch.h"
 
 #define ANSWER_MS 4000
 
@@ -105,4 +106,28 @@ void txn_client_ask(struct txn_client *t, enum txn_target target, int16_t api, i
                                                            .timeout_ms = ANSWER_MS,
                                                            .done = on_answer,
                                                            .data = t});
+}
+
+// As in the Java client, an entry of the aborted list holds from its first offset to the next abort marker.
+bool txn_is_aborted(const struct kp_fetch_response_partition_data *d, bool *ended, const uint8_t *batch,
+                    bool is_abort_marker)
+{
+    bool aborted = false;
+    for (int32_t i = 0; i < d->aborted_transactions_count; i++) {
+        const struct kp_fetch_response_aborted_transaction *a = &d->aborted_transactions[i];
+        if (ended[i] || a->producer_id != batch_producer_id(batch) ||
+            a->first_offset > batch_last_offset(batch))
+            continue;
+        ended[i] = is_abort_marker;
+        aborted = true;
+    }
+    return aborted;
+}
+
+bool txn_producers_are_done(const struct sim_load *l)
+{
+    for (unsigned i = 0; i < l->count; i++)
+        if (l->clients[i]->type == &txn_producer_type && !txn_producer_type.idle(l->clients[i]))
+            return false;
+    return true;
 }

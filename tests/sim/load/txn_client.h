@@ -7,6 +7,7 @@
 #define KRAFT_SIM_TXN_CLIENT_H
 
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/fetch_response.h"
 #include "tests/sim/load/load_priv.h"
 
 #define TXN_GROUP "pipeline"
@@ -39,5 +40,11 @@ void txn_client_ask(struct txn_client *t, enum txn_target target, int16_t api, i
                     const void *body, txn_answered answered);
 bool txn_client_retries(struct txn_client *t, int error); // true: the same request may be sent again
 void txn_client_note(struct txn_client *t, struct sim_txn event);
+
+// Call it for the batches of a fetch in order. `ended` has a flag for each aborted transaction, false at
+// first.
+bool txn_is_aborted(const struct kp_fetch_response_partition_data *d, bool *ended, const uint8_t *batch,
+                    bool is_abort_marker);
+bool txn_producers_are_done(const struct sim_load *l);
 
 #endif

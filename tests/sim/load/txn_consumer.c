@@ -22,22 +22,6 @@ struct txn_consumer {
     bool done;                                // it is over
 };
 
-// As in the Java client, an entry of the aborted list holds from its first offset to the next abort marker.
-static bool is_aborted(const struct kp_fetch_response_partition_data *d, bool *ended, const uint8_t *batch,
-                       bool is_abort_marker)
-{
-    bool aborted = false;
-    for (int32_t i = 0; i < d->aborted_transactions_count; i++) {
-        const struct kp_fetch_response_aborted_transaction *a = &d->aborted_transactions[i];
-        if (ended[i] || a->producer_id != batch_producer_id(batch) ||
-            a->first_offset > batch_last_offset(batch))
-            continue;
-        ended[i] = is_abort_marker;
-        aborted = true;
-    }
-    return aborted;
-}
-
 static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_partition_data *d, bool *ended,
                        const uint8_t *batch)
 {
@@ -47,7 +31,7 @@ static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_pa
     int err = record_iter_next(&it, &r, NULL);
     MUST(err == 0);
     bool marker = batch_is_control(batch);
-    bool aborted = is_aborted(d, ended, batch, marker && control_type_of(r.key) == CONTROL_ABORT);
+    bool aborted = txn_is_aborted(d, ended, batch, marker && control_type_of(r.key) == CONTROL_ABORT);
     if (!marker) {
         struct txn_value v;
         MUST(r.value.len == sizeof v);
@@ -149,14 +133,6 @@ static void fetch_offsets(struct txn_consumer *x)
     txn_client_ask(&x->link, TO_GROUP_COORDINATOR, KP_API_OFFSET_FETCH, 7, &q, on_offsets);
 }
 
-static bool producers_are_done(const struct sim_load *l)
-{
-    for (unsigned i = 0; i < l->count; i++)
-        if (l->clients[i]->type == &txn_producer_type && !txn_producer_type.idle(l->clients[i]))
-            return false;
-    return true;
-}
-
 static bool idle(const struct client *c)
 {
     const struct txn_consumer *x = c->state;
@@ -168,7 +144,7 @@ static uint64_t tick(struct client *c)
     struct txn_consumer *x = c->state;
     if (idle(c) || x->link.answered || !txn_client_topic(&x->link))
         return client_pause(c);
-    if (c->stopped && !x->last_pass && producers_are_done(c->load)) {
+    if (c->stopped && !x->last_pass && txn_producers_are_done(c->load)) {
         x->last_pass = true;
         memset(x->position, 0, sizeof x->position);
     }

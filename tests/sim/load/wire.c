@@ -132,6 +132,14 @@ static void close_conn(struct wire_conn *c)
     fail_all(c, WIRE_UNKNOWN);
 }
 
+void wire_hang_up(struct wire *w)
+{
+    for (unsigned i = 0; i < WIRE_NODES_MAX; i++)
+        for (unsigned k = 0; k < 2; k++)
+            if (w->conns[i][k].conn)
+                close_conn(&w->conns[i][k]);
+}
+
 static void call_timed_out(struct node_timer *t)
 {
     struct wire_call *call = (struct wire_call *)(void *)((char *)t - offsetof(struct wire_call, timer));

@@ -62,5 +62,6 @@ struct wire {
 void wire_init(struct wire *w, struct sim *s, int client, struct node_loop *loop);
 void wire_fini(struct wire *w); // forgets what is under way without calling anybody; timers must be dead
 void wire_send(struct wire *w, const struct wire_request *q);
+void wire_hang_up(struct wire *w); // closes every connection; what is under way has its outcome at once
 
 #endif

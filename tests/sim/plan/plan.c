@@ -84,6 +84,14 @@ bool plan_has_transactions(const struct plan *p)
     return false;
 }
 
+bool plan_has_share_group(const struct plan *p)
+{
+    for (uint32_t i = 0; i < p->clients_count; i++)
+        if (p->clients[i].kind == PLAN_SHARE_DISPATCHER || p->clients[i].kind == PLAN_SHARE_WORKER)
+            return true;
+    return false;
+}
+
 uint32_t plan_brokers(const struct plan *p)
 {
     return p->combined ? plan_nodes(p) : p->brokers;

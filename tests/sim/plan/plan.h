@@ -124,6 +124,8 @@ enum plan_client_kind {
     PLAN_TXN_PRODUCER,    // uses transaction version 2 if the cluster has it, like the Java client
     PLAN_TXN_PRODUCER_V1, // never does, like librdkafka
     PLAN_TXN_CONSUMER,
+    PLAN_SHARE_DISPATCHER, // the share group works through the transactional topic
+    PLAN_SHARE_WORKER,
 };
 struct plan_client {
     enum plan_client_kind kind;
@@ -171,6 +173,7 @@ struct plan_filter {
     bool kinds[PLAN_KINDS_COUNT]; // which
     uint64_t faults_ms;           // length; 0: drawn
     bool replicated;              // every plan has replicated topics, instead of every other one
+    bool share;                   // every plan has a share group; implies `replicated`
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL
@@ -192,6 +195,7 @@ void plan_place(const struct plan *p, uint64_t draw, partition_id partition, bro
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_transactions(const struct plan *p);
+bool plan_has_share_group(const struct plan *p);
 uint32_t plan_brokers(const struct plan *p); // combined nodes included
 static inline bool plan_is_replicated(const struct plan *p)
 {

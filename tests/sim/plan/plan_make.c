@@ -136,6 +136,42 @@ static void draw_transactions(struct plan *p, struct plan_random *r)
     }
 }
 
+// Transactions, a dispatcher and two to four workers. They replace all other clients but the first two.
+static void draw_share_group(struct plan *p, struct plan_random *r)
+{
+    if (!plan_is_replicated(p))
+        draw_replication(p, r);
+    p->clients_count = 2;
+    if (plan_chance(r, 30))
+        draw_group(p, r);
+    draw_transactions(p, r);
+    draw_client(p, r, PLAN_SHARE_DISPATCHER);
+    p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 60, 300);
+    p->clients[p->clients_count - 1].batch = (uint32_t)plan_between(r, 4, 30);
+    for (uint64_t left = plan_between(r, 2, 4); left > 0; left--) {
+        draw_client(p, r, PLAN_SHARE_WORKER);
+        p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 15, 60);
+        p->clients[p->clients_count - 1].batch = (uint32_t)plan_between(r, 5, 60);
+    }
+}
+
+// An election that may lose records ends the share group's checks, so most of its plans destroy no data.
+static void spare_the_disks(struct plan *p)
+{
+    for (size_t i = p->events_count; i-- > 0;) {
+        struct plan_event *e = &p->events[i];
+        if (e->kind == PLAN_POWER || e->kind == PLAN_WIPE || e->kind == PLAN_RESTORE_OLD ||
+            e->kind == PLAN_DAMAGE) {
+            e->kind = PLAN_CRASH;
+            e->a = e->b = 0;
+        } else if (e->kind == PLAN_CRASH_AT_CALL) {
+            e->b = 0;
+        } else if (e->kind == PLAN_WRITE_ERROR || e->kind == PLAN_SYNC_ERROR) {
+            plan_remove_event(p, i);
+        }
+    }
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -164,5 +200,10 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "transactions");
     if (plan_is_replicated(p) && plan_chance(&r, 50))
         draw_transactions(p, &r);
+    r = plan_random_make(seed, "share group");
+    if (f->share && p->mode == PLAN_SURVIVE)
+        draw_share_group(p, &r);
     plan_make_events(p, f);
+    if (plan_has_share_group(p) && !f->only && plan_chance(&r, 70))
+        spare_the_disks(p);
 }

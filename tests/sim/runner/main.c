@@ -21,6 +21,7 @@ static const char usage[] =
     "                    them, `all`, `none`; where an operation is named, only these operations, too\n"
     "  --break           faults beyond what a cluster must survive: loss must be reported, never silent\n"
     "  --replicated      replicated topics in every run, instead of every other one (not with --break)\n"
+    "  --share           a share group with workers and dead letters in every run (not with --break)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -145,6 +146,9 @@ static bool read_flag(struct options *o, const char *name)
         b->shrink_ms = 1000 * number("--shrink", name + 9);
     else if (strcmp(name, "--break") == 0) {
         o->filter.break_limits = true;
+        add_how(o, name, NULL);
+    } else if (strcmp(name, "--share") == 0) {
+        o->filter.share = true;
         add_how(o, name, NULL);
     } else if (strcmp(name, "--replicated") == 0) {
         o->filter.replicated = true;

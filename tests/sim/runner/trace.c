@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "core/protocol/gen/errors.h"
 #include "tests/sim/runner/trace.h"
+#include "tests/sim/share.h"
 
 // ---- lines ----------------------------------------------------------------------------------------------
 static void keep(char lines[][RUN_TRACE_BYTES], uint64_t *count, const char *text)
@@ -98,6 +99,7 @@ static const char *const note_words[] = {
     [NOTE_COMMIT_SENT] = "commit",
     [NOTE_COMMIT_ANSWER] = "commit answer",
     [NOTE_OFFSET_FETCHED] = "committed offset",
+    [NOTE_SHARE] = "share",
     [NOTE_TXN] = "transaction",
     [NOTE_ADMIN_SENT] = "admin",
     [NOTE_ADMIN_ANSWER] = "admin answer",
@@ -158,6 +160,19 @@ static void add_txn(struct line *b, const struct sim_txn *e)
     add(b, " %u.%u %s", e->number, e->write, words[e->kind]);
     if (e->partition >= 0)
         add(b, " " PLAN_TXN_TOPIC_NAME "-%d at %" PRId64 " of %" PRId64, e->partition, e->offset, e->limit);
+}
+
+static void add_share(struct line *b, const struct sim_share *e)
+{
+    static const char *const words[SHARE_KINDS] = {"delivered", "sent",    "confirmed",   "refused",
+                                                   "in log",    "log end", "dead letter", "finished"};
+    static const char *const acks[] = {"", " accept", " release", " reject", " renew"};
+    add(b, " " PLAN_TXN_TOPIC_NAME "-%d@%" PRId64 "%s %s", e->partition, e->offset, acks[e->ack],
+        words[e->kind]);
+    if (e->count > 0)
+        add(b, " count %d", e->count);
+    if (e->exchange.sent_us > 0)
+        add(b, " epoch %d..%d", e->exchange.epoch_min, e->exchange.epoch_max);
 }
 
 static void add_admin(struct line *b, const struct sim_admin *a)
@@ -223,6 +238,9 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_OFFSET_FETCHED:
         add_partition(&b, n);
         add(&b, " %" PRId64 " error %d", n->offset, n->error);
+        break;
+    case NOTE_SHARE:
+        add_share(&b, n->share);
         break;
     case NOTE_TXN:
         add_txn(&b, n->txn);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 test('sim plan', executable('test_sim_plan', 'test_plan.c', include_directories: root_inc, dependencies: [plan_dep, cmocka_dep]),
   suite: 'quick')
-foreach name : ['addresses', 'disks', 'elections', 'groups', 'metadata', 'quorum', 'records']
+foreach name : ['addresses', 'disks', 'elections', 'groups', 'metadata', 'quorum', 'records', 'shares']
   test('sim check ' + name, executable('test_sim_check_' + name, 'test_check_' + name + '.c', 'check_fixture.c',
       dependencies: [sim_check_dep, raft_room_dep, cmocka_dep]), suite: 'quick',
       env: ['ASAN_OPTIONS=detect_leaks=0:abort_on_error=1']) # a check that fails jumps out of what it holds
