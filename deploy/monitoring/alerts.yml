@@ -195,6 +195,22 @@ groups:
           summary: 'Group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
           runbook: Run `kraft-admin groups describe`. Start or add consumers, or remove an abandoned group with `kraft-admin groups delete`.
 
+      - alert: KraftShareGroupLagging
+        expr: max by (kafka_cluster, group, topic) (kraft_share_group_lag_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Share group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
+          runbook: Run `kraft-admin groups describe`, which names the member that holds the oldest record. Start or add workers, or delete an abandoned group.
+
+      - alert: KraftDeadLettersBlocked
+        expr: sum by (kafka_cluster, group, topic) (kraft_share_group_blocked_dead_letters) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The dead letters of share group {{ printf "%q" $labels.group }} for {{ $labels.topic }} cannot be written'
+          runbook: The log of the partition's leader has the reason. Create or repair the dead-letter topic; the records are kept meanwhile.
+
       - alert: KraftTopicSilent
         expr: sum by (kafka_cluster, topic) (changes(kafka_topic_partition_current_offset{topic=~"name-your-topics-here"}[10m])) == 0
         for: 5m

@@ -15,6 +15,7 @@ import monitoring
 import pytest
 import replicated
 import sasl
+import share_wire
 import txn_wire
 import viewing
 import wire
@@ -56,6 +57,7 @@ def start_prometheus(background, directory, nodes):
 def test_prometheus_fills_the_dashboard_and_alerts_on_a_stopped_broker(brokers, background, tmp_path):
     subprocess.run(['promtool', 'check', 'config', FILES / 'prometheus.yml'], check=True)
     prometheus = start_prometheus(background, tmp_path, brokers.nodes)
+    background(kraft.tool('kraft-admin'), 'consume', 'orders', '--share-group', 'workers', '--bootstrap-server', brokers.bootstrap)
 
     def query(expression):
         for variable, value in (('$cluster', 'kraft'), ('$instance', '.*'), ('$__rate_interval', '1m')):
@@ -151,9 +153,10 @@ UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{
     (*UNCONFIRMED, '0x9 _x50 100x60', [62, 85], [95]),
     (*UNCONFIRMED, '100x49 _x10 0 100x60', [], [62, 70, 90, 91]),
     ('KraftCommittedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="committed"}', '_x10 100x60 0x10', [10, 70], [72]),
+    ('KraftDeadLettersBlocked', 'kraft_share_group_blocked_dead_letters{group="g"}', '0x9 3x9 0x9', [13], [11, 21]),
     ('KraftClockAhead', 'kraft_clock_ahead_seconds', '0x9 90x9 0x9', [16], [12, 21]),
     ('KraftMemoryRefusals', 'kraft_memory_refusals_total{use="groups"}', '3x19 4x30', [21, 30], [19, 40]),
-], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'clock', 'memory'])
+], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'dead-letters', 'clock', 'memory'])
 def test_when_an_alert_fires(tmp_path, alert, series, values, firing, quiet):
     checks = [{'expr': f'count(ALERTS{{alertname="{alert}", alertstate="firing"}}) or vector(0)', 'eval_time': f'{minute}m',
                'exp_samples': [{'labels': '{}', 'value': int(minute in firing)}]} for minute in firing + quiet]
@@ -198,6 +201,31 @@ def listed(page, column=5):
     """One column of the records, once they are read."""
     until('the records', lambda: page.evaluate('document.querySelector("#records")?.ariaBusy === "false"'))
     return page.texts(f'.record summary > :nth-child({column})')
+
+
+@needs('chromedriver')
+def test_the_console_shows_a_share_group(cluster, background):
+    node = monitoring.single(cluster, {'group.share.record.lock.duration.ms': 60000})
+    kraft.admin(node.address, 'topics', 'create', 'mail', '-p', '1')
+    kraft.admin(node.address, 'produce', 'mail', input='a\nb\nc\n')
+    share_wire.configure(node.port, AWKWARD, 'share.auto.offset.reset', 'earliest')
+    with Browser(background) as page:
+        page.emulate(1400, 'light')
+        visit(page, node, '')
+        until('the overview', lambda: page.texts('#table-disks td'))
+        assert page.evaluate('document.querySelector("#table-shares").hidden')
+        partition, = share_wire.join([node], AWKWARD, 'holder', ['mail'])
+        with share_wire.ShareSession(node.port, AWKWARD, [partition], 'holder') as session:
+            session.acquire()
+            session.acknowledge({partition: [(0, 0, share_wire.ACCEPT), (1, 1, share_wire.RELEASE)]})
+            session.acquire()
+            until('the figures', lambda: [page.texts(f'#table-shares td[data-label="{c}"]') for c in ('Lag', 'In flight', 'Redelivered')] == [['2'], ['2'], ['1']])
+            picture(page, 'shares-overview')
+            page.click('#table-shares a')
+            until('the holder', lambda: page.texts('#table-members td') and page.texts('#table-shares td[data-label="Oldest held"]') == ['1'])
+            until('no offsets', lambda: page.evaluate('document.querySelector("#table-offsets").hidden'))
+            picture(page, 'shares')
+        assert page.texts('bdi') == [AWKWARD] and not page.texts('img') and page.call('/se/log', type='browser') == []
 
 
 def order(number):
