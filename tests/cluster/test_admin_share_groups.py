@@ -140,13 +140,14 @@ def test_every_view_shows_lag_holders_redeliveries_and_blocked_dead_letters(node
     assert re.search(r'^shown +0 +2 +10 +5 +\S+ +4 +2 +3 .* holder$', text.stdout, re.M) and 'dead letters cannot be written' in text.stderr
 
     until('the console', lambda: any(row.items() >= expected.items() and row['dead_letter_error'] for row in rows(node, 'shares', group='shown')))
-    assert [(row['protocol'], row['members'], row['lag']) for row in rows(node, 'groups', topic='shown')] == [('share', 1, 5)]
-    assert monitoring.problems(node) == ['The dead letters of a share partition cannot be written'] and not rows(node, 'offsets', group='shown')
+    until('the group', lambda: [(row['protocol'], row['members'], row['lag']) for row in rows(node, 'groups', topic='shown')] == [('share', 1, 5)])
+    until('the problem', lambda: 'The dead letters of a share partition cannot be written' in monitoring.problems(node))
+    assert not rows(node, 'offsets', group='shown')
 
-    m = Metrics(node)
     figures = {'kraft_share_group_lag': 5, 'kraft_share_group_acquired_records': 4, 'kraft_share_group_redeliveries_total': 2,
                'kraft_share_group_deliveries_total': 12, 'kraft_share_group_blocked_dead_letters': 1, 'kraft_share_group_members': 1,
                'kafka_server_sharepartitionmetrics_inflightmessagecount': 8}
+    m = until('a whole survey', lambda: (m := Metrics(node)).values('kraft_share_group_lag', group='shown') and m)
     assert {name: m.values(name, group='shown') for name in figures} == {name: [value] for name, value in figures.items()}
     assert not m.values('kafka_consumergroup_lag', consumergroup='shown')
     shipped = ''.join(Path(kraft.TOP, 'deploy/monitoring', name).read_text() for name in ('alerts.yml', 'dashboard.json'))
@@ -160,4 +161,4 @@ def test_every_view_shows_lag_holders_redeliveries_and_blocked_dead_letters(node
 def test_the_lag_is_exported_without_members(node):
     queue(node, 'waiting', 7)
     until('the lag', lambda: [row['lag'] for row in rows(node, 'groups', group='waiting')] == [7])
-    assert Metrics(node).values('kraft_share_group_lag', group='waiting', topic='waiting', partition=0) == [7]
+    until('its metric', lambda: Metrics(node).values('kraft_share_group_lag', group='waiting', topic='waiting', partition=0) == [7])

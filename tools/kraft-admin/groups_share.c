@@ -185,8 +185,8 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
         json_object_update_missing(row, unknown);
         group_put_row(table, row);
     }
-    int status = json_array_size(rows) ? group_partitions(g, table, &leaders) : ADMIN_OK;
-    if (status || json_array_size(rows) == 0)
+    int status = group_partitions(g, table, &leaders);
+    if (status)
         return status;
     json_t *by_leader = group_by_leader(g, table, leaders);
     for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it))

@@ -232,13 +232,10 @@ static void check_error(struct worker *w, int32_t partition, int error)
     topics_refresh_soon(&w->link.client->topics);
 }
 
-static bool session_goes_on(struct worker *w, bool answered, int error)
+static void lose_session(struct worker *w, int error)
 {
-    if (answered && error == KE_NONE)
-        return true;
-    check_error(w, -1, answered ? error : -1);
+    check_error(w, -1, error);
     end_session(w, w->node);
-    return false;
 }
 
 // Forgets what the response has left unanswered, and a session that was closed.
@@ -254,8 +251,10 @@ static void on_acknowledged(void *state, const void *answer)
 {
     struct worker *w = state;
     const struct kp_share_acknowledge_response *a = answer;
-    if (!session_goes_on(w, a != NULL, a ? a->error_code : 0))
+    if (!a || a->error_code != KE_NONE) {
+        lose_session(w, a ? a->error_code : KE_NETWORK_EXCEPTION);
         return;
+    }
     for (int32_t i = 0; a->responses_count > 0 && i < a->responses[0].partitions_count; i++) {
         const struct kp_share_acknowledge_response_partition_data *p = &a->responses[0].partitions[i];
         MUST(p->partition_index >= 0 && p->partition_index < PARTITIONS);
@@ -364,8 +363,10 @@ static void on_fetched(void *state, const void *answer)
 {
     struct worker *w = state;
     const struct kp_share_fetch_response *a = answer;
-    if (!session_goes_on(w, a != NULL, a ? a->error_code : 0))
+    if (!a || a->error_code != KE_NONE) {
+        lose_session(w, a ? a->error_code : KE_NETWORK_EXCEPTION);
         return;
+    }
     for (int32_t i = 0; a->responses_count > 0 && i < a->responses[0].partitions_count; i++) {
         const struct kp_share_fetch_response_partition_data *p = &a->responses[0].partitions[i];
         MUST(p->partition_index >= 0 && p->partition_index < PARTITIONS);
