@@ -106,7 +106,8 @@ static void adopt_head(struct controller *c, struct uuid topic, partition_id ind
     tier_head_set(records, topic, index, &head);
 }
 
-// So that an id in the topic's records does not come to mean another producer.
+// Keeps the ids in the topic's records out of future blocks. A block that a broker holds already may repeat
+// one, which is harmless because a restored partition starts without producer state.
 static void skip_producer_ids(struct controller *c, int64_t next, struct record_list *records)
 {
     if (next <= image_next_producer_id(c->image))
