@@ -225,6 +225,8 @@ def produce_beside_uploads(bench: Any, node: Any, megabytes: int, seconds: float
     before = share_below(node.port, backlog, remote_wire.NEXT_UPLOAD)
     uploading = p99(seconds)
     after = share_below(node.port, backlog, remote_wire.NEXT_UPLOAD)
+    if after == before:
+        raise SystemExit('O3: nothing was uploaded during the measurement; the machine is too busy')
     if after * megabytes > megabytes - 64:
         raise SystemExit('O3: the uploads ended before the measurement; it needs more data on this machine')
     return {'idle_us_p99': idle, 'us_p99': uploading, 'upload_p99_ratio': uploading / idle,
@@ -263,7 +265,7 @@ def run(bench: Any, rows: list[str]) -> None:
         bench.record('O1', bench.single('kraft'), compare_drains(bench, 800 if short else 8000))
     if reads := [row for row in rows if row.startswith('O2')]:
         compare_reads(bench, reads, 600 if short else 2000)
-    if 'O3' in rows:
-        compare_latencies(bench, 1200 if short else 3000, 2 if short else 4)
     if 'O4' in rows:
         hold_segments(bench, 100, 100 if short else 1000)
+    if 'O3' in rows:
+        compare_latencies(bench, 1200 if short else 3000, 2 if short else 4)
