@@ -83,3 +83,8 @@ struct vfs_file *cache_file_in_memory(struct chunk *bytes, size_t len)
         .len = len};
     return &m->file;
 }
+
+struct chunk *cache_file_memory(const struct vfs_file *f)
+{
+    return f->fs->ops == &memory_ops ? ((const struct memory_file *)f)->bytes : NULL;
+}

@@ -16,5 +16,7 @@ int cache_file_on_disk(struct vfs *fs, const char *dir, struct mutex *naming, st
                        struct vfs_file **out, struct errmsg *msg);
 // Takes a reference of `bytes`. The file supports pread, cached and readahead.
 struct vfs_file *cache_file_in_memory(struct chunk *bytes, size_t len);
+// The bytes of such a file, borrowed, so that they can be sent without a copy. NULL for any other file.
+struct chunk *cache_file_memory(const struct vfs_file *f);
 
 #endif

@@ -32,6 +32,7 @@ server_sources += files(
   'read_guard.c',
   'realigner.c',
   'remote_cache.c',
+  'remote_cache_settings.c',
   'remote_download.c',
   'remote_read.c',
   'replica_apply.c',

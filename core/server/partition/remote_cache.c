@@ -4,18 +4,16 @@
 // A chunk is charged when its download is queued, so the queues are as bounded as the cache. One that a
 // reader is about to use is not evicted: with more readers than room, some wait instead of all downloading in
 // vain.
+//
+// A long scan would push out everything else, and have its chunks written to the disk for nothing. So what it
+// leaves behind goes early, and its prefetches stay in their download buffers as far as the memory allows.
 #include "core/server/partition/remote_cache_priv.h"
 
 #include "core/base/mem.h"
-#include "core/config/resolve.h"
-#include "core/server/partition/fan_out.h"
 
-#define THREADS_MAX 256
-#define BORROWERS_MAX 4 // each runs up to FAN_OUT_JOBS_MAX jobs
-#define CHUNKS_MIN 16
-#define CHUNKS_MAX 4096
-#define DESCRIPTOR_SHARE 4           // chunks add at most this fraction to the open files of the logs
-#define MEMORY_BYTES_MAX (32U << 20) // of chunks, while no log directory has room
+#define MEMORY_BYTES_MAX (80U << 20) // of chunks
+#define SCAN_FROM_BYTES (32U << 20)  // read in sequence, or else the share below
+#define SCAN_SHARE 8                 // a scan leaves at most this fraction of the cache behind
 #define TABLE_BYTES (8U << 20)       // of tables
 #define TABLE_BYTES_MAX (64U << 20)  // with those that are in use
 #define TABLES_PENDING_MAX 128       // downloads
@@ -43,8 +41,12 @@ static struct shelf *shelf_of(struct remote_cache *c, const struct cache_entry *
     return is_chunk(e) ? &c->chunks : &c->tables;
 }
 
-static void move_to(struct list *list, struct cache_entry *e)
+static void move_to(struct remote_cache *c, struct list *list, struct cache_entry *e)
 {
+    struct shelf *shelf = shelf_of(c, e);
+    shelf->passed_charge -= e->passed ? e->charge : 0;
+    e->passed = list == &shelf->passed;
+    shelf->passed_charge += e->passed ? e->charge : 0;
     list_remove(&e->age_link);
     list_add_tail(list, &e->age_link);
 }
@@ -108,10 +110,10 @@ static void set_charge(struct remote_cache *c, struct cache_entry *e, uint64_t c
 static void evict(struct remote_cache *c, struct cache_entry *e)
 {
     MUST(e->state >= ENTRY_READY);
+    move_to(c, &c->garbage, e);
     set_charge(c, e, 0);
     c->memory_bytes -= e->in_memory ? e->span.bytes : 0;
     (void)hmap_remove(&c->entries, span_name(&e->span));
-    move_to(&c->garbage, e);
 }
 
 // Evicts from `list`, oldest first, until *sum is at most `limit`.
@@ -122,15 +124,16 @@ static bool shrink(struct remote_cache *c, struct list *list, const uint64_t *su
         struct cache_entry *e = LIST_ENTRY(node, struct cache_entry, age_link);
         if (*sum <= limit)
             break;
-        if (e->state == ENTRY_READY)
+        if (e->state == ENTRY_READY && (e->in_memory || sum != &c->memory_bytes))
             evict(c, e);
     }
     return *sum <= limit;
 }
 
-static bool shrink_shelf(struct remote_cache *c, struct shelf *shelf, uint64_t limit)
+// The same for all that is not held.
+static bool shrink_shelf(struct remote_cache *c, struct shelf *shelf, const uint64_t *sum, uint64_t limit)
 {
-    return shrink(c, &shelf->loose, &shelf->charge, limit);
+    return shrink(c, &shelf->loose, sum, limit) || shrink(c, &shelf->passed, sum, limit);
 }
 
 // A chunk that exceeds the limit by itself gets the whole cache.
@@ -159,6 +162,16 @@ void remote_cache_discard(struct remote_cache *c, struct cached_chunk *chunk)
     mutex_unlock(&c->lock);
 }
 
+static void drop_idle(struct remote_cache *c, struct list *list, mono_us now)
+{
+    for (struct list_node *n; (n = list_first(list)) != NULL;) {
+        struct cache_entry *e = LIST_ENTRY(n, struct cache_entry, age_link);
+        if (e->used + IDLE_US > now)
+            return;
+        evict(c, e);
+    }
+}
+
 static void review_shelf(struct remote_cache *c, struct shelf *shelf, uint64_t limit, mono_us now)
 {
     LIST_FOR_EACH_SAFE(node, &shelf->held)
@@ -170,15 +183,11 @@ static void review_shelf(struct remote_cache *c, struct shelf *shelf, uint64_t l
         if (e->state == ENTRY_FAILED)
             evict(c, e);
         else
-            move_to(&shelf->loose, e);
+            move_to(c, e->in_memory ? &shelf->passed : &shelf->loose, e);
     }
-    LIST_FOR_EACH_SAFE(node, &shelf->loose)
-    {
-        struct cache_entry *e = LIST_ENTRY(node, struct cache_entry, age_link);
-        if (shelf->charge <= limit && e->used + IDLE_US > now)
-            break;
-        evict(c, e);
-    }
+    drop_idle(c, &shelf->loose, now);
+    drop_idle(c, &shelf->passed, now);
+    (void)shrink_shelf(c, shelf, &shelf->charge, limit);
 }
 
 static void drop_directory(struct remote_cache *c, struct list *chunks, unsigned dir)
@@ -213,6 +222,7 @@ void remote_cache_review(struct replica_manager *m)
         if (remote_download__spare_bytes(m, dir) < 0) {
             drop_directory(c, &c->chunks.held, dir);
             drop_directory(c, &c->chunks.loose, dir);
+            drop_directory(c, &c->chunks.passed, dir);
         }
     }
     mutex_lock(&c->lock);
@@ -223,6 +233,19 @@ void remote_cache_review(struct replica_manager *m)
 }
 
 // ---- starting a download
+
+static bool is_scan(const struct remote_cache *c, uint64_t run_bytes)
+{
+    return run_bytes > SCAN_FROM_BYTES || run_bytes > c->limit / SCAN_SHARE;
+}
+
+static bool reserve_memory(struct remote_cache *c, struct cache_entry *e)
+{
+    e->in_memory =
+        shrink(c, &c->chunks.passed, &c->memory_bytes, room_beside(MEMORY_BYTES_MAX, e->span.bytes));
+    c->memory_bytes += e->in_memory ? e->span.bytes : 0;
+    return e->in_memory;
+}
 
 static uint64_t chunk_charge(const struct remote_cache *c, const struct span *span)
 {
@@ -239,7 +262,7 @@ static int32_t admit_chunk(struct remote_cache *c, const struct span *span, enum
     if (use == REMOTE_PREFETCH && (now < c->no_prefetch_until || c->ahead_charge + charge > limit / 2))
         return NO_ROOM_RETRY_MS;
     int32_t wait_ms = use == REMOTE_SEARCH ? 0 : throttle_ask(&c->rate, now).wait_ms;
-    if (wait_ms == 0 && !shrink_shelf(c, &c->chunks, room_beside(limit, charge)))
+    if (wait_ms == 0 && !shrink_shelf(c, &c->chunks, &c->chunks.charge, room_beside(limit, charge)))
         wait_ms = NO_ROOM_RETRY_MS;
     if (wait_ms == 0)
         throttle_charge(&c->rate, (int64_t)span->bytes);
@@ -268,15 +291,17 @@ static void enqueue(struct remote_cache *c, struct cache_entry *e)
 }
 
 static struct cache_entry *start(struct remote_cache *c, const struct span *span, struct cache_entry *parent,
-                                 enum remote_use use)
+                                 const struct remote_query *q)
 {
     struct cache_entry *e = entry_new(span);
-    e->ahead = use == REMOTE_PREFETCH && is_chunk(e);
+    e->ahead = q->use == REMOTE_PREFETCH && is_chunk(e);
     if (is_chunk(e)) {
         set_charge(c, e, chunk_charge(c, span));
         e->parent = entry_ref(parent);
         e->segment_base = parent->span.base;
         c->figures.misses += !e->ahead;
+        if (is_scan(c, q->run_bytes))
+            (void)reserve_memory(c, e);
     } else {
         c->tables_pending++;
     }
@@ -299,7 +324,7 @@ static void add_reader(struct cache_entry *e, struct partition *p)
 static void note_use(struct remote_cache *c, struct cache_entry *e, const struct remote_query *q, mono_us now)
 {
     e->used = now;
-    move_to(&shelf_of(c, e)->held, e);
+    move_to(c, &shelf_of(c, e)->held, e);
     if (e->keep_until < now + KEEP_USED_US)
         e->keep_until = now + KEEP_USED_US;
     if (e->run_bytes < q->run_bytes)
@@ -334,7 +359,7 @@ static struct cache_entry *need(struct remote_cache *c, const struct span *span,
         a->status = REMOTE_DELAYED;
         return NULL;
     }
-    e = e ? e : start(c, span, parent, q->use);
+    e = e ? e : start(c, span, parent, q);
     note_use(c, e, q, now);
     a->status = e->state == ENTRY_READY ? REMOTE_FOUND : REMOTE_LOADING;
     return e->state == ENTRY_READY ? e : NULL;
@@ -401,9 +426,12 @@ static void let_go(struct remote_cache *c, struct cache_entry *chunk)
     segment.base = chunk->segment_base;
     struct cache_entry *footer = hmap_get(&c->entries, span_name(&segment));
     if (footer && footer->state == ENTRY_READY)
-        move_to(&c->tables.loose, footer);
-    if (hmap_get(&c->entries, span_name(&chunk->span)) == chunk)
-        move_to(&c->chunks.loose, chunk);
+        move_to(c, &c->tables.loose, footer);
+    if (hmap_get(&c->entries, span_name(&chunk->span)) != chunk)
+        return;
+    bool passed = chunk->in_memory || is_scan(c, chunk->run_bytes);
+    move_to(c, passed ? &c->chunks.passed : &c->chunks.loose, chunk);
+    (void)shrink(c, &c->chunks.passed, &c->chunks.passed_charge, c->limit / SCAN_SHARE);
 }
 
 uint64_t remote_cache_served(struct remote_cache *c, struct cached_chunk *chunk, size_t bytes, bool finished)
@@ -444,10 +472,7 @@ bool remote_cache__keep_in_memory(struct remote_cache *c, struct cache_entry *e)
 {
     mutex_lock(&c->lock);
     c->no_disk_until = now_of(c) + NO_DISK_US;
-    e->in_memory =
-        shrink(c, &c->chunks.loose, &c->memory_bytes, room_beside(MEMORY_BYTES_MAX, e->span.bytes));
-    c->memory_bytes += e->in_memory ? e->span.bytes : 0;
-    bool kept = e->in_memory;
+    bool kept = reserve_memory(c, e);
     mutex_unlock(&c->lock);
     return kept;
 }
@@ -457,7 +482,7 @@ static void publish(struct remote_cache *c, struct cache_entry *e, struct downlo
     mono_us now = now_of(c);
     if (!is_chunk(e)) { // the new table stays, however large it is
         c->tables_pending--;
-        (void)shrink_shelf(c, &c->tables, TABLE_BYTES);
+        (void)shrink_shelf(c, &c->tables, &c->tables.charge, TABLE_BYTES);
         (void)shrink(c, &c->tables.held, &c->tables.charge, TABLE_BYTES_MAX);
     }
     e->state = result.err == 0 ? ENTRY_READY : ENTRY_FAILED;
@@ -501,105 +526,4 @@ void remote_cache__finish(struct remote_cache *c, struct cache_entry *e, bool pr
     wake_list_send(&wl);
     mem_free(readers);
     remote_cache__unref(parent);
-}
-
-// ---- life and settings
-
-struct remote_cache *remote_cache_create(struct replica_manager *m)
-{
-    struct broker *b = m->broker;
-    if (!b->store)
-        return NULL;
-    struct remote_cache *c = mem_zalloc(sizeof *c);
-    c->manager = m;
-    c->pool = node_pool_create(b->node, "remote-read", THREADS_MAX + BORROWERS_MAX * FAN_OUT_JOBS_MAX);
-    uint32_t files =
-        b->settings.open_files_max > 0 ? b->settings.open_files_max / DESCRIPTOR_SHARE : CHUNKS_MAX;
-    c->chunks_max = files < CHUNKS_MIN ? CHUNKS_MIN : files < CHUNKS_MAX ? files : CHUNKS_MAX;
-    throttle_init(&c->rate);
-    mutex_init(&c->naming);
-    mutex_init(&c->lock);
-    hmap_init(&c->entries, HMAP_SLICE);
-    list_init(&c->chunks.held);
-    list_init(&c->chunks.loose);
-    list_init(&c->tables.held);
-    list_init(&c->tables.loose);
-    list_init(&c->garbage);
-    list_init(&c->urgent);
-    list_init(&c->prefetch);
-    remote_cache_configure(c, &(struct config_chain){.file = b->settings.config});
-    return c;
-}
-
-void remote_cache_destroy(struct remote_cache *c)
-{
-    if (!c)
-        return;
-    MUST(c->workers == 0);
-    list_splice_tail(&c->garbage, &c->chunks.held);
-    list_splice_tail(&c->garbage, &c->chunks.loose);
-    list_splice_tail(&c->garbage, &c->tables.held);
-    list_splice_tail(&c->garbage, &c->tables.loose);
-    remote_cache__free_garbage(c);
-    hmap_fini(&c->entries);
-    mutex_fini(&c->lock);
-    mutex_fini(&c->naming);
-    throttle_fini(&c->rate);
-    mem_free(c);
-}
-
-static int64_t setting(const struct config_chain *broker, const char *key)
-{
-    return config_resolve_long(broker, CONFIG_KIND_BROKER, key);
-}
-
-void remote_cache_configure(struct remote_cache *c, const struct config_chain *broker)
-{
-    if (!c)
-        return;
-    throttle_set_rate(&c->rate, setting(broker, "remote.log.manager.fetch.max.bytes.per.second"));
-    c->fetch_wait_ms = (int32_t)setting(broker, "remote.fetch.max.wait.ms");
-    c->search_wait_ms = setting(broker, "remote.list.offsets.request.timeout.ms");
-    int64_t threads = setting(broker, "remote.log.reader.threads");
-    int64_t limit = setting(broker, "kraft.remote.cache.bytes");
-    mutex_lock(&c->lock);
-    c->threads = threads < THREADS_MAX ? (uint32_t)threads : THREADS_MAX;
-    c->limit = (uint64_t)limit;
-    mutex_unlock(&c->lock);
-}
-
-struct node_pool *remote_cache_borrow_pool(struct replica_manager *m)
-{
-    if (atomic_fetch_add(&m->remote->borrowers, 1) < BORROWERS_MAX)
-        return m->remote->pool;
-    remote_cache_return_pool(m);
-    return NULL;
-}
-
-void remote_cache_return_pool(struct replica_manager *m)
-{
-    (void)atomic_fetch_sub(&m->remote->borrowers, 1);
-}
-
-struct remote_cache_figures remote_cache_figures(const struct replica_manager *m)
-{
-    struct remote_cache *c = m->remote;
-    if (!c)
-        return (struct remote_cache_figures){0};
-    mutex_lock(&c->lock);
-    struct remote_cache_figures figures = c->figures;
-    figures.limit_bytes = (int64_t)c->limit;
-    figures.table_bytes = (int64_t)c->tables.charge;
-    mutex_unlock(&c->lock);
-    return figures;
-}
-
-int32_t remote_cache_fetch_wait_ms(const struct replica_manager *m)
-{
-    return m->remote ? m->remote->fetch_wait_ms : 0;
-}
-
-int64_t remote_cache_search_wait_ms(const struct replica_manager *m)
-{
-    return m->remote ? m->remote->search_wait_ms : 0;
 }

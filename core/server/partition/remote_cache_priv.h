@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The state of the remote read cache, shared by remote_cache.c and remote_download.c.
+// The state of the remote read cache, shared by its files only.
 #ifndef KRAFT_SERVER_REMOTE_CACHE_PRIV_H
 #define KRAFT_SERVER_REMOTE_CACHE_PRIV_H
 
@@ -25,6 +25,7 @@ struct cache_entry {
     log_offset segment_base; // of a chunk
     int dir;                 // log directory of the chunk's file; -1 none
     bool in_memory;          // the chunk counts towards the cache's memory_bytes
+    bool passed;             // it is in that list
     bool ahead;              // prefetched, and not asked for yet
     uint64_t charge;         // what it counts towards its limit
     uint64_t run_bytes;      // see remote_cache_served
@@ -32,11 +33,13 @@ struct cache_entry {
     mono_us keep_until;      // it is held until then; FAILED: not downloaded again
 };
 
-// The chunks, or the tables. Both lists begin with the least recently used.
+// The chunks, or the tables. The lists begin with the least recently used.
 struct shelf {
-    struct list held;  // being downloaded, or about to be used
-    struct list loose; // READY, and the first to be evicted
-    uint64_t charge;   // of both
+    struct list held;   // being downloaded, or about to be used
+    struct list loose;  // READY, and the first to be evicted
+    struct list passed; // like `loose`, but a scan has left them behind or they take memory
+    uint64_t charge;    // of all three
+    uint64_t passed_charge;
 };
 
 struct remote_cache {
@@ -60,7 +63,7 @@ struct remote_cache {
     uint32_t tables_pending;      // queued or loading
     uint64_t limit;               // kraft.remote.cache.bytes
     uint64_t ahead_charge;        // of chunks that are `ahead`
-    uint64_t memory_bytes;        // of chunks that found no room on a disk
+    uint64_t memory_bytes;        // of chunks that a scan has prefetched, or that found no room on a disk
     mono_us no_prefetch_until;    // because a reader was delayed
     mono_us no_disk_until;        // no log directory had room for the last chunk
     struct remote_cache_figures figures;

@@ -416,6 +416,17 @@ static void more_readers_than_room_share_the_cache_and_download_nothing_twice(vo
     assert_int_equal(figures().bytes + figures().table_bytes, 0);
 }
 
+static void a_long_scan_takes_a_part_of_the_cache_and_keeps_its_beginning(void **state)
+{
+    fill(0, 8, 100 * KIB);
+    struct client *c = serve();
+    set("kraft.remote.cache.bytes", "8388608");
+    (void)read_all(c, 1, 0);
+    assert_in_range(figures().bytes, MIB, 2 * MIB + heads[0].bytes / 32); // two eighths and a chunk
+    assert_int_equal(advance(fetch_one(c, 0, 1), 0), 1);
+    assert_int_equal(figures().downloaded_bytes, heads[0].bytes);
+}
+
 static void downloads_keep_to_the_fetch_rate(void **state)
 {
     fill(0, 4, 50 * KIB);
@@ -541,6 +552,7 @@ int main(void)
         TEST(a_search_that_waits_for_the_store_times_out),
         TEST(only_a_reader_that_goes_on_is_prefetched_for),
         TEST(more_readers_than_room_share_the_cache_and_download_nothing_twice),
+        TEST(a_long_scan_takes_a_part_of_the_cache_and_keeps_its_beginning),
         TEST(downloads_keep_to_the_fetch_rate),
         TEST(the_cache_leaves_a_filling_disk_and_reads_go_on),
         TEST(a_cached_chunk_that_left_the_page_cache_is_read_on_a_pool),
