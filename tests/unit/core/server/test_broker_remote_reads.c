@@ -45,7 +45,7 @@ static void add_tiering(struct record_list *l)
     config_record_add(l, 2, SLICE_LIT("wide"), SLICE_LIT("remote.storage.enable"), SLICE_LIT("true"));
     config_record_add(l, 2, SLICE_LIT("wide"), SLICE_LIT("retention.ms"), SLICE_LIT("-1"));
     for (partition_id i = 0; i < PARTITIONS; i++)
-        if (heads[i].objects > 0)
+        if (heads[i].id.sequence > 0)
             tier_head_set(l, remote.place.topic, i, &heads[i]);
 }
 
@@ -481,6 +481,19 @@ static void the_places_of_a_tiered_log_are_listed(void **state)
     assert_int_equal(list(c, "t", -6)->offset, -1);
 }
 
+// As after the restore of a partition whose records had all expired.
+static void an_empty_tier_keeps_its_offset(void **state)
+{
+    heads[0] = (struct remote_head){.id = {1, 1}, .branch = 1, .last_epoch = -1, .start = 50, .end = 50};
+    struct client *c = serve();
+    log_offset base;
+    assert_int_equal(offset_at(c, -2), 50);
+    assert_int_equal(offset_at(c, -5), -1);
+    assert_int_equal(offset_at(c, -6), 50);
+    assert_int_equal(client_produce(c, "wide", 0, 1, BATCH(10, 1000), &base), KE_NONE);
+    assert_int_equal(base, 50);
+}
+
 static void searches_by_time_agree_with_a_scan_from_any_log_start(void **state)
 {
     static const time_ms times[] = {90, 20, 30, 10, 80, 40, 15, 70, 50, 70, 25, 60, 35, 60, 5, 45, 55, 12};
@@ -557,6 +570,7 @@ int main(void)
         TEST(the_cache_leaves_a_filling_disk_and_reads_go_on),
         TEST(a_cached_chunk_that_left_the_page_cache_is_read_on_a_pool),
         TEST(the_places_of_a_tiered_log_are_listed),
+        TEST(an_empty_tier_keeps_its_offset),
         TEST(searches_by_time_agree_with_a_scan_from_any_log_start),
         TEST(the_topics_of_all_clusters_are_listed_in_pages),
     };
