@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """kraft-admin tier list and tier restore, and what readers get from a topic that lives in the object store."""
+import itertools
 import json
 import os
 import pathlib
@@ -12,6 +13,7 @@ import monitoring
 import pytest
 import remote_wire
 import replicated
+import share_wire
 import txn_wire
 import viewing
 import wire
@@ -160,11 +162,12 @@ def test_a_restore_explains_what_stops_it_and_a_dry_run_changes_nothing(cluster,
     assert 'INVALID_CONFIG' in refusal(node, 'restore', 'orders', '-c', 'remote.storage.enable=false')
     assert 'INVALID_CONFIG' in refusal(node, 'restore', 'orders', '-c', 'cleanup.policy=compact')
 
-    last = max(store.rglob('*.segment'))
-    intact = last.read_bytes()
-    last.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
+    segments = {path: path.read_bytes() for path in store.rglob('*.segment')}
+    for path, intact in segments.items():
+        path.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
     assert 'partition 0 cannot be restored' in refusal(node, 'restore', 'orders')
-    last.write_bytes(intact)
+    for path, intact in segments.items():
+        path.write_bytes(intact)
 
     source = admin(node, 'tier', 'restore', 'orders')['source_topic_id']
     assert viewing.Viewer(node).values('orders', offset=1, limit=1) == ['a']
@@ -175,6 +178,30 @@ def test_a_restore_explains_what_stops_it_and_a_dry_run_changes_nothing(cluster,
     assert txn_wire.read(node, 'again') == ['a', 'b', 'cut']
     node.stop()
     assert txn_wire.Producer([node.start()]).id > lost.producer  # from its next block of ids
+
+
+def test_fetch_sessions_and_share_groups_read_from_the_store(cluster, store):
+    node = cluster.single(extra={**store_settings(store), 'share.coordinator.state.topic.num.partitions': 1, 'offsets.topic.num.partitions': 1,
+                                 'remote.fetch.max.wait.ms': 1})
+    admin(node, 'tier', 'restore', 'orders')
+    with wire.Client(node.port) as client:
+        _, session, _ = client.fetch('orders', 2, epoch=0)
+        epochs = itertools.count(1)
+
+        def records():  # the request names no partition, so the session must remember that it has not been served
+            return b''.join(p[3] for p in client.fetch(None, None, session=session, epoch=next(epochs), topics=[])[2])
+        assert kraft.wait_for('records in a session', records).endswith(b'b\0')
+
+    share_wire.configure(node.port, 'workers', 'share.auto.offset.reset', 'by_duration:PT90M')
+    share_wire.configure(node.port, 'workers', 'share.isolation.level', 'read_committed')
+    first, acquired = share_wire.join([node], 'workers', 'member', ['orders'], PARTITIONS)[0], set()
+    with share_wire.ShareSession(node.port, 'workers', [first], 'member') as share:
+        def has_last():
+            for answer in share.fetch(wait_ms=100).values():
+                acquired.update(offset for low, high, _ in answer.acquired for offset in range(low, high + 1))
+            return 6 in acquired
+        kraft.wait_for('the last record', has_last, 60)
+    assert acquired - {4} == {2, 6}  # 4 is a marker
 
 
 def test_a_broker_without_a_store_names_the_keys(shared_node):
