@@ -24,10 +24,15 @@ static int64_t number(const struct config_chain *chain, const char *prefix, cons
     return config_resolve_long(chain, CONFIG_KIND_TOPIC, key);
 }
 
-static struct limits limits_in(const struct config_chain *chain, const char *unit)
+static int64_t total_in(const struct config_chain *chain, const char *unit)
 {
     int64_t total = number(chain, "retention", unit);
-    return (struct limits){unit, total < 0 ? NO_LIMIT : total, number(chain, "local.retention", unit),
+    return total < 0 ? NO_LIMIT : total;
+}
+
+static struct limits limits_in(const struct config_chain *chain, const char *unit)
+{
+    return (struct limits){unit, total_in(chain, unit), number(chain, "local.retention", unit),
                            number(chain, "remote.copy.lag", unit)};
 }
 
@@ -59,14 +64,17 @@ static bool is_compacted(const struct config_chain *chain)
 
 void tier_config_resolve(const struct config_chain *chain, struct tier_config *out)
 {
-    struct limits ms = limits_in(chain, "ms"), bytes = limits_in(chain, "bytes");
     bool wanted = flag(chain, TIER_ENABLE_KEY);
-    out->enabled = wanted && !is_compacted(chain);
-    out->frozen = flag(chain, "remote.log.copy.disable");
-    out->delete_on_disable = !wanted && flag(chain, TIER_DELETE_KEY);
-    bool uploads = out->enabled && !out->frozen;
-    out->local_retention_ms = uploads ? local_of(&ms) : ms.total;
-    out->local_retention_bytes = uploads ? local_of(&bytes) : bytes.total;
+    *out = (struct tier_config){.enabled = wanted && !is_compacted(chain),
+                                .delete_on_disable = !wanted && flag(chain, TIER_DELETE_KEY),
+                                .local_retention_ms = total_in(chain, "ms"),
+                                .local_retention_bytes = total_in(chain, "bytes")};
+    out->frozen = out->enabled && flag(chain, "remote.log.copy.disable");
+    if (!out->enabled || out->frozen)
+        return;
+    struct limits ms = limits_in(chain, "ms"), bytes = limits_in(chain, "bytes");
+    out->local_retention_ms = local_of(&ms);
+    out->local_retention_bytes = local_of(&bytes);
     out->copy_lag_ms = lag_of(&ms);
     out->copy_lag_bytes = lag_of(&bytes);
     if (out->copy_lag_ms == NO_LIMIT && out->copy_lag_bytes == NO_LIMIT)

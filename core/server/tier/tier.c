@@ -230,11 +230,11 @@ static void consider(struct tier *t, const struct image *image, struct uuid id, 
     const struct image_partition *p = topic ? topic_partition(topic, index) : NULL;
     bool leads = p && p->leader == t->broker->settings.id,
          has_section = tier_section(image, id, index) != NULL;
-    struct tier_task *task = wake(
-        t, &(struct tier_key){id, index, 0},
-        leads && (has_section || asks_for_tiering(image, topic) || (elected && generation_of(image) > 0)));
+    struct tier_key key = {id, index, 0};
+    struct tier_task *task = hmap_get(&t->tasks, key_bytes(&key));
     if (task && task->leads && !leads)
         atomic_store(&task->canceled, true);
+    task = wake(t, &key, leads && (has_section || asks_for_tiering(image, topic) || (elected && generation_of(image) > 0)));
     if (task)
         task->leads = leads;
     struct remote_head last;
@@ -293,6 +293,7 @@ struct tier *tier_create(struct broker *b, struct node_loop *loop, struct contro
     t->upload_interval_ms = setting(t, NULL, "kraft.remote.log.upload.interval.ms");
     t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
     t->burial_delay_ms = b->settings.file_delete_delay_ms;
+    t->first_check = tier_after(t, b->settings.log_retention_check_ms);
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
     t->tick.fire = tick;
     list_init(&t->waiting);

@@ -247,7 +247,7 @@ static int replace_manifest(struct tier_turn *turn)
     if (rc == 0) {
         struct remote_head next = tier__next_head(turn);
         log_offset kept = sum.objects > 0 ? latest.head.start : head->end;
-        kept = kept < turn->view.local_start ? kept : turn->view.local_start;
+        kept = kept < turn->view.kept_from ? kept : turn->view.kept_from;
         next.start = kept > next.start ? kept : next.start;
         rc = tier__propose_manifest(turn, &next, &m);
     }

@@ -83,6 +83,9 @@ int tier__expire(struct tier_turn *turn)
     struct tier_task *task = turn->task;
     log_offset log_start = turn->view.log_start;
     struct expiry x;
+    // A restore brings old limits back. The operator has as long to raise them as for local segments.
+    if (task->head.generation > 0 && tier_now(turn->tier) < turn->tier->first_check)
+        turn->view.retention_ms = turn->view.retention_bytes = -1;
     if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(turn, &x))
         return 0;
     if (log_start <= task->head.start && task->oldest.objects > 0 && !is_expired(&x, &task->oldest))

@@ -209,7 +209,8 @@ void tier__committed(struct tier_task *task)
 struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end)
 {
     struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
-    v.leads = partition_check_locked(p, -1, true) == KE_NONE;
+    v.realigning = p->realigning && p->log != NULL && !p->deleted;
+    v.leads = v.realigning || partition_check_locked(p, -1, true) == KE_NONE;
     if (!v.leads)
         return v;
     const struct log_config *log = p->rules->log;
@@ -222,8 +223,9 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     v.log_start = p->state.log_start;
     v.local_start = partition_local_start_locked(p);
     v.log_end = p->state.log_end;
+    v.kept_from = v.realigning ? remote_end : v.local_start;
     v.upload_from = remote_end > v.local_start ? remote_end : v.local_start;
-    if (!v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
+    if (v.realigning || !v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
         return v;
     time_ms now = node_wall(t->broker->node);
     struct plog_copy_lag lag = {v.config.copy_lag_ms, v.config.copy_lag_bytes};
@@ -265,7 +267,7 @@ static int follow_head(struct tier_turn *turn)
 static void turn_off(struct tier_turn *turn)
 {
     struct remote_head next = tier__next_head(turn);
-    log_offset start = turn->view.local_start > next.start ? turn->view.local_start : next.start;
+    log_offset start = turn->view.kept_from > next.start ? turn->view.kept_from : next.start;
     tier__log(turn, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
     tier__propose(
         turn,
@@ -309,6 +311,13 @@ static int serve(struct tier_turn *turn)
     int rc = tier__publish(turn);
     if (rc || !turn->has_claim) // a claim may adopt a head that moves the log's start or end
         return rc;
+    if (turn->view.realigning) { // which needs the manifest, and another history may have deleted that
+        struct remote_manifest m;
+        task->wake_at = tier_after(turn->tier, TIER_TICK_MS);
+        rc = tier__load_manifest(turn, &m);
+        remote_manifest_fini(&m);
+        return rc;
+    }
     rc = clean(turn);
     if (rc == 0 && !task->proposal.pending)
         rc = tier__expire(turn);
@@ -324,7 +333,7 @@ static int lead(struct tier_turn *turn)
     if (rc)
         return rc;
     look(turn);
-    if (!turn->view.leads) { // its log is being realigned, damaged or offline
+    if (!turn->view.leads) { // its log is damaged or offline
         task->wake_at = tier_after(turn->tier, TIER_TICK_MS);
         return 0;
     }

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Uploads by real nodes: large segments, Kafka's own tiered partitions, and metadata that is older than the store."""
+import json
+import os
+import struct
+import time
+from pathlib import Path
+
+import disaster
+import kraft
+import pytest
+import remote_wire
+import replicated
+import wire
+from foreign import as_left_by_kafka, contents
+
+TIERED = {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1024, 'retention.ms': -1}
+KAFKA_STORAGE_ERROR = 56
+
+
+def settings(store):
+    return {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': store, 'log.segment.delete.delay.ms': 0,
+            'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 50, 'kraft.remote.log.sweep.interval.ms': 200}
+
+
+def names(store, pattern='*'):
+    return [Path(folder, name) for folder, _, files in os.walk(store) for name in files if Path(name).match(pattern)]
+
+
+def listed(node, topic, what):
+    with wire.Client(node.port) as client:
+        return remote_wire.list_offset(client, topic, what).offset
+
+
+def value(offset, mark=b'a'):
+    return b'%s%05d' % (mark, offset) * 100
+
+
+def batch_of(values):
+    return wire.batch(values, time=int(time.time() * 1000))  # an old one would close the segment
+
+
+def fill(node, topic, first, end, mark=b'a'):
+    """Each record has a segment. Returns once all but the last are uploaded, and all but two have left the disk."""
+    for offset in range(first, end):
+        assert replicated.Brokers([node]).produce(topic, batch_of([value(offset, mark)])) == offset
+    kraft.wait_for('local retention', lambda: listed(node, topic, remote_wire.LOCAL_START) >= end - 2)
+    kraft.wait_for('upload', lambda: listed(node, topic, remote_wire.NEXT_UPLOAD) == end - 1)
+
+
+def is_at_rest(store):
+    """Whether each partition has one manifest and one marker, which names it."""
+    for partition in Path(store).glob('*/*/0'):
+        manifests, markers = names(partition, '*.manifest'), names(partition / 'head')
+        if len(manifests) != 1 or len(markers) != 1 or markers[0].name[:20] < manifests[0].name[:20]:
+            return False
+    return True
+
+
+def wait_at_rest(store):
+    """After fill: an old manifest goes only once the new one has its marker."""
+    kraft.wait_for('last marker', lambda: is_at_rest(store))
+
+
+def read(node, topic, end):
+    """The batches from offset 0 on."""
+    batches = []
+
+    def more():
+        with wire.Client(node.port) as client:
+            (_, error, _, data), = client.fetch(topic, len(batches), max_wait=200)[2]
+        assert error != wire.OFFSET_OUT_OF_RANGE
+        while len(data) >= 12 and len(data) >= (size := 12 + struct.unpack_from('>i', data, 8)[0]):
+            batches.append(data[:size])
+            data = data[size:]
+        return len(batches) >= end
+    kraft.wait_for('records', more)
+    return batches
+
+
+def check_values(node, topic, values):
+    assert all(expected in batch for expected, batch in zip(values, read(node, topic, len(values)), strict=True))
+
+
+def create(node, topic, **configs):
+    replicated.Brokers([node]).create_topic(topic, [[1]], TIERED | configs)
+
+
+def lift_size_limit(node, topic):
+    kraft.admin(node.address, 'topics', 'alter', topic, '-c', 'retention.bytes=-1')
+    kraft.wait_for('new limit', lambda: '4000' not in json.dumps(disaster.ask(node, 'configs', 'describe', '--topic', topic)))
+
+
+def back_up(node, path):
+    disaster.ask(node, 'quorum', 'backup', path)
+    return path
+
+
+def test_a_segment_of_several_chunks_is_uploaded_from_the_disk(cluster, tmp_path):
+    node = cluster.single(extra=settings(tmp_path))
+    create(node, 't', **{'internal.segment.bytes': 9 << 20, 'local.retention.bytes': -2, 'remote.log.copy.disable': 'true'})
+    batch = batch_of([os.urandom(700_001)])
+    for _ in range(14):
+        replicated.Brokers([node]).produce('t', batch)
+    local = Path(node.data, 't-0', f'{0:020}.log')
+    stored = local.read_bytes()
+    with local.open('rb') as file:
+        os.fsync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    kraft.admin(node.address, 'topics', 'alter', 't', '-c', 'remote.log.copy.disable=false', '-c', 'local.retention.bytes=700000')
+    kraft.wait_for('local retention', lambda: listed(node, 't', remote_wire.LOCAL_START) >= 13)
+    assert b''.join(read(node, 't', 13)[:13]) == stored
+
+
+def test_what_kafka_has_tiered_stays_offline_beside_a_store(cluster, tmp_path):
+    node = cluster.single(extra={'remote.log.storage.system.enable': 'true'})
+    for topic in 'theirs', 'ours':
+        create(node, topic)
+        for offset in range(3):
+            replicated.Brokers([node]).produce(topic, batch_of([value(offset)]))
+    node.stop()
+    theirs = Path(node.data, 'theirs-0')
+    for path in theirs.glob(f'{0:020}.*'):
+        path.unlink()
+    as_left_by_kafka(node.data)
+    before = contents(theirs)
+    node.extra |= settings(tmp_path)
+    node.write_config()
+    fill(node.start(), 'ours', 3, 5)
+    with wire.Client(node.port) as client:
+        assert client.produce('theirs', wire.batch())[0] == KAFKA_STORAGE_ERROR
+    node.stop()
+    assert contents(theirs) == before
+    assert len(list(tmp_path.glob('*/*/0'))) == 1
+
+
+def test_a_restore_adopts_the_heads_that_its_backup_lacks(cluster, tmp_path):
+    store = tmp_path / 'store'
+    node = cluster.single(extra=settings(store))
+    create(node, 'old', **{'retention.bytes': 4000})
+    fill(node, 'old', 0, 4)
+    backup = back_up(node, tmp_path / 'backup')
+    lift_size_limit(node, 'old')
+    fill(node, 'old', 4, 10)
+    create(node, 'young')
+    fill(node, 'young', 0, 10)
+    wait_at_rest(store)
+    node.stop()
+    disaster.lose_metadata(node)
+    disaster.succeed('restore', node, '--backup', backup)
+    node.extra['log.retention.check.interval.ms'] = 86400000  # as the manual advises
+    node.write_config()
+    node.start()
+    kraft.wait_for('adoption', lambda: listed(node, 'old', remote_wire.NEXT_UPLOAD) == 9)
+    for topic in 'old', 'young':
+        kraft.wait_for('adoption', lambda topic=topic: listed(node, topic, remote_wire.EARLIEST) == 0)
+        check_values(node, topic, [value(offset) for offset in range(10)])
+    replicated.Brokers([node]).produce('old', batch_of([value(10)]))
+    kraft.wait_for('upload', lambda: listed(node, 'old', remote_wire.NEXT_UPLOAD) == 10)  # retention comes before it
+    assert listed(node, 'old', remote_wire.EARLIEST) == 0
+
+    with wire.Client(node.port) as client:
+        client.delete_topics(['old', 'young'])
+    kraft.wait_for('empty store', lambda: not names(store))  # the branches were its own again
+
+
+@pytest.mark.slow
+def test_a_backup_that_starts_a_second_cluster_harms_neither(cluster, tmp_path):
+    store = tmp_path / 'store'
+    first = cluster.single(extra=settings(store))
+    create(first, 't')
+    fill(first, 't', 0, 6)
+    backup = back_up(first, tmp_path / 'backup')
+    fill(first, 't', 6, 10)
+    wait_at_rest(store)
+    first.stop()
+    with kraft.Cluster() as other:
+        second = other.add(1, extra=settings(store))
+        second.write_config()
+        disaster.succeed('restore', second, '--backup', backup)
+        second.start()
+        first.start()
+        kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 5)
+        fill(second, 't', 5, 9, b'b')
+        fill(first, 't', 10, 13)
+        check_values(second, 't', [value(offset, b'a' if offset < 5 else b'b') for offset in range(9)])
+        kept = set(names(store, '*.segment'))
+        with wire.Client(second.port) as client:
+            client.delete_topics(['t'])
+        kraft.wait_for('deletion', lambda: kept - set(names(store, '*.segment')))
+        second.stop()
+    check_values(first, 't', [value(offset) for offset in range(13)])
