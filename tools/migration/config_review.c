@@ -33,8 +33,9 @@ static const struct finding_kind tokens = {FINDING_BLOCKER, "delegation-tokens",
                                            "Give their users SCRAM credentials, then remove the key."};
 static const struct finding_kind two_phase = {FINDING_BLOCKER, "two-phase-commit",
                                               "Finish the prepared transactions, then turn it off."};
-static const struct finding_kind tiering = {FINDING_WARNING, "tiered-storage",
-                                            "Kraft neither uploads segments nor reads them back."};
+static const struct finding_kind tiering = {
+    FINDING_WARNING, "tiered-storage",
+    "Kraft has a remote tier of its own. It does not read Kafka's objects or load its plug-ins."};
 static const struct finding_kind tiered_topic = {
     FINDING_BLOCKER, "tiered-topic",
     "Copy what you need from remote storage, then set remote.storage.enable=false with "

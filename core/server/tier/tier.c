@@ -234,7 +234,9 @@ static void consider(struct tier *t, const struct image *image, struct uuid id, 
     struct tier_task *task = hmap_get(&t->tasks, key_bytes(&key));
     if (task && task->leads && !leads)
         atomic_store(&task->canceled, true);
-    task = wake(t, &key, leads && (has_section || asks_for_tiering(image, topic) || (elected && generation_of(image) > 0)));
+    task = wake(t, &key,
+                leads &&
+                    (has_section || asks_for_tiering(image, topic) || (elected && generation_of(image) > 0)));
     if (task)
         task->leads = leads;
     struct remote_head last;

@@ -108,7 +108,7 @@ struct tier {
     int64_t upload_interval_ms; // kraft.remote.log.upload.interval.ms
     int64_t sweep_interval_ms;  // kraft.remote.log.sweep.interval.ms
     int64_t burial_delay_ms;    // log.segment.delete.delay.ms
-    mono_us first_check; // log.retention.check.interval.ms after the start
+    mono_us first_check;        // log.retention.check.interval.ms after the start
 
     // The loop's own.
     struct node_pool *pool, *scan_pool; // NULL before the first task
@@ -130,9 +130,9 @@ struct tier {
 
 // A leader's log at one moment.
 struct tier_view {
-    bool leads;                  // else the rest is not set
-    bool realigning; // the log does not fit the head yet, and says nothing about what the tier should hold
-    leader_epoch epoch;          // of the leadership
+    bool leads;         // else the rest is not set
+    bool realigning;    // the log does not fit the head yet, and says nothing about what the tier should hold
+    leader_epoch epoch; // of the leadership
     struct tier_config config;   // of the topic
     bool compacted;              // by the cleanup policy
     int64_t retention_ms;        // total; -1 no limit
@@ -140,7 +140,7 @@ struct tier_view {
     int64_t delete_delay_ms;     // file.delete.delay.ms
     log_offset log_start;        // over both tiers
     log_offset local_start;      // at least that
-    log_offset kept_from; // where the log starts without its remote records
+    log_offset kept_from;        // where the log starts without its remote records
     log_offset log_end;          // next offset
     log_offset upload_from;      // first local offset that is not in the store
     struct plog_backlog backlog; // from there; empty unless the partition uploads
