@@ -2,10 +2,13 @@
 """The object stores as `kraft-admin tier check` exercises them: S3's protocol, retries, diagnoses and credentials."""
 import json
 import os
+import re
+import shutil
 import ssl
 import subprocess
 import time
 import urllib.parse
+from pathlib import Path
 
 import certificates
 import kraft
@@ -285,3 +288,27 @@ def test_real_servers_pass_the_check_and_are_diagnosed(check, tmp_path, kind):
         assert 'the bucket does not exist' in check(server.settings() | {'rsm.config.storage.s3.bucket.name': 'typo'})['write']
         assert 'secret' in check(server.settings() | {SECRET: 'wrong'})['write']
         assert 'access key' in check(server.settings() | {KEY_ID: 'GK' + '0' * 24})['write']
+
+
+@pytest.mark.extended
+def test_the_compose_file_prepares_a_bucket_that_its_brokers_can_use(check, background, tmp_path):
+    """Runs the file's Garage and its script as processes on loopback."""
+    if not Garage.program() or not shutil.which('docker'):
+        pytest.skip('needs garage, and docker compose to read the files')
+    deploy = Path(kraft.TOP, 'deploy')
+    merged = subprocess.check_output(['docker', 'compose', '-f', 'compose.yaml', '-f', 'compose.tiered.yaml', 'config', '--format', 'json'], cwd=deploy)
+    services = json.loads(merged)['services']
+    ports = dict(zip(('3900', '3901', '3903'), kraft.free_ports(3)))
+
+    def on_loopback(text):
+        return re.sub(r'[\w.]+:(390\d)', lambda match: f'{kraft.HOST}:{ports[match[1]]}', str(text)).replace('/var/lib/garage', str(tmp_path))
+
+    def environment(service):
+        return {name: on_loopback(value) for name, value in services[service]['environment'].items()}
+    (tmp_path / 'garage.toml').write_text(on_loopback((deploy / 'garage/garage.toml').read_text()))
+    background(Garage.program(), '-c', tmp_path / 'garage.toml', 'server')
+    for _ in range(2):
+        subprocess.run([deploy / 'garage/create-bucket.sh', on_loopback(services['create-bucket']['command'][-1])], check=True,
+                       env={'PATH': os.environ['PATH'], **environment('create-bucket')})
+    assert not check({}, **environment('kafka-1'))
+    assert environment('controller-1')['KAFKA_REMOTE_LOG_STORAGE_SYSTEM_ENABLE'] == 'true'
