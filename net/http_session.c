@@ -4,6 +4,7 @@
 #include "net/http_session.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <time.h>
 
@@ -193,6 +194,7 @@ static bool is_loopback(const char *url)
 static void set_options(struct transfer *t, struct curl_slist *headers)
 {
     const struct http_request *r = t->request;
+    const char *system_file = getenv("SSL_CERT_FILE");
     CURL *easy = t->easy;
     (void)curl.easy_setopt(easy, CURLOPT_URL, r->url);
     (void)curl.easy_setopt(easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
@@ -215,6 +217,8 @@ static void set_options(struct transfer *t, struct curl_slist *headers)
     if (r->ca_file) {
         (void)curl.easy_setopt(easy, CURLOPT_CAINFO, r->ca_file);
         (void)curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    } else if (system_file && *system_file) { // libcurl knows only the path of the system that it was built on
+        (void)curl.easy_setopt(easy, CURLOPT_CAINFO, system_file);
     }
     if (r->method[0] != 'P')
         return;

@@ -173,6 +173,7 @@ def test_https_verifies_the_server(check, tmp_path):
     with S3Mock(tls=context) as s3:
         assert 'kraft.store.ca.file' in check(s3.settings())['write'] and not s3.requests
         assert not check(s3.settings() | {'kraft.store.ca.file': authority.cert})
+        assert not check(s3.settings(), SSL_CERT_FILE=authority.cert)
 
 
 def test_credentials_come_from_the_environment_or_a_file(check, s3, tmp_path):
