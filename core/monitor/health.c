@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster's problems in words, each with the table that shows it and the command to run next.
-#include "core/monitor/view.h"
+#include "core/monitor/view_tier.h"
 
 enum problem {
     LOADING,
@@ -16,6 +16,9 @@ enum problem {
     REPLICAS_DAMAGED,
     PARTITIONS_UNDER,
     DEAD_LETTERS_BLOCKED,
+    STORES_FAILING,
+    TIERS_FAILING,
+    TIERS_LATE,
     DISKS_LOW,
     PROBLEMS
 };
@@ -53,6 +56,9 @@ static const struct {
     [DEAD_LETTERS_BLOCKED] = {"The dead letters of a share partition cannot be written",
                               "The dead letters of %lld share partitions cannot be written", "shares",
                               "kraft-admin groups describe GROUP"},
+    [STORES_FAILING] = {"Broker %lld gets errors from the object store", "%lld brokers get errors from the object store", "tiers", "kraft-admin tier status"},
+    [TIERS_FAILING] = {"Tiered storage fails for 1 partition", "Tiered storage fails for %lld partitions", "tiers", "kraft-admin tier status"},
+    [TIERS_LATE] = {"1 partition is behind with its uploads", "%lld partitions are behind with their uploads", "tiers", "kraft-admin tier status"},
     [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
                    "kraft-admin log-dirs"},
 };
@@ -101,6 +107,10 @@ json_t *health_problems(const struct view *v)
                                       [PARTITIONS_UNDER_MIN].count = v->partitions[UNDER_MIN_ISR],
                                       [PARTITIONS_UNDER].count = v->partitions[UNDER_REPLICATED]};
     examine_nodes(v, found);
+    struct tier_totals tier = view_tier_totals(v);
+    note(&found[STORES_FAILING], tier.failing_stores, tier.failing_store);
+    note(&found[TIERS_FAILING], tier.failing, -1);
+    note(&found[TIERS_LATE], tier.late, -1);
     json_t *list = json_array();
     for (int i = 0; i < PROBLEMS; i++) {
         if (found[i].count == 0)

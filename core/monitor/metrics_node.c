@@ -200,6 +200,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         write_certificates(&e, m->server->opts.tls);
     if (m->broker) {
         write_disks(&e);
+        metrics_tier(&e);
         metrics_groups(&e);
         metrics_shares(&e);
     }

@@ -7,6 +7,7 @@
 #include "core/monitor/reading.h"
 #include "core/monitor/restart_check.h"
 #include "core/monitor/table.h"
+#include "core/monitor/view_tier.h"
 #include "core/monitor/viewer.h"
 #include "core/server/partition/image_configs.h"
 
@@ -54,6 +55,7 @@ static const struct route {
     {"/api/v1/topics", CONSOLE_API, .table = &table_topics},
     {"/api/v1/partitions", CONSOLE_API, .table = &table_partitions},
     {"/api/v1/moves", CONSOLE_API, .table = &table_moves},
+    {"/api/v1/tiers", CONSOLE_API, .table = &table_tiers},
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // /api/v1/overview: problems, totals, the move plan and recent traffic.
 #include "core/controller/plan_store.h"
-#include "core/monitor/view.h"
+#include "core/monitor/view_tier.h"
 
 #define HISTORY_MS 600000
 
@@ -51,6 +51,9 @@ static json_t *totals_of(const struct view *v)
     set_number(totals, "size", v->complete[SOURCE_DISKS] ? size : UNKNOWN);
     set_number(totals, "size_reported", size);
     set_number(totals, "repairs", repairs);
+    struct tier_totals tier = view_tier_totals(v);
+    set_number(totals, "remote_size", tier.in_use && v->complete[SOURCE_DISKS] ? tier.remote_bytes : UNKNOWN);
+    set_number(totals, "remote_size_reported", tier.in_use ? tier.remote_bytes : UNKNOWN);
     return totals;
 }
 

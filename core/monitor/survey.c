@@ -98,6 +98,9 @@ void survey_answered(struct monitor *m, broker_id id, struct slice body)
     report->answered = true;
     report->received = monitor_now(m);
     report->stats = response;
+    kp_reader_init(&reader, response.tier, &r->arena, NULL);
+    if (response.tier.len > 0 && kp_describe_tier_response_decode(&report->tier, &reader, 0) != 0)
+        report->tier = (tier_report){0};
     for (int32_t i = 0; i < response.topics_count; i++)
         (void)hmap_put_uuid(&report->topics, response.topics[i].topic_id, &response.topics[i]);
 }

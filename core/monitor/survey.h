@@ -14,6 +14,7 @@
 #include "core/metadata/image.h"
 #include "core/monitor/quorum_query.h"
 #include "core/server/api/cluster/broker_stats.h"
+#include "core/server/api/cluster/tier_report.h"
 #include "core/server/controller_client/voter_survey.h"
 
 #define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds
@@ -98,6 +99,7 @@ struct report {
     bool asked, answered;
     mono_us received;
     stats_response stats;       // empty unless answered
+    tier_report tier; // decoded from `stats`; may be empty
     struct hmap topics;         // id -> topic_stats
     struct rates rates;         // since the previous round
     struct offset_lag *offsets; // in the partitions that it leads

@@ -28,7 +28,7 @@ static void fill_topics(struct table *table)
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
                              cell_number(t->lag),
-                             cell_number(t->records_in)};
+                             cell_number(t->records_in), cell_number(t->remote_size)};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
@@ -36,7 +36,7 @@ static void fill_topics(struct table *table)
 const struct table_type table_topics = {fill_topics,
                                         {"topic", "state", "partitions", "unhealthy_partitions",
                                          "replication_factor", "records", "size", "bytes_in", "bytes_out",
-                                         "groups", "slowest_group", "lag", "records_in"},
+                                         "groups", "slowest_group", "lag", "records_in", "remote_size"},
                                         SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)

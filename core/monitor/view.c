@@ -6,6 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/group/group.h"
+#include "core/monitor/view_tier.h"
 #include "core/txn/txn.h"
 
 #define FRESH_US (SECOND_US / 2) // a view is used this long after the image has changed
@@ -155,6 +156,7 @@ struct view *view_of(struct monitor *m)
     judge_sources(v);
     for (const struct image_topic *t = NULL; (t = image_topic_next(v->image, t));)
         add_topic(v, t);
+    view_add_remote_sizes(v);
     for (int32_t i = 0; i < v->round->reports_count; i++)
         add_traffic(v, &v->round->reports[i]);
     for (int32_t i = 0; v->complete[SOURCE_GROUPS] && i < v->round->groups_count; i++)

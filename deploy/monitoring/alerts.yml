@@ -234,3 +234,27 @@ groups:
         annotations:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} has no current OAuth keys'
           runbook: Check the provider and `sasl.oauthbearer.jwks.endpoint.url`. The log of the node has the reason.
+
+      - alert: KraftTierFailing
+        expr: sum without (operation) (increase(kraft_tier_store_errors_total[3m])) > 0 or sum without (topic) (kraft_tier_failing_partitions) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Tiered storage fails on {{ $labels.instance }}'
+          runbook: Run `kraft-admin tier status` for the error, and `kraft-admin tier check` on that broker. Until it works, the disks fill up and readers of old records wait.
+
+      - alert: KraftTierUploadsLate
+        expr: kraft_tier_upload_lag_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.topic }} has waited {{ $value | humanizeDuration }} for an upload on {{ $labels.instance }}'
+          runbook: Run `kraft-admin tier status`. Check the store, the network and `remote.log.manager.copy.max.bytes.per.second`, and watch the free disk space.
+
+      - alert: KraftTierReadsSlow
+        expr: rate(kraft_tier_store_seconds_total{operation="get"}[5m]) / rate(kraft_tier_store_calls_total{operation="get"}[5m]) > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A read from the object store takes {{ $value | humanizeDuration }} on {{ $labels.instance }}'
+          runbook: Check the load of the store and the network. `kraft-admin tier check` on that broker times each kind of request.

@@ -28,7 +28,7 @@ static int read_settings(struct admin *a, struct config_values *values)
     return err != 0 ? err : config_providers_resolve(values, &a->err);
 }
 
-int tier_open_store(struct admin *a, struct object_store **out)
+static int open_store(struct admin *a, struct object_store **out)
 {
     struct config_values values;
     config_values_init(&values);
@@ -61,7 +61,7 @@ static int tier_check(struct admin *a)
         .rows = "steps",
         .columns = {{"STEP", "{step}"}, {"RESULT", "{passed?ok:FAILED}"}, {"MS", "{ms}"}}};
     struct object_store *store;
-    int status = tier_open_store(a, &store);
+    int status = open_store(a, &store);
     if (status != ADMIN_OK)
         return status;
     uint64_t nonce = (uint64_t)kclient_now_ns();
@@ -86,7 +86,11 @@ static int tier_check(struct admin *a)
     return status;
 }
 
-static const struct args_option options[] = {TIER_STORE_OPTIONS, {0}};
+static const struct args_option options[] = {
+    {"config", "FILE", "a broker's properties; KAFKA_ and KRAFT_ variables apply as in the broker"},
+    {"override", "KEY=VALUE", "replaces a key of the file; may be repeated"},
+    {0},
+};
 
 const struct admin_verb tier_check_verbs[] = {
     {{.name = "tier check",

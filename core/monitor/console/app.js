@@ -23,7 +23,7 @@ function showFailure(error) {
 const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ? `≥ ${format(part)}` : '?';
 
 function drawSummary() {
-  const {problems, totals, quorum} = overview, [worst] = problems;
+  const {problems, totals, quorum} = overview, [worst] = problems, tiered = totals.remote_size_reported !== null;
   const links = problems.map(problem => el('a', {href: `#${problem.table}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
   if (worst) showHealth(worst.severity, ...links, ...worst.command ? [command(worst.command)] : []);
@@ -34,7 +34,9 @@ function drawSummary() {
     share('Brokers', totals.brokers_up, totals.brokers),
     quorum ? share('Controllers', quorum.caught_up, quorum.voters) : total('Controllers', totals.voters ? `${totals.voters_answering} / ${totals.voters}` : '?', 'critical'),
     total('Topics', count(totals.topics)), total('Partitions', count(totals.partitions)),
-    total('Groups', atLeast(totals.groups, totals.groups_reported, count)), total('Stored', atLeast(totals.size, totals.size_reported, bytes))]);
+    total('Groups', atLeast(totals.groups, totals.groups_reported, count)), total('Stored', atLeast(totals.size, totals.size_reported, bytes)),
+    ...tiered ? [total('Remote', atLeast(totals.remote_size, totals.remote_size_reported, bytes))] : []]);
+  byId('tiers-link').hidden = !tiered;
   byId('source').textContent = `Live from node ${overview.node}`;
   byId('cluster').textContent = `Kraft ${overview.version} · cluster ${overview.cluster_id ?? '–'}`;
 }
@@ -50,6 +52,7 @@ async function loadTopic(shown) {
     state(row.state), fact(row.partitions, count, row.partitions === 1 ? 'partition' : 'partitions'),
     fact(row.replication_factor, count, row.replication_factor === 1 ? 'replica' : 'replicas'),
     fact(row.records, count, row.records === 1 ? 'record' : 'records'), fact(row.size, bytes, 'stored'),
+    ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
     ...shown.silent ? [] : [fact(row.bytes_in, rate, 'in'), fact(row.bytes_out, rate, 'out')]]);
 }
 

@@ -7,10 +7,10 @@ const TREND_POINTS = 30, TREND_POINTS_MIN = 3, TREND_GAP_MS = 15000;
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
 const TONES = {
-  good: ['up', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit'],
-  warning: ['under-replicated', 'unreachable', 'low', 'behind', 'CompleteAbort'],
-  critical: ['down', 'offline', 'under min ISR', 'full', 'no answer', 'deny'],
-  idle: ['Empty', 'drained', 'observer', 'follower'],
+  good: ['up', 'tiered', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit'],
+  warning: ['under-replicated', 'no store', 'unreachable', 'low', 'behind', 'CompleteAbort'],
+  critical: ['down', 'failing', 'offline', 'under min ISR', 'full', 'no answer', 'deny'],
+  idle: ['Empty', 'frozen', 'drained', 'observer', 'follower'],
 };
 const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Ongoing: 'open',
   PrepareCommit: 'committing', PrepareAbort: 'aborting', CompleteCommit: 'committed', CompleteAbort: 'aborted'}));
@@ -158,6 +158,12 @@ const TABLES = {
     note: ({plan}) => plan && `plan ${plan.state}, ${plan.moves_done} of ${plan.moves} done${plan.throttle ? `, limit ${rate(plan.throttle)}` : ''}`,
     columns: [TOPIC, PARTITION, ['Between', 'kind', kind => `${kind}s`], ['From', 'from', chips], ['To', 'to', chips], SIZE,
       ['Copied', 'copied', (copied, row) => bar(copied, row.size, 'busy')]],
+  },
+  tiers: {
+    title: 'Tiered storage', empty: 'No partition is tiered.', searchable: true, command: () => 'tier status',
+    partial: 'The partitions of brokers that do not answer are missing.',
+    columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', String], ['Local', 'size', bytes], ['Remote', 'remote_size', bytes],
+      ['Segments', 'remote_segments', count], ['Pending', 'pending_size', bytes], ['Upload lag', 'lag_ms', duration], ['Problem', 'error', text]],
   },
   disks: {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',

@@ -93,6 +93,7 @@ schema_files = files(
   'kraft/describe_remote_topics.schema',
   'kraft/describe_replicas.schema',
   'kraft/describe_share_windows.schema',
+  'kraft/describe_tier.schema',
   'kraft/describe_voters.schema',
   'kraft/manage_set_aside.schema',
   'kraft/metadata_copy_header.schema',

@@ -31,10 +31,18 @@ static void measure(struct broker *b, struct partition *p, struct replica_sample
             out->unstable = p->state.high_watermark - plog_last_stable(p->log, p->state.high_watermark);
         out->lag = p->state.role == REPLICA_FOLLOWER ? p->follower_lag : 0;
         out->log_start = p->state.log_start;
+        out->local_start = partition_local_start_locked(p);
         out->high_watermark = p->state.high_watermark;
         out->log_end = p->state.log_end;
     }
     mutex_unlock(&p->lock);
+}
+
+struct replica_sample replica_sample_one(struct broker *b, struct partition *p)
+{
+    struct replica_sample sample = {0};
+    measure(b, p, &sample);
+    return sample;
 }
 
 static void sample_topic(struct broker *b, struct topic_sample *t)

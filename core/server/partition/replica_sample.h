@@ -17,6 +17,7 @@ struct replica_sample {
     int64_t lag;         // of a follower: offsets below the leader's high watermark
     int64_t unstable;    // offsets between the last stable one and the high watermark; 0 until loaded
     log_offset log_start, high_watermark, log_end;
+    log_offset local_start; // above log_start if older records are only in the object store
 };
 
 struct topic_sample {
@@ -33,6 +34,7 @@ struct broker_sample {
 
 // Covers the replicas that `image` assigns to this broker. The result borrows from `image` and `arena`.
 struct broker_sample replica_sample_all(struct broker *b, const struct image *image, struct arena *arena);
+struct replica_sample replica_sample_one(struct broker *b, struct partition *p); // without its index
 int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_dir *dir);
 
 // Returns the leader's high watermark, and sets *age_ms to the age of the first data batch from `offset` on,

@@ -7,6 +7,7 @@
 #include "core/group/summary.h"
 #include "core/server/api/api.h"
 #include "core/server/api/cluster/broker_stats.h"
+#include "core/server/api/cluster/tier_report.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_manager.h"
@@ -139,6 +140,19 @@ static void describe_damage(struct collection *c)
     c->out.scrub_percent = (int8_t)(scrub.progress < 1 ? scrub.progress * 100 : -1);
 }
 
+static void describe_tier(struct collection *c)
+{
+    tier_report report = tier_report_make(c->broker, c->image, SLICE_NULL, &c->arena);
+    struct rope encoded;
+    rope_init(&encoded);
+    if (!tier_report_is_empty(&report) && kp_describe_tier_response_encode(&report, &encoded, 0) == 0) {
+        uint8_t *bytes = arena_alloc(&c->arena, encoded.len);
+        (void)rope_flatten(&encoded, bytes);
+        c->out.tier = slice_of(bytes, encoded.len);
+    }
+    rope_clear(&encoded);
+}
+
 static void read_replicas(struct node_job *j)
 {
     struct collection *c = LIST_ENTRY(j, struct collection, job);
@@ -157,6 +171,8 @@ static void read_replicas(struct node_job *j)
         list_share_windows(c);
     list_backlogs(c);
     describe_damage(c);
+    if (c->in.details)
+        describe_tier(c);
     if (c->transactions_loading)
         c->out.transactions_left_out = -1;
     if (kp_describe_broker_stats_response_encode(&c->out, &c->body, 0) != 0)

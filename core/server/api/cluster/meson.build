@@ -26,6 +26,7 @@ server_sources += files(
   'api_describe_remote_topics.c',
   'api_describe_replicas.c',
   'api_describe_share_windows.c',
+  'api_describe_tier.c',
   'api_describe_topic_partitions.c',
   'api_describe_voters.c',
   'api_elect_leaders.c',
@@ -48,4 +49,5 @@ server_sources += files(
   'api_verify_replicas.c',
   'api_vote.c',
   'loopback_warning.c',
+  'tier_report.c',
 )

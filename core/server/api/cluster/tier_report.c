@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// Joins the figures of the store, the uploader, the read cache and the local logs.
+#include "core/server/api/cluster/tier_report.h"
+
+#include "core/metadata/image.h"
+#include "core/server/partition/image_configs.h"
+#include "core/server/partition/remote_cache.h"
+#include "core/server/partition/replica_manager.h"
+#include "core/server/partition/replica_sample.h"
+#include "core/server/tier/tier_figures.h"
+#include "storage/remote/store_stats.h"
+
+#define ERROR_TEXTS_MAX 200 // in an outage, every partition has much the same one
+
+struct collector {
+    struct broker *broker;
+    struct arena *arena;
+    unsigned error_texts;
+};
+
+// A message may have been cut within a character, and strings on the wire must be UTF-8.
+static struct slice keep_text(struct arena *arena, const char *text)
+{
+    char *copy = arena_printf(arena, "%s", text);
+    bool valid = slice_is_utf8(slice_str(copy));
+    for (char *c = copy; !valid && *c; c++)
+        if ((unsigned char)*c >= 0x80)
+            *c = '?';
+    return slice_str(copy);
+}
+
+static struct slice error_of(struct collector *c, const struct tier_figures *f)
+{
+    if (f->status == TIER_NO_STORE && f->remote_objects > 0)
+        return SLICE_LIT("the partition has remote records, but its leader has no store configured");
+    if (f->error[0] == '\0')
+        return SLICE_NULL;
+    return ++c->error_texts <= ERROR_TEXTS_MAX ? keep_text(c->arena, f->error)
+                                               : SLICE_LIT("failed; ask for this topic alone to see why");
+}
+
+static void add_partition(struct collector *c, struct partition *p, partition_id index, tier_topic_report *t)
+{
+    static const char *const states[] = {
+        [TIER_ON] = "tiered", [TIER_FROZEN] = "frozen", [TIER_NO_STORE] = "no store"};
+    struct replica_sample local = replica_sample_one(c->broker, p);
+    if (!local.measured) // a stalled disk may hold the lock that tier_figures_of needs
+        return;
+    struct tier_figures f;
+    tier_figures_of(c->broker, p, &f);
+    if (f.status == TIER_OFF)
+        return;
+    t->partitions[t->partitions_count++] =
+        (tier_partition_report){.partition_index = index,
+                                .state = slice_str(states[f.status]),
+                                .log_start = local.log_start,
+                                .local_start = local.local_start,
+                                .high_watermark = local.high_watermark,
+                                .local_bytes = local.size,
+                                .remote_end = f.remote_end,
+                                .remote_bytes = f.remote_bytes,
+                                .remote_segments = f.remote_objects,
+                                .pending_bytes = f.pending_bytes,
+                                .pending_segments = f.pending_segments,
+                                .lag_ms = f.lag_ms,
+                                .error = error_of(c, &f)};
+}
+
+static tier_topic_report describe_topic(struct collector *c, const struct image_topic *topic,
+                                        tier_partition_report *room)
+{
+    struct broker *b = c->broker;
+    tier_topic_report t = {.name = topic_name(topic), .topic_id = topic_id(topic), .partitions = room};
+    for (partition_id i = 0; i < topic_partition_count(topic); i++) {
+        const struct image_partition *assigned = topic_partition(topic, i);
+        bool leads = assigned && assigned->leader == b->settings.id;
+        struct partition *p = leads ? replica_manager_find(b->replicas, &t.topic_id, i) : NULL;
+        if (p)
+            add_partition(c, p, i, &t);
+        partition_unref(p);
+    }
+    return t;
+}
+
+static bool wants_tiering(const struct broker *b, const struct image *image, const struct image_topic *t)
+{
+    struct config_chain chain =
+        image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_TOPIC, topic_name(t));
+    return config_resolve_bool(&chain, CONFIG_KIND_TOPIC, "remote.storage.enable");
+}
+
+static void describe_store(struct broker *b, struct arena *arena, tier_report *out)
+{
+    struct store_stats stats;
+    store_read_stats(b->store, &stats);
+    out->location = keep_text(arena, store_location(b->store));
+    out->failing = stats.failing;
+    out->last_error = stats.last_error_age_ms >= 0 ? keep_text(arena, stats.last_error.text) : SLICE_NULL;
+    out->last_error_age_ms = stats.last_error_age_ms;
+    out->cache_bytes = remote_cache_figures(b->replicas).bytes;
+}
+
+tier_report tier_report_make(struct broker *b, const struct image *image, struct slice topic,
+                             struct arena *arena)
+{
+    struct collector c = {.broker = b, .arena = arena};
+    tier_report out = {.last_error_age_ms = -1};
+    if (b->store)
+        describe_store(b, arena, &out);
+    size_t led = (size_t)image_set_count(image, IMAGE_SET_LEADER, b->settings.id);
+    tier_partition_report *room = NULL;
+    for (const struct image_topic *t = NULL; led > 0 && (t = image_topic_next(image, t));) {
+        if ((!slice_is_null(topic) && !slice_equal(topic, topic_name(t))) || !wants_tiering(b, image, t))
+            continue;
+        if (!room) {
+            room = arena_alloc(arena, led * sizeof *room);
+            out.topics = arena_alloc(arena, led * sizeof *out.topics);
+        }
+        tier_topic_report described = describe_topic(&c, t, room);
+        room += described.partitions_count;
+        if (described.partitions_count > 0)
+            out.topics[out.topics_count++] = described;
+    }
+    return out;
+}

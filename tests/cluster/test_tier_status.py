@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What kraft-admin, the metrics and the console say about tiered storage."""
+import json
+import re
+import time
+from pathlib import Path
+
+import browser
+import kraft
+import monitoring
+import pytest
+import wire
+from monitoring import Metrics, get, problems, rows
+from s3_mock import S3Mock
+
+REMOTE = 'kafka_server_brokertopicmetrics_remote'
+SETTINGS = {'kraft.remote.log.upload.interval.ms': -1, 'log.retention.check.interval.ms': 100, 'remote.log.manager.task.interval.ms': 100,
+            'remote.log.manager.task.retry.backoff.ms': 50, 'remote.log.manager.task.retry.backoff.max.ms': 100}
+TIERED = [('remote.storage.enable', 'true'), ('retention.ms', '-1'), ('segment.bytes', str(1 << 20)), ('local.retention.bytes', '1')]
+BATCH = wire.batch([bytes(600000)], time=int(time.time() * 1000))  # needs a segment of its own, and is too young to close it
+
+
+def until(what, condition):
+    return kraft.wait_for(what, condition, 60, 0.1)
+
+
+def status(node, *arguments):
+    done = kraft.admin(node.address, 'tier', 'status', *arguments, '-o', 'json', check=False)
+    report = json.loads(done.stdout)
+    assert done.returncode == bool(report['problems'])
+    return report
+
+
+def shows(table, **wanted):
+    return any(row.items() >= wanted.items() for row in table)
+
+
+def write(node, batches):
+    with wire.Client(node.port) as client:
+        for _ in range(batches):
+            assert client.produce('orders', BATCH)[0] == wire.NONE
+
+
+def start(cluster, settings):
+    node = monitoring.single(cluster, settings | SETTINGS)
+    with wire.Client(node.port) as client:
+        assert client.create_topics(['orders'], configs=TIERED)[0][1] == client.create_topics(['plain'])[0][1] == wire.NONE
+    until('a leader', lambda: status(node)['partitions'])
+    return node
+
+
+@pytest.fixture
+def s3():
+    with S3Mock() as mock:
+        yield mock
+
+
+def test_sizes_lag_and_errors_are_shown(cluster, s3):
+    node, size = start(cluster, s3.settings()), len(BATCH)
+    write(node, 3)
+    until('uploads', lambda: shows(status(node, 'orders')['partitions'], state='tiered', start_offset=0, local_start_offset=2, remote_end_offset=2,
+                                   end_offset=3, local_bytes=size, remote_bytes=2 * size, remote_segments=2, pending_bytes=0, lag_ms=0))
+    assert re.search(r'1 +ok +s3://tier .*orders +1 +tiered +600\.\d kB +1\.2 MB +2 ', kraft.admin(node.address, 'tier', 'status').stdout, re.S)
+    assert status(node, 'plain')['partitions'] == []
+    with wire.Client(node.port) as client:
+        until('a remote record', lambda: client.fetch('orders', 0, max_wait=100)[2][0][3])
+    until('the counters', lambda: Metrics(node).values(f'{REMOTE}copybytes_total') == [2 * size])
+    m = Metrics(node)
+    assert m.values(f'{REMOTE}logsizebytes', topic='orders') == m.values(f'{REMOTE}logsizebytes', topic='') == [2 * size]
+    assert m.values('kraft_tier_local_bytes') == m.values(f'{REMOTE}fetchbytes_total') == [size]
+    assert m.values('kraft_tier_store_bytes_total', operation='put')[0] > 2 * size and m.values('kraft_tier_store_errors_total') == [0] * 4
+    assert set(re.findall(r'\bkraft_tier_\w+', Path(kraft.TOP, 'deploy/monitoring/alerts.yml').read_text())) <= set(m.series)
+    until('the console', lambda: shows(rows(node, 'tiers'), topic='orders', state='tiered', size=size, remote_size=2 * size))
+    assert [row['remote_size'] for row in rows(node, 'topics', sort='topic')] == [2 * size, None]
+    assert get(node, '/api/v1/overview')['totals']['remote_size'] == 2 * size
+
+    outage = s3.fail(404, 'NoSuchBucket')
+    write(node, 2)
+    until('the failure', lambda: shows(status(node)['topics'], state='failing', pending_bytes=2 * size, pending_segments=2))
+    report = status(node)
+    assert report['brokers'][0]['state'] == 'failing' and 'the bucket does not exist' in report['problems'][0]
+    until('the lag', lambda: Metrics(node).values('kraft_tier_upload_lag_seconds', topic='orders') >= [1])
+    m = Metrics(node)
+    assert m.values('kraft_tier_failing_partitions') == [1] and sum(m.values('kraft_tier_store_errors_total')) > 0
+    assert m.values(f'{REMOTE}copylagbytes', topic='orders') == [2 * size]
+    until('the problem', lambda: {'Broker 1 gets errors from the object store', 'Tiered storage fails for 1 partition'} <= set(problems(node)))
+
+    outage.release()
+    until('the recovery', lambda: shows(status(node)['topics'], state='tiered', remote_segments=4, pending_bytes=0, lag_ms=0))
+
+
+def test_a_stop_does_not_wait_for_the_store(cluster, s3):
+    upload = s3.hold(method='PUT', pattern=r'\.segment')
+    node = start(cluster, s3.settings() | {'kraft.store.timeout.ms': 3600000})
+    write(node, 2)
+    until('an upload', lambda: upload.hits)
+    node.stop()
+
+
+def test_a_broker_without_a_store_says_so(cluster):
+    node = start(cluster, {'remote.log.storage.system.enable': 'true'})
+    report = status(node)
+    assert shows(report['brokers'], state='no store', store=None) and shows(report['topics'], topic='orders', state='no store', remote_bytes=0)
+    until('the warning', lambda: 'all records stay on the local disks' in node.log_tail(1000))
+
+
+@pytest.mark.extended
+def test_the_console_draws_the_tiers(cluster, background, tmp_path):
+    node = start(cluster, {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': tmp_path / 'store'})
+    write(node, 3)
+    with browser.Browser(background) as page:
+        page.call('/url', url=f'http://{kraft.HOST}:{node.http_port}/#topic=orders')
+        until('the remote size', lambda: page.texts('#facts a') == ['1.2 MB remote'])
+        page.click('#facts a')
+        until('the table', lambda: page.texts('#table-tiers td')[:3] == ['orders', '0', 'tiered'])
+        assert 'Remote' in page.texts('#totals dt') and page.evaluate('!document.getElementById("tiers-link").hidden') and page.fits()
