@@ -217,7 +217,8 @@ static void set_options(struct transfer *t, struct curl_slist *headers)
     if (r->ca_file) {
         (void)curl.easy_setopt(easy, CURLOPT_CAINFO, r->ca_file);
         (void)curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    } else if (system_file && *system_file) { // libcurl knows only the path of the system that it was built on
+    } else if (system_file &&
+               *system_file) { // libcurl knows only the path of the system that it was built on
         (void)curl.easy_setopt(easy, CURLOPT_CAINFO, system_file);
     }
     if (r->method[0] != 'P')

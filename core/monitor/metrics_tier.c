@@ -8,7 +8,16 @@
 
 #define REMOTE "kafka_server_brokertopicmetrics_remote"
 
-enum figure { REMOTE_BYTES, REMOTE_SEGMENTS, PENDING_BYTES, PENDING_SEGMENTS, LOCAL_BYTES, LAG, FAILING, FIGURES };
+enum figure {
+    REMOTE_BYTES,
+    REMOTE_SEGMENTS,
+    PENDING_BYTES,
+    PENDING_SEGMENTS,
+    LOCAL_BYTES,
+    LAG,
+    FAILING,
+    FIGURES
+};
 
 // Each has a series for every topic with a partition that this broker leads.
 static const struct {
@@ -63,13 +72,16 @@ static void write_store(struct exposition *e, struct object_store *store)
         bool in_microseconds;
         const char *help;
     } families[] = {
-        {"kraft_tier_store_calls_total", offsetof(struct store_counters, calls), false, "Calls of the object store."},
+        {"kraft_tier_store_calls_total", offsetof(struct store_counters, calls), false,
+         "Calls of the object store."},
         {"kraft_tier_store_errors_total", offsetof(struct store_counters, errors), false,
          "Calls that failed in spite of retries."},
         {"kraft_tier_store_retries_total", offsetof(struct store_counters, retries), false,
          "Requests that were repeated within a call."},
-        {"kraft_tier_store_bytes_total", offsetof(struct store_counters, bytes), false, "Bytes of successful calls."},
-        {"kraft_tier_store_seconds_total", offsetof(struct store_counters, time_us), true, "Time spent in calls."},
+        {"kraft_tier_store_bytes_total", offsetof(struct store_counters, bytes), false,
+         "Bytes of successful calls."},
+        {"kraft_tier_store_seconds_total", offsetof(struct store_counters, time_us), true,
+         "Time spent in calls."},
     };
     struct store_stats stats;
     store_read_stats(store, &stats);
@@ -97,21 +109,25 @@ static void write_uploads(struct exposition *e, struct broker *b)
     exposition_single(e, REMOTE "copyerrors_total", (int64_t)c.copy_errors, "Failed uploads and commits.");
     exposition_single(e, REMOTE "deleterequests_total", (int64_t)(c.deleted_objects + c.delete_errors),
                       "Attempts to delete an object.");
-    exposition_single(e, REMOTE "deleteerrors_total", (int64_t)c.delete_errors, "Failed deletions and sweeps.");
+    exposition_single(e, REMOTE "deleteerrors_total", (int64_t)c.delete_errors,
+                      "Failed deletions and sweeps.");
     exposition_single(e, "kraft_tier_delete_backlog", (int64_t)c.delete_backlog,
                       "Objects and deleted partitions that wait to be removed from the store.");
-    exposition_single(e, "kraft_tier_orphans_total", (int64_t)c.orphans, "Unused objects that a sweep found.");
+    exposition_single(e, "kraft_tier_orphans_total", (int64_t)c.orphans,
+                      "Unused objects that a sweep found.");
 }
 
 static void write_reads(struct exposition *e, struct broker *b)
 {
     struct remote_cache_figures c = remote_cache_figures(b->replicas);
-    exposition_single(e, REMOTE "fetchbytes_total", c.served_bytes, "Bytes of remote records sent to consumers.");
+    exposition_single(e, REMOTE "fetchbytes_total", c.served_bytes,
+                      "Bytes of remote records sent to consumers.");
     exposition_single(e, REMOTE "fetchrequests_total", c.hits, "Reads that returned remote records.");
     exposition_single(e, REMOTE "fetcherrors_total", c.errors, "Failed downloads.");
     exposition_single(e, "kraft_tier_cache_bytes", c.bytes, "Disk space of the cache of remote records.");
     exposition_single(e, "kraft_tier_cache_limit_bytes", c.limit_bytes, "Limit of that space.");
-    exposition_single(e, "kraft_tier_cache_misses_total", c.misses, "Downloads that a reader had to wait for.");
+    exposition_single(e, "kraft_tier_cache_misses_total", c.misses,
+                      "Downloads that a reader had to wait for.");
 }
 
 void metrics_tier(struct exposition *e)

@@ -99,7 +99,7 @@ struct report {
     bool asked, answered;
     mono_us received;
     stats_response stats;       // empty unless answered
-    tier_report tier; // decoded from `stats`; may be empty
+    tier_report tier;           // decoded from `stats`; may be empty
     struct hmap topics;         // id -> topic_stats
     struct rates rates;         // since the previous round
     struct offset_lag *offsets; // in the partitions that it leads

@@ -28,7 +28,8 @@ static void fill_topics(struct table *table)
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
                              cell_number(t->lag),
-                             cell_number(t->records_in), cell_number(t->remote_size)};
+                             cell_number(t->records_in),
+                             cell_number(t->remote_size)};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }

@@ -19,8 +19,8 @@ struct topic_view {
     enum partition_health health; // of its worst partition
     int64_t unhealthy;            // partitions
     int64_t records, size;        // on the leaders
-    int64_t remote_size; // in the object store; UNKNOWN unless the topic is tiered
-    int32_t tiers_reported; // partitions in that sum
+    int64_t remote_size;          // in the object store; UNKNOWN unless the topic is tiered
+    int32_t tiers_reported;       // partitions in that sum
     int64_t bytes_in, bytes_out;  // per second
     int64_t records_in;           // the same
     int64_t groups;               // with offsets in it

@@ -11,7 +11,8 @@ struct tier_row {
     const tier_partition_report *partition;
 };
 
-static void visit_rows(const struct view *v, void (*visit)(void *data, const struct tier_row *row), void *data)
+static void visit_rows(const struct view *v, void (*visit)(void *data, const struct tier_row *row),
+                       void *data)
 {
     for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++) {
         for (int32_t t = 0; t < r->tier.topics_count; t++) {
@@ -20,8 +21,9 @@ static void visit_rows(const struct view *v, void (*visit)(void *data, const str
             for (int32_t i = 0; row.topic && i < reported->partitions_count; i++) {
                 row.partition = &reported->partitions[i];
                 partition_id index = row.partition->partition_index;
-                const struct image_partition *p =
-                    index >= 0 && index < topic_partition_count(row.topic) ? topic_partition(row.topic, index) : NULL;
+                const struct image_partition *p = index >= 0 && index < topic_partition_count(row.topic)
+                                                      ? topic_partition(row.topic, index)
+                                                      : NULL;
                 if (p && p->leader == r->broker->id)
                     visit(data, &row);
             }
@@ -79,7 +81,9 @@ static void table_row_cb(void *data, const struct tier_row *row)
     bool failing = !slice_is_null(error), late = p->lag_ms > LATE_MS;
     struct cell cells[] = {cell_slice(topic_name(row->topic)),
                            cell_number(p->partition_index),
-                           failing ? cell_text("failing") : late ? cell_text("behind") : cell_slice(p->state),
+                           failing ? cell_text("failing")
+                           : late  ? cell_text("behind")
+                                   : cell_slice(p->state),
                            cell_number(row->leader->broker->id),
                            cell_number(p->log_start),
                            cell_number(p->local_start),

@@ -8,8 +8,8 @@
 extern const struct table_type table_tiers;
 
 struct tier_totals {
-    bool in_use;          // some broker has a store or leads a tiered partition
-    int64_t remote_bytes; // of the partitions that were reported
+    bool in_use;           // some broker has a store or leads a tiered partition
+    int64_t remote_bytes;  // of the partitions that were reported
     int64_t failing, late; // partitions
     int64_t failing_stores;
     broker_id failing_store; // the broker of one of them

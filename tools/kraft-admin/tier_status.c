@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin tier status: each broker's store, and the local and remote sizes and upload lag of tiered topics.
+// kraft-admin tier status: each broker's store, and the local and remote sizes and upload lag of tiered
+// topics.
 #include <stdlib.h>
 
 #include "core/base/strbuf.h"
@@ -36,8 +37,7 @@ static void add_broker(struct survey *s, broker_id id, const char *state, const 
 {
     json_array_append_new(s->brokers,
                           json_pack("{s:i, s:s, s:o, s:I, s:o, s:o}", "broker", id, "state", state, "store",
-                                    admin_text(r->location), "cache_bytes",
-                                    (json_int_t)r->cache_bytes,
+                                    admin_text(r->location), "cache_bytes", (json_int_t)r->cache_bytes,
                                     "last_error", admin_text(r->last_error), "last_error_age_ms",
                                     number_or_null(r->last_error_age_ms)));
     if (r->failing)
@@ -72,18 +72,18 @@ static json_t *make_row(struct slice topic, const partition_report *p)
                      admin_text(slice_is_null(p->error) ? p->state : SLICE_LIT("failing")), "local_bytes",
                      number_or_null(p->local_bytes), "remote_bytes", (json_int_t)p->remote_bytes,
                      "remote_segments", (json_int_t)p->remote_segments, "pending_bytes",
-                     (json_int_t)p->pending_bytes, "pending_segments", (json_int_t)p->pending_segments, "lag_ms",
-                     (json_int_t)p->lag_ms, "error", admin_text(p->error));
+                     (json_int_t)p->pending_bytes, "pending_segments", (json_int_t)p->pending_segments,
+                     "lag_ms", (json_int_t)p->lag_ms, "error", admin_text(p->error));
 }
 
 static void add_partition(struct survey *s, struct slice topic, broker_id leader, const partition_report *p)
 {
     json_t *row = make_row(topic, p);
-    json_object_update_new(
-        row, json_pack("{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->partition_index, "leader", leader,
-                       "start_offset", number_or_null(p->log_start), "local_start_offset",
-                       number_or_null(p->local_start), "remote_end_offset", number_or_null(p->remote_end),
-                       "end_offset", number_or_null(p->high_watermark)));
+    json_object_update_new(row, json_pack("{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->partition_index,
+                                          "leader", leader, "start_offset", number_or_null(p->log_start),
+                                          "local_start_offset", number_or_null(p->local_start),
+                                          "remote_end_offset", number_or_null(p->remote_end), "end_offset",
+                                          number_or_null(p->high_watermark)));
     json_array_append_new(s->partitions, row);
     if (!slice_is_null(p->error) && ++s->failing <= PROBLEMS_SHOWN)
         add_problem(s, arena_printf(&s->a->arena, SLICE_FMT "-%d: " SLICE_FMT, SLICE_ARG(topic),
@@ -147,11 +147,13 @@ static const struct entry *add_topic(struct survey *s, const struct entry *first
         reported++;
     }
     json_t *row = make_row(first->topic, &sum);
-    json_object_update_new(row, json_pack("{s:i, s:b}", "partitions", reported, "complete", reported >= expected));
+    json_object_update_new(row,
+                           json_pack("{s:i, s:b}", "partitions", reported, "complete", reported >= expected));
     json_array_append_new(s->topics, row);
     if (reported < expected)
-        add_problem(s, arena_printf(&s->a->arena, SLICE_FMT ": no leader has reported %d of its %d partitions",
-                                    SLICE_ARG(first->topic), expected - reported, expected));
+        add_problem(s,
+                    arena_printf(&s->a->arena, SLICE_FMT ": no leader has reported %d of its %d partitions",
+                                 SLICE_ARG(first->topic), expected - reported, expected));
     return e;
 }
 
@@ -186,7 +188,7 @@ static void collect(struct survey *s, const struct kp_metadata_response *m)
 }
 
 #define SIZE_COLUMNS                                                                                         \
-    {"LOCAL", "{local_bytes/size}"}, {"REMOTE", "{remote_bytes/size}"}, {"SEGMENTS", "{remote_segments}"},              \
+    {"LOCAL", "{local_bytes/size}"}, {"REMOTE", "{remote_bytes/size}"}, {"SEGMENTS", "{remote_segments}"},   \
         {"PENDING", "{pending_bytes/size}"},                                                                 \
     {                                                                                                        \
         "LAG", "{lag}"                                                                                       \
@@ -194,11 +196,14 @@ static void collect(struct survey *s, const struct kp_metadata_response *m)
 
 static void print_tables(const struct survey *s)
 {
-    static const struct view brokers = {
-        .columns = {{"BROKER", "{broker}"}, {"STATE", "{state}"}, {"STORE", "{store|-}"}, {"CACHE", "{cache_bytes/size}"}}};
+    static const struct view brokers = {.columns = {{"BROKER", "{broker}"},
+                                                    {"STATE", "{state}"},
+                                                    {"STORE", "{store|-}"},
+                                                    {"CACHE", "{cache_bytes/size}"}}};
     static const struct view topics = {
         .empty = "No broker leads a tiered partition.",
-        .columns = {{"TOPIC", "{topic}"}, {"PARTITIONS", "{partitions}"}, {"STATE", "{state}"}, SIZE_COLUMNS}};
+        .columns = {
+            {"TOPIC", "{topic}"}, {"PARTITIONS", "{partitions}"}, {"STATE", "{state}"}, SIZE_COLUMNS}};
     static const struct view partitions = {.empty = "No broker leads a tiered partition of this topic.",
                                            .columns = {{"PARTITION", "{partition}"},
                                                        {"LEADER", "{leader}"},
@@ -232,8 +237,8 @@ static int tier_status(struct admin *a)
     s.topics = json_array();
     s.partitions = json_array();
     s.problems = json_array();
-    json_t *document = json_pack("{s:o, s:o, s:o, s:o}", "brokers", s.brokers, "topics", s.topics, "partitions",
-                                 s.partitions, "problems", s.problems);
+    json_t *document = json_pack("{s:o, s:o, s:o, s:o}", "brokers", s.brokers, "topics", s.topics,
+                                 "partitions", s.partitions, "problems", s.problems);
     collect(&s, &m);
     if (a->json)
         (void)admin_print_json(json_incref(document));
@@ -256,9 +261,10 @@ const struct admin_verb tier_status_verbs[] = {
       .positional = "[TOPIC]",
       .purpose = "show local and remote sizes, upload lag and errors of the store",
       .options = options,
-      .details = "LOCAL is the size on the leader. PENDING is that of the closed segments that are not uploaded, "
-                 "and LAG says for how long an upload has been due. Exits with 1 if a store or a partition is "
-                 "failing, or if a broker does not answer.",
+      .details =
+          "LOCAL is the size on the leader. PENDING is that of the closed segments that are not uploaded, "
+          "and LAG says for how long an upload has been due. Exits with 1 if a store or a partition is "
+          "failing, or if a broker does not answer.",
       .example = "kraft-admin tier status\nkraft-admin tier status orders"},
      tier_status},
     {.run = NULL},

@@ -7,7 +7,7 @@
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/api/cluster/tier_report.h"
 
-#define IN_PROGRESS_MAX 16 // leaves room for the collections of the monitors
+#define IN_PROGRESS_MAX 16  // leaves room for the collections of the monitors
 #define PARTITION_BYTES 320 // that the answer needs for one partition
 
 struct description {

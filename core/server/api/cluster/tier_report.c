@@ -50,20 +50,19 @@ static void add_partition(struct collector *c, struct partition *p, partition_id
     tier_figures_of(c->broker, p, &f);
     if (f.status == TIER_OFF)
         return;
-    t->partitions[t->partitions_count++] =
-        (tier_partition_report){.partition_index = index,
-                                .state = slice_str(states[f.status]),
-                                .log_start = local.log_start,
-                                .local_start = local.local_start,
-                                .high_watermark = local.high_watermark,
-                                .local_bytes = local.size,
-                                .remote_end = f.remote_end,
-                                .remote_bytes = f.remote_bytes,
-                                .remote_segments = f.remote_objects,
-                                .pending_bytes = f.pending_bytes,
-                                .pending_segments = f.pending_segments,
-                                .lag_ms = f.lag_ms,
-                                .error = error_of(c, &f)};
+    t->partitions[t->partitions_count++] = (tier_partition_report){.partition_index = index,
+                                                                   .state = slice_str(states[f.status]),
+                                                                   .log_start = local.log_start,
+                                                                   .local_start = local.local_start,
+                                                                   .high_watermark = local.high_watermark,
+                                                                   .local_bytes = local.size,
+                                                                   .remote_end = f.remote_end,
+                                                                   .remote_bytes = f.remote_bytes,
+                                                                   .remote_segments = f.remote_objects,
+                                                                   .pending_bytes = f.pending_bytes,
+                                                                   .pending_segments = f.pending_segments,
+                                                                   .lag_ms = f.lag_ms,
+                                                                   .error = error_of(c, &f)};
 }
 
 static tier_topic_report describe_topic(struct collector *c, const struct image_topic *topic,

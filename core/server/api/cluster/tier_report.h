@@ -10,8 +10,8 @@ typedef struct kp_describe_tier_response tier_report;
 typedef struct kp_describe_tier_response_topic tier_topic_report;
 typedef struct kp_describe_tier_response_partition tier_partition_report;
 
-// Covers one topic, or all if `topic` is null. Not for data loops: it locks each tiered partition in turn. The
-// result borrows from `image` and `arena`.
+// Covers one topic, or all if `topic` is null. Not for data loops: it locks each tiered partition in turn.
+// The result borrows from `image` and `arena`.
 tier_report tier_report_make(struct broker *b, const struct image *image, struct slice topic,
                              struct arena *arena);
 
