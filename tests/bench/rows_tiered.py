@@ -2,7 +2,7 @@
 """Tiered storage (Kraft only). O2, O2d and O3 need MinIO (tests/lib/s3_servers.py); the others use a directory store.
 
 O1   draining a broker that holds 8 GB, with 95 % of it tiered and with none
-O2   one consumer reads 2 GB of remote records; curl downloads the same objects, one after the other
+O2   one consumer reads 4 GB of remote records; curl downloads the same objects, one after the other
 O2d  the same with 30 ms added to each request
 O3   p99 of small produce requests while another topic is uploaded without a rate limit, and before
 O4   the memory that 100,000 remote segments add to a broker, at rest and after a consumer has read them all
@@ -39,6 +39,7 @@ LIMITS = [('O1', 'drain_ratio', 'O1 drain time, tiered / untiered', 0.1),
 
 MB = 1_000_000
 DRAIN_PARTITIONS = 8
+UPLOAD_SEGMENT_MB = 64
 DELAY_SECONDS = 0.03
 TOPIC_RESOURCE = 2
 PROMPT = {'remote.log.manager.task.interval.ms': 200, 'log.retention.check.interval.ms': 200}
@@ -207,39 +208,41 @@ def compare_reads(bench: Any, rows: list[str], megabytes: int) -> None:
                                      'download_gb_per_s': download, 'download_ratio': download / read['gb_per_s']})
 
 
-def produce_beside_uploads(bench: Any, node: Any, megabytes: int, seconds: float) -> dict[str, float]:
+def produce_beside_uploads(bench: Any, node: Any, server: s3_servers.Minio, megabytes: int, seconds: float) -> dict[str, float]:
     live, backlog = bench.new_topic(), bench.new_topic()
     admin(node, 'topics', 'create', live)
-    admin(node, 'topics', 'create', backlog, '-c', f'segment.bytes={64 * MB}')
+    admin(node, 'topics', 'create', backlog, '-c', f'segment.bytes={UPLOAD_SEGMENT_MB * MB + MB // 2}')
     fill(bench, node, backlog, megabytes)
     os.sync()
 
     def p99(duration: float) -> float:
         return float(bench.load(node, 'produce', '--topic', live, '--acks', -1, '--batch-bytes', 1024, '--record-bytes', 1024,
                                 '--window', 64, '--rate', 2000, '--seconds', duration)['us_p99'])
+
+    def stored() -> int:
+        return UPLOAD_SEGMENT_MB * sum(key.startswith(node.cluster_id) and key.endswith('.segment') for key in server.keys())
     p99(0.5)
     idle = p99(seconds)
     with wire.Client(node.port) as client:
         client.alter_config(TOPIC_RESOURCE, backlog, 'remote.storage.enable', 'true')
-    wait_for_share(node.port, backlog, remote_wire.NEXT_UPLOAD, 1e-9)
-    before = share_below(node.port, backlog, remote_wire.NEXT_UPLOAD)
-    uploading = p99(seconds)
-    after = share_below(node.port, backlog, remote_wire.NEXT_UPLOAD)
+    before = kraft.wait_for('first upload', stored, 120, 0.1)
+    begun, uploading = time.monotonic(), p99(seconds)
+    after = stored()
     if after == before:
         raise SystemExit('O3: nothing was uploaded during the measurement; the machine is too busy')
-    if after * megabytes > megabytes - 64:
+    if after >= megabytes - UPLOAD_SEGMENT_MB:
         raise SystemExit('O3: the uploads ended before the measurement; it needs more data on this machine')
     return {'idle_us_p99': idle, 'us_p99': uploading, 'upload_p99_ratio': uploading / idle,
-            'upload_gb_per_s': (after - before) * megabytes / 1000 / seconds}
+            'upload_gb_per_s': (after - before) / 1000 / (time.monotonic() - begun)}
 
 
 def compare_latencies(bench: Any, megabytes: int, seconds: float) -> None:
     with minio(bench) as server:
         for thread in os.listdir(f'/proc/{server.process.pid}/task'):  # it stands for another machine
-            os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
+            os.setpriority(os.PRIO_PROCESS, int(thread), min(os.nice(0) + 19, 19))
         for _ in range(bench.opts.pairs):
             with single_node(bench, server.settings() | PROMPT) as node:
-                bench.record('O3', node, produce_beside_uploads(bench, node, megabytes, seconds))
+                bench.record('O3', node, produce_beside_uploads(bench, node, server, megabytes, seconds))
 
 
 def hold_segments(bench: Any, partitions: int, segments: int) -> None:
@@ -264,7 +267,7 @@ def run(bench: Any, rows: list[str]) -> None:
     for _ in range(bench.opts.pairs if 'O1' in rows else 0):
         bench.record('O1', bench.single('kraft'), compare_drains(bench, 800 if short else 8000))
     if reads := [row for row in rows if row.startswith('O2')]:
-        compare_reads(bench, reads, 600 if short else 2000)
+        compare_reads(bench, reads, 1200 if short else 4000)
     if 'O4' in rows:
         hold_segments(bench, 100, 100 if short else 1000)
     if 'O3' in rows:
