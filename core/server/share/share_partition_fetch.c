@@ -64,13 +64,13 @@ static bool open_reader(struct share_partition *sp, struct share_visit *v, log_o
         v->error = read.error;
     else if (read.error == KE_NONE && read.cold)
         share_partition__read_ahead(sp, offset, bytes, &read);
-    else if (read.range.len == 0 || read.epoch != sp->epoch) // the watch reports a new log start or epoch
-        note_dry(sp, v, &read);
-    else
+    else if (read.range.len > 0 && read.epoch == sp->epoch) // the watch reports a new log start or epoch
         sp->reader = share_reader_open(sp->partition, offset, &read, &v->error);
-    release_read(&read);
     if (sp->reader)
         sp->large_batches = share_reader_has_large_batches(sp->reader);
+    else if (v->error == KE_NONE && !sp->job)
+        note_dry(sp, v, &read);
+    release_read(&read);
     return sp->reader != NULL;
 }
 

@@ -5,7 +5,9 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/request/error_map.h"
+#include "storage/log/log_visit.h"
 
 #define COPIED_BYTES_MAX (64u << 10)    // one read of this costs about as much as eight of a header
 #define LARGE_BATCH_BYTES (8u << 10)    // from this average size on, only the headers are read
@@ -90,6 +92,27 @@ static int list_batches(struct share_reader **reader, struct partition_read *rea
     return 0;
 }
 
+static bool has_gap(const struct share_reader *r)
+{
+    for (uint32_t i = 0; i < r->count; i++)
+        if (r->batches[i].first > (i > 0 ? r->batches[i - 1].last + 1 : r->from))
+            return true;
+    return false;
+}
+
+// Archiving cannot be undone, so a gap is verified first unless compaction explains it and other batches
+// agree. Remote records have been checked against a CRC.
+static bool may_archive_gaps(struct partition *p, const struct share_reader *r)
+{
+    mutex_lock(&p->lock);
+    bool trusted = partition_check_locked(p, -1, true) == KE_NONE &&
+                   (r->from < partition_local_start_locked(p) ||
+                    (r->count > 1 && plog_may_be_compacted(p->log)) ||
+                    partition_confirm_locked(p, r->from, r->to));
+    mutex_unlock(&p->lock);
+    return trusted;
+}
+
 static int16_t report_damage(struct partition *p, const struct share_reader *r)
 {
     mutex_lock(&p->lock);
@@ -115,11 +138,11 @@ struct share_reader *share_reader_open(struct partition *p, log_offset offset, s
     }
     if (err == 0)
         err = list_batches(&r, read);
-    if (err == 0)
+    if (err == 0 && (!has_gap(r) || may_archive_gaps(p, r)))
         return r;
     if (err == ERR_CORRUPT)
         *error = report_damage(p, r);
-    else
+    else if (err != 0)
         *error = (int16_t)error_map(err);
     share_reader_close(r);
     return NULL;

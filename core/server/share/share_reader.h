@@ -25,7 +25,7 @@ struct share_reader {
 size_t share_reader_read_bytes(bool large_batches);
 bool share_reader_has_large_batches(const struct share_reader *r);
 // Takes over what a read from `offset` has found, which must be something. NULL with *error if that is
-// damaged.
+// damaged. NULL without an error while it is being verified; the partition's watches are woken after that.
 struct share_reader *share_reader_open(struct partition *p, log_offset offset, struct partition_read *read,
                                        int16_t *error);
 void share_reader_close(struct share_reader *r);          // NULL is allowed
