@@ -25,6 +25,17 @@ static mono_us now_of(const struct share_op *op)
     return node_now(op->rq->loop->loop);
 }
 
+// They may change while the request waits, and its visits pass them on to the share partitions.
+static void refresh_settings(struct share_op *op)
+{
+    const struct share_leader_loop *l = share_leader_loop(op->rq->loop->data);
+    if (op->settings_offset == l->image_offset)
+        return;
+    op->settings_offset = l->image_offset;
+    op->settings = share_settings_for(&l->settings, request_image(op->rq), op->group);
+    op->result.lock_ms = op->settings.lock_duration_ms;
+}
+
 // ---- answers
 
 struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key,
@@ -189,6 +200,7 @@ static void wait_until_deadline(struct share_op *op)
 static void fetch(struct share_op *op, bool all)
 {
     mono_us deadline = op->deadline;
+    refresh_settings(op);
     if (request_gone(op->rq) || atomic_load(&op->session->closed) || share_op_fetch(op, all))
         end(op);
     else if (!node_timer_running(&op->timer) || op->deadline != deadline)
@@ -349,7 +361,7 @@ static void serve(struct share_op *op)
         return;
     }
     op->state = SHARE_OP_STORING;
-    op->result.lock_ms = op->settings.lock_duration_ms;
+    refresh_settings(op);
     atomic_store_explicit(&op->writes.pending, 1, memory_order_relaxed);
     for (int32_t i = 0; i < op->named_count; i++)
         if (!op->fetch || op->named[i].acks_count > 0)
@@ -442,7 +454,7 @@ void share_op_start(struct share_op *op)
     } else if (error != KE_NONE) {
         refuse(op, error, message);
     } else {
-        op->settings = share_settings_for(&l->settings, request_image(rq), op->group);
+        op->settings_offset = -1;
         rq->state = op;
         rq->cancel = cancel;
         rq->interrupt = op->fetch ? interrupt : NULL;

@@ -67,6 +67,7 @@ struct share_op {
 
     enum share_op_state state;
     struct share_settings settings; // of the group
+    log_offset settings_offset;     // of the image that they were read from; -1 none
     struct share_session *session;  // NULL until it has begun
     struct share_result result;
     int32_t answers_cap;
