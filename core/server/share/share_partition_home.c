@@ -176,8 +176,10 @@ static void letters_done(struct dead_letter_write *write)
     sp->letters = NULL;
     sp->letter_error = write->error;
     sp->letter_failures = write->error == KE_NONE ? 0 : sp->letter_failures + 1;
-    if (write->error != KE_NONE)
+    if (write->error != KE_NONE) {
         sp->letters_at = now_of(sp) + (mono_us)dead_letters_backoff_ms(sp->letter_failures) * 1000;
+        sp->reads_wanted = sp->reads_begun + 1; // the group may have been reset or deleted meanwhile
+    }
     for (int32_t i = 0; i < write->ranges_count && write->error == KE_NONE; i++) {
         const struct dead_letter_range *r = &write->ranges[i];
         if (r->first <= write->written_last)

@@ -173,6 +173,18 @@ static void removing_the_dead_letter_topic_frees_stuck_records(void **unused)
     assert_int_equal(coordinator.states[0].start, 4);
 }
 
+static void stuck_dead_letters_go_with_their_group(void **unused)
+{
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    coordinator.letter_error = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    struct member *m = member_holding(4);
+    assert_int_equal(member_ack(m, 0, 3, "x"), KE_NONE);
+    member_disconnect(m);
+    coordinator.error = KE_INVALID_REQUEST; // it has no state any more
+    world_run(f.world, 10000);
+    assert_int_equal(share_figures().partitions_count, 0);
+}
+
 static void acknowledgements_share_a_write_and_are_answered_after_it(void **unused)
 {
     struct member *members[3];
@@ -271,6 +283,19 @@ static void read_committed_archives_aborted_records(void **unused)
     member_add_ack(m, 3, 9, "aaggaag");
     assert_int_equal(member_ack(m, 12, 12, "g"), KE_NONE);
     assert_int_equal(coordinator.states[0].start, 13);
+}
+
+static void a_waiting_fetch_follows_a_change_to_read_committed(void **unused)
+{
+    struct member *m = member_connect(0, 1);
+    member_send_fetch(m, LOCK_MS);
+    share_set_group("share.isolation.level", "read_committed");
+    share_append_transactional(7, 0, 3); // 0-2, aborted
+    share_append_transactional(8, 0, 2); // 3-4
+    share_end_transaction(7, false);     // 5
+    assert_false(client_has_reply(m->client));
+    share_end_transaction(8, true);
+    assert_string_equal(member_receive(m), "3-6x1");
 }
 
 // KAFKA-19227, KAFKA-19808: the window ends inside a batch, and the acknowledgement comes with the fetch.
@@ -381,15 +406,15 @@ static void a_log_that_was_stopped_cleanly_is_loaded_first(void **unused)
     assert_string_equal(member_fetch(member_connect(0, 1)), "0-2x1");
 }
 
-static void shift_second_batch(void)
+static void set_base_offset(uint64_t position, log_offset offset)
 {
     struct vfs *fs = world_host_fs(f.host);
     struct vfs_file *file;
     uint8_t base[8];
-    bytes_store_be64(base, 4);
+    bytes_store_be64(base, (uint64_t)offset);
     assert_int_equal(fs->ops->open(fs, "/data/queue-0/00000000000000000000.log", VFS_WRITE, &file, NULL), 0);
     struct iovec bytes = {base, sizeof base};
-    assert_int_equal(fs->ops->pwritev(file, &bytes, 1, fixture_batch(&f, 2, -1, -1).len), 0);
+    assert_int_equal(fs->ops->pwritev(file, &bytes, 1, position), 0);
     vfs_file_unref(file);
 }
 
@@ -397,7 +422,28 @@ static void a_damaged_base_offset_is_not_taken_for_a_gap(void **unused)
 {
     for (int i = 0; i < 4; i++)
         share_append(0, 2);
-    shift_second_batch();
+    set_base_offset(fixture_batch(&f, 2, -1, -1).len, 4);
+    assert_string_equal(member_fetch(member_connect(0, 1)), "KAFKA_STORAGE_ERROR");
+    assert_int_equal(coordinator.writes, 0);
+}
+
+// The batch fills a read, so no neighbour contradicts it.
+static void a_raised_base_offset_of_a_large_batch_archives_nothing(void **unused)
+{
+    append_at(1000, 100000);
+    share_append(0, 100);
+    set_base_offset(0, 64);
+    assert_string_equal(member_fetch(member_connect(0, 1)), "KAFKA_STORAGE_ERROR");
+    assert_int_equal(coordinator.writes, 0);
+}
+
+// The search for the start offset passes over the batch, and finds the next one.
+static void a_lowered_base_offset_archives_nothing(void **unused)
+{
+    for (int i = 0; i < 4; i++)
+        share_append(0, 2);
+    coordinator.states[0].start = 5;
+    set_base_offset(2 * fixture_batch(&f, 2, -1, -1).len, 0);
     assert_string_equal(member_fetch(member_connect(0, 1)), "KAFKA_STORAGE_ERROR");
     assert_int_equal(coordinator.writes, 0);
 }
@@ -454,12 +500,14 @@ int main(void)
         SHARE_TEST(failing_records_come_in_smaller_parts_and_end_as_dead_letters),
         SHARE_TEST(a_rejected_record_is_kept_until_its_dead_letter_is_written),
         SHARE_TEST(removing_the_dead_letter_topic_frees_stuck_records),
+        SHARE_TEST(stuck_dead_letters_go_with_their_group),
         SHARE_TEST(acknowledgements_share_a_write_and_are_answered_after_it),
         SHARE_TEST(a_failed_write_rolls_its_acknowledgements_back),
         SHARE_TEST(a_new_leader_delivers_the_holes_of_the_stored_state),
         SHARE_TEST(offsets_that_compaction_removed_are_archived),
         SHARE_TEST(a_trim_takes_the_start_offset_along),
         SHARE_TEST(read_committed_archives_aborted_records),
+        SHARE_TEST(a_waiting_fetch_follows_a_change_to_read_committed),
         SHARE_TEST(the_lock_limit_holds_until_the_oldest_record_is_finished),
         SHARE_TEST(a_fetch_gets_one_batch_however_few_bytes_it_allows),
         SHARE_TEST(large_and_small_batches_are_read_ahead_and_delivered_whole),
@@ -468,6 +516,8 @@ int main(void)
         SHARE_TEST(a_reset_fences_the_acknowledgements_of_an_old_member),
         SHARE_TEST(a_log_that_was_stopped_cleanly_is_loaded_first),
         SHARE_TEST(a_damaged_base_offset_is_not_taken_for_a_gap),
+        SHARE_TEST(a_raised_base_offset_of_a_large_batch_archives_nothing),
+        SHARE_TEST(a_lowered_base_offset_archives_nothing),
         SHARE_TEST(records_in_the_object_store_are_found_by_time_and_delivered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
