@@ -60,10 +60,11 @@ def test_the_worker_of_the_manual(cluster, background, tmp_path):
     command, node = python_command(tmp_path / 'mailer.py'), cluster.single(extra=SETTINGS)
     subprocess.run(['bash', '-ec', re.search(r'^```sh\n(.*?)^```', page, re.M | re.S)[1]], check=True, timeout=60,
                    env={'PATH': f'{Path(kraft.tool("kraft-admin")).parent}:/usr/bin:/bin', 'KRAFT_BOOTSTRAP_SERVER': node.address})
+    kraft.admin(node.address, 'produce', 'mail', '--key-separator', ':', '--tombstones', input='gone:\n')
     mailers = [background(*command, node.address) for _ in range(2)]
     kraft.wait_for('an empty queue', lambda: is_drained(node.address, 'mailers', 1), 120, 0.1)
     assert {line for mailer in mailers for line in mailer.lines()} == {'sent to ada@example.com', 'sent to bob@example.com'}
-    assert set(values(node.address, 'dlq.mail')) == {'nobody'}
+    assert set(values(node.address, 'dlq.mail')) == {'nobody', 'null'}
 
 
 class Workers:

@@ -105,10 +105,10 @@ static bool has_gap(const struct share_reader *r)
 static bool may_archive_gaps(struct partition *p, const struct share_reader *r)
 {
     mutex_lock(&p->lock);
-    bool trusted = partition_check_locked(p, -1, true) == KE_NONE &&
-                   (r->from < partition_local_start_locked(p) ||
-                    (r->count > 1 && plog_may_be_compacted(p->log)) ||
-                    partition_confirm_locked(p, r->from, r->to));
+    bool trusted =
+        partition_check_locked(p, -1, true) == KE_NONE &&
+        (r->from < partition_local_start_locked(p) || (r->count > 1 && plog_may_be_compacted(p->log)) ||
+         partition_confirm_locked(p, r->from, r->to));
     mutex_unlock(&p->lock);
     return trusted;
 }
