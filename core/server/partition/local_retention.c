@@ -30,12 +30,16 @@ static log_offset damage_below(const struct partition *p, log_offset bound)
     return end;
 }
 
-static struct plog_local_retention rules_of(const struct partition *p, time_ms now)
+static log_offset bound_of(const struct partition *p)
 {
     const struct remote_head *head = &p->tier->head;
-    log_offset bound = head->objects > 0 ? head->end : 0;
-    if (bound > p->state.high_watermark)
-        bound = p->state.high_watermark;
+    log_offset uploaded = head->objects > 0 ? head->end : 0;
+    return uploaded < p->state.high_watermark ? uploaded : p->state.high_watermark;
+}
+
+static struct plog_local_retention rules_of(const struct partition *p, time_ms now)
+{
+    log_offset bound = bound_of(p);
     return (struct plog_local_retention){.now = now,
                                          .keep_ms = p->rules->tier.local_retention_ms,
                                          .keep_bytes = p->rules->tier.local_retention_bytes,
@@ -54,9 +58,9 @@ static bool step_locked(struct partition *p, time_ms now, struct wake_list *wl)
     struct plog_local_expiry expiry;
     int err = plog_local_expire(p->log, &rules, &p->lock, &expiry, NULL);
     p->tier->rests_until = expiry.rests_until;
-    const struct remote_head *head = &p->tier->head; // it may have changed during the disk work
-    if (err != 0 || p->deleted || expiry.below <= partition_local_start_locked(p) || head->objects == 0 ||
-        expiry.below > head->end || partition_fit_locked(p, head) != REMOTE_FITS)
+    // The tier may have been turned off during the disk work.
+    if (err != 0 || p->deleted || expiry.below <= partition_local_start_locked(p) ||
+        expiry.below > bound_of(p) || partition_fit_locked(p, &p->tier->head) != REMOTE_FITS)
         return false;
     p->tier->wants_confirmation |= !p->tier->confirmed;
     if (p->tier->confirmed && expiry.flushed) {

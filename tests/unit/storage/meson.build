@@ -17,6 +17,7 @@ foreach t : [
     'meta_properties',
     'model',
     'power',
+    'prefix',
     'producer_state',
     'read',
     'recovery',

@@ -44,5 +44,7 @@ test('server_share_client', executable('test_server_share_client', 'test_share_c
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_broker_remote_reads', executable('test_server_broker_remote_reads', 'test_broker_remote_reads.c', 'broker_fixture.c',
     'remote_log_builder.c', dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
+test('server_tier_replicas', executable('test_server_tier_replicas', 'test_tier_replicas.c', 'tier_fixture.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_tier', executable('test_server_tier', 'test_tier.c', 'tier_fixture.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')

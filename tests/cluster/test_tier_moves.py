@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replicas of a tiered topic move between real brokers without the remote records."""
+import json
+import os
+
+import kraft
+import remote_wire
+import replicated
+import wire
+
+BATCH = wire.batch([bytes(400000)])  # two fill a segment
+BATCHES = 11
+NEXT_TO_UPLOAD = -6  # a ListOffsets timestamp
+TIERED = {'remote.storage.enable': 'true', 'retention.ms': '-1', 'segment.ms': str(2**63 - 1),
+          'segment.bytes': str(1 << 20), 'local.retention.bytes': str(2 * len(BATCH))}
+
+
+def segments(node):
+    return sorted(int(name[:-4]) for name in os.listdir(os.path.join(node.data, 'events-0')) if name.endswith('.log'))
+
+
+def admin(brokers, command):
+    return json.loads(kraft.admin(brokers.bootstrap, *command.split(), '--output', 'json', timeout=120).stdout)
+
+
+def test_a_drain_copies_only_the_tail(cluster):
+    settings = {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': os.path.join(cluster.root, 'store'),
+                'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 100}
+    brokers = replicated.start(cluster, extra=settings)
+    brokers.create_topic('events', [[11, 12]], TIERED)
+    for _ in range(BATCHES):
+        brokers.produce('events', BATCH)
+    kraft.wait_for('local retention', lambda: segments(brokers[11]) == segments(brokers[12]) == [8, 10], 30)
+    with wire.Client(brokers[11].port) as client:
+        kraft.wait_for('the last upload', lambda: remote_wire.list_offset(client, 'events', NEXT_TO_UPLOAD).offset == 10, 30)
+
+    admin(brokers, 'brokers drain --broker 11 --wait')
+    assert segments(brokers[13]) == [10]
+    assert admin(brokers, 'rebalance --status')['bytes'] == 3 * len(BATCH)
+    verified = admin(brokers, 'partitions verify events')['partitions'][0]
+    assert (verified['state'], verified['start_offset'], verified['end_offset']) == ('intact', 10, BATCHES)
+
+    brokers[12].kill()
+    brokers.wait_isr('events', [13])
+    with wire.Client(brokers[13].port) as client:
+        for offset in range(BATCHES):
+            records = kraft.wait_for(f'offset {offset}', lambda at=offset: client.fetch('events', at, max_wait=100)[2][0][3], 30)
+            assert int.from_bytes(records[:8], 'big') == offset

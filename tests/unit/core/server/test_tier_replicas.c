@@ -1,0 +1,445 @@
+// SPDX-License-Identifier: Apache-2.0
+// The local logs of a tiered partition: local retention, new replicas, and leaders that do not fit the tier.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/alter_partition_reassignments_request.h"
+#include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/record/builder.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/replica_internal.h"
+#include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/core/server/tier_fixture.h"
+
+#define SETTLE_MS 15000
+#define DIR "/data/t-0"
+#define KEEP_A_SEGMENT "local.retention.bytes=900"
+#define UNCLEAN "unclean.leader.election.enable=true"
+#define NO_WAIT "kraft.election.recovery.wait.ms=0\n"
+#define CONSUMER (-1)
+#define PRODUCER 7
+
+typedef struct kp_fetch_response_partition_data fetched;
+
+static struct partition *replica(const struct sim_node *s)
+{
+    struct partition *p = replica_table_get(&s->server->broker.replicas->topics, tier_place().topic, 0);
+    assert_non_null(p);
+    return p;
+}
+
+static log_offset local_start(const struct sim_node *s)
+{
+    return plog_start_offset(replica(s)->log);
+}
+
+static struct sim_node *a_follower(void)
+{
+    return nodes_get(&nodes, tier_leader()->id == 11 ? 12 : 11);
+}
+
+static void produce_and_settle(unsigned records)
+{
+    tier_produce(records);
+    tier_run(SETTLE_MS);
+}
+
+static void start(struct sim_node *s)
+{
+    node_start(s);
+    assert_true(nodes_wait_running(&nodes, TIER_SETTLE_MS));
+    tier_run(SETTLE_MS);
+}
+
+static void stop(struct sim_node *s)
+{
+    node_end(s);
+    bucket.store.canceled = false; // the nodes share it
+}
+
+static void crash(struct sim_node *s, bool machine)
+{
+    node_crash(s, machine);
+    tier_run(SETTLE_MS);
+}
+
+// `second` may be -1.
+static void reassign(broker_id first, broker_id second)
+{
+    int32_t replicas[] = {first, second};
+    struct kp_alter_partition_reassignments_request_reassignable_partition p = {
+        .replicas = replicas, .replicas_count = second < 0 ? 1 : 2};
+    struct kp_alter_partition_reassignments_request_reassignable_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_count = 1};
+    struct kp_alter_partition_reassignments_request in;
+    kp_alter_partition_reassignments_request_init(&in);
+    in.topics = &t;
+    in.topics_count = 1;
+    struct kp_alter_partition_reassignments_response *out =
+        nodes_ask(&nodes, tier_leader(), KP_API_ALTER_PARTITION_REASSIGNMENTS, 0, &in, TIER_SETTLE_MS);
+    assert_int_equal(out->responses[0].partitions[0].error_code, KE_NONE);
+    tier_run(SETTLE_MS);
+}
+
+static fetched *fetch(struct sim_node *from, broker_id as, log_offset offset)
+{
+    struct kp_fetch_request_fetch_partition p;
+    kp_fetch_request_fetch_partition_init(&p);
+    p.fetch_offset = offset;
+    p.partition_max_bytes = 1 << 20;
+    struct kp_fetch_request_fetch_topic t = {
+        .topic_id = tier_place().topic, .partitions = &p, .partitions_count = 1};
+    struct kp_fetch_request in;
+    kp_fetch_request_init(&in);
+    in.replica_state.replica_id = as;
+    in.max_wait_ms = 1000;
+    in.min_bytes = 1;
+    in.isolation_level = as == CONSUMER;
+    in.topics = &t;
+    in.topics_count = 1;
+    struct kp_fetch_response *out = nodes_ask(&nodes, from, KP_API_FETCH, 17, &in, TIER_SETTLE_MS);
+    return &out->responses[0].partitions[0];
+}
+
+static void check_readable(log_offset from, log_offset to)
+{
+    while (from < to) {
+        fetched *f = fetch(tier_leader(), CONSUMER, from);
+        assert_int_equal(f->error_code, KE_NONE);
+        assert_true(f->records.bytes.len > 0);
+        for (struct batch_iter it = batch_iter_of(f->records.bytes); batch_iter_next(&it); from++)
+            assert_int_equal(batch_base_offset(it.batch), from);
+    }
+    assert_int_equal(from, to);
+}
+
+struct name_search {
+    const char *part;
+    unsigned count;
+    char first[160];
+};
+
+static void note_name(void *data, const char *name)
+{
+    struct name_search *s = data;
+    if (strstr(name, s->part) && s->count++ == 0)
+        (void)snprintf(s->first, sizeof s->first, DIR "/%s", name);
+}
+
+static struct name_search find_files(const struct sim_node *s, const char *part)
+{
+    struct name_search search = {.part = part};
+    vfs_faulty_peek_names(world_host_disk(s->host), DIR, false, note_name, &search);
+    return search;
+}
+
+static void remove_file(const struct sim_node *s, const char *path)
+{
+    assert_true(vfs_faulty_exists(world_host_disk(s->host), path));
+    vfs_faulty_replace(world_host_disk(s->host), path, SLICE_NULL);
+}
+
+// ---- local retention ------------------------------------------------------------------------------------
+static void every_replica_drops_uploaded_segments_and_keeps_its_log_start(void **state)
+{
+    tier_start(2, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    assert_int_equal(tier_head().end, 8);
+    for (node_id id = 11; id <= 12; id++) {
+        struct sim_node *s = nodes_get(&nodes, id);
+        assert_true(local_start(s) == 6 && replica(s)->state.log_start == 0);
+        node_crash(s, id == 11);
+        start(s);
+        assert_true(local_start(s) == 6 && replica(s)->state.log_start == 0);
+        assert_int_equal(replica(s)->state.isr_count, 2);
+        assert_int_equal(find_files(s, "cutoff").count, 0);
+    }
+    check_readable(0, 9);
+    assert_int_equal(fetch(tier_leader(), a_follower()->id, 5)->error_code,
+                     KE_OFFSET_MOVED_TO_TIERED_STORAGE);
+}
+
+static void an_overdue_active_segment_is_rolled_uploaded_and_dropped(void **state)
+{
+    tier_start(2, "", "local.retention.ms=2000");
+    produce_and_settle(3);
+    assert_int_equal(tier_head().end, 3);
+    assert_true(local_start(tier_leader()) == 3 && local_start(a_follower()) == 3);
+    struct sim_node *s = a_follower();
+    stop(s);
+    start(s);
+    produce_and_settle(1);
+    assert_true(replica(s)->state.log_start == 0 && replica(s)->state.log_end == 4);
+    check_readable(0, 4);
+}
+
+static void an_idle_log_expires_after_a_clean_restart(void **state)
+{
+    tier_start(0, "", "local.retention.ms=100000");
+    produce_and_settle(5);
+    struct sim_node *s = tier_leader();
+    stop(s);
+    start(s);
+    assert_int_equal(local_start(s), 0);
+    tier_run(100000);
+    assert_true(local_start(s) == 5 && tier_log_start() == 0);
+}
+
+static void nothing_goes_and_a_failover_works_while_the_store_is_down(void **state)
+{
+    tier_start(2, "", "local.retention.ms=2000");
+    produce_and_settle(4);
+    bucket.down = true;
+    produce_and_settle(5);
+    assert_true(local_start(tier_leader()) == 4 && local_start(a_follower()) == 4);
+    crash(tier_leader(), true);
+    produce_and_settle(1);
+    check_readable(4, 10);
+    bucket.down = false;
+    tier_run(SETTLE_MS);
+    assert_int_equal(tier_local_start(), 10);
+}
+
+static void a_broker_that_cannot_read_the_tier_keeps_its_segments(void **state)
+{
+    tier_start(2, "", "");
+    produce_and_settle(9);
+    bucket.down = true;
+    assert_int_equal(tier_configure(KEEP_A_SEGMENT), KE_NONE);
+    tier_run(SETTLE_MS);
+    assert_int_equal(local_start(a_follower()), 0);
+    bucket.down = false;
+    tier_run(SETTLE_MS);
+    assert_int_equal(local_start(a_follower()), 6);
+}
+
+// ---- the log start --------------------------------------------------------------------------------------
+static void deleted_remote_records_stay_deleted_before_their_commit(void **state)
+{
+    tier_start(2, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    bucket.down = true;
+    tier_delete_records(3);
+    for (node_id id = 11; id <= 12; id++)
+        node_crash(nodes_get(&nodes, id), false);
+    node_start(nodes_get(&nodes, 11));
+    start(nodes_get(&nodes, 12));
+    assert_int_equal(tier_head().start, 0);
+    assert_true(tier_log_start() == 3 && replica(a_follower())->state.log_start == 3);
+}
+
+static void lost_files_do_not_move_the_log_start(void **state)
+{
+    tier_start(0, "", KEEP_A_SEGMENT);
+    produce_and_settle(2);
+    struct sim_node *s = tier_leader();
+    stop(s);
+    start(s);
+    produce_and_settle(7);
+    stop(s);
+    remove_file(s, DIR "/remote-prefix");
+    remove_file(s, DIR "/00000000000000000006.log");
+    start(s);
+    check_readable(0, 9);
+    tier_run(SETTLE_MS);
+    assert_true(tier_head().start == 0 && tier_log_start() == 0 && tier_local_start() == 8);
+    assert_int_equal(plog_epoch_of(replica(s)->log, 1), 0);
+    assert_int_equal(plog_start_after_epoch(replica(s)->log, 0), 2);
+}
+
+static void the_only_replica_leaves_a_damaged_segment_to_the_store(void **state)
+{
+    tier_start(0, "kraft.log.scrub.interval.ms=5000\n", "");
+    produce_and_settle(7);
+    assert_int_equal(
+        vfs_faulty_corrupt(world_host_disk(tier_leader()->host), DIR "/00000000000000000002.log", 100, 1), 0);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_local_start() == 4 && tier_log_start() == 0);
+    assert_false(plog_is_damaged(replica(tier_leader())->log));
+    check_readable(0, 7);
+}
+
+static void every_replica_starts_locally_once_the_tier_is_off(void **state)
+{
+    tier_start(2, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    assert_int_equal(tier_configure("remote.storage.enable=false remote.log.delete.on.disable=true"),
+                     KE_NONE);
+    tier_run(SETTLE_MS);
+    struct sim_node *s = a_follower();
+    crash(s, true);
+    start(s);
+    assert_true(tier_log_start() == 6 && replica(s)->state.log_start == 6 && local_start(s) == 6);
+}
+
+// ---- followers ------------------------------------------------------------------------------------------
+// The marker lies above the remote end, so only the footer tells the new replica where the transaction began.
+static void a_new_replica_copies_only_the_tail_and_knows_the_producers(void **state)
+{
+    tier_start(2, "", "");
+    reassign(11, -1);
+    tier_produce(7);
+    tier_produce_in_transaction(PRODUCER, 0);
+    tier_produce(1);
+    tier_end_transaction(PRODUCER, false);
+    tier_run(SETTLE_MS);
+    assert_true(tier_head().end == 8 && tier_local_start() == 0);
+    reassign(12, -1);
+    struct sim_node *s = tier_leader();
+    crash(s, false);
+    start(s);
+    assert_true(s->id == 12 && tier_local_start() == 8 && tier_log_start() == 0);
+    fetched *f = fetch(s, CONSUMER, 8);
+    assert_true(f->last_stable_offset == 10 && f->aborted_transactions_count == 1);
+    assert_int_equal(f->aborted_transactions[0].first_offset, 7);
+    assert_int_equal(plog_epoch_of(replica(s)->log, 0), tier_head().last_epoch);
+}
+
+static void a_new_replica_copies_the_leaders_disk_while_the_store_is_down(void **state)
+{
+    tier_start(2, "", "");
+    reassign(11, -1);
+    produce_and_settle(9);
+    bucket.down = true;
+    reassign(11, 12);
+    assert_true(replica(tier_leader())->state.isr_count == 2 && local_start(nodes_get(&nodes, 12)) == 0);
+}
+
+static void a_follower_below_the_leaders_local_start_waits_for_the_store(void **state)
+{
+    tier_start(2, "", KEEP_A_SEGMENT);
+    produce_and_settle(1);
+    struct sim_node *s = a_follower();
+    crash(s, false);
+    produce_and_settle(8);
+    bucket.down = true;
+    start(s);
+    assert_true(replica(s)->state.log_end == 1 && replica(s)->state.isr_count == 1);
+    bucket.down = false;
+    tier_run(SETTLE_MS);
+    assert_true(local_start(s) == 8 && replica(s)->state.log_end == 9 && replica(s)->state.isr_count == 2);
+    assert_int_equal(find_files(s, "cutoff").count, 0);
+}
+
+// ---- leaders --------------------------------------------------------------------------------------------
+static void a_leader_behind_the_tier_serves_nobody_until_it_has_restarted(void **state)
+{
+    tier_start(2, NO_WAIT, UNCLEAN);
+    produce_and_settle(1);
+    struct sim_node *stale = a_follower(), *old = tier_leader();
+    crash(stale, false);
+    produce_and_settle(6);
+    crash(old, false);
+    bucket.down = true;
+    start(stale);
+    assert_int_equal(replica(stale)->state.role, REPLICA_LEADER);
+    assert_int_equal(fetch(stale, CONSUMER, 4)->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+    bucket.down = false;
+    tier_produce(1);
+    check_readable(0, 7);
+    assert_int_equal(tier_local_start(), 6);
+    start(old);
+    assert_true(replica(old)->state.isr_count == 2 && replica(old)->state.log_end == 7);
+    assert_int_equal(find_files(old, "00000000000000000006.committed").count, 1);
+}
+
+static void a_leader_with_other_records_keeps_them_in_cutoff_files(void **state)
+{
+    tier_start(2, NO_WAIT, UNCLEAN);
+    produce_and_settle(1);
+    struct sim_node *first = tier_leader(), *second = a_follower();
+    crash(second, false);
+    bucket.down = true;
+    produce_and_settle(8);
+    crash(first, false);
+    bucket.down = false;
+    start(second);
+    produce_and_settle(4);
+    struct remote_head head = tier_head();
+    crash(second, false);
+    start(first);
+    assert_true(tier_leader() == first && head.end == 4 && replica(first)->state.log_end == 4);
+    assert_int_equal(plog_epoch_of(replica(first)->log, 3), head.last_epoch);
+    assert_int_equal(find_files(first, "cutoff").count, 5); // offset 1, and four whole segments
+    produce_and_settle(3);
+    check_readable(0, 7);
+    assert_int_equal(tier_head().end, 6);
+}
+
+static void a_lost_marker_is_written_again(bool commit)
+{
+    tier_start(2, NO_WAIT, UNCLEAN);
+    struct sim_node *stale = a_follower(), *old = tier_leader();
+    crash(stale, false);
+    tier_produce(1);
+    tier_produce_in_transaction(PRODUCER, 0);
+    tier_produce(1);
+    tier_end_transaction(PRODUCER, commit);
+    tier_run(SETTLE_MS);
+    assert_int_equal(tier_head().end, 2);
+    crash(old, false);
+    start(stale);
+    fetched *f = fetch(tier_leader(), CONSUMER, 2);
+    assert_true(f->last_stable_offset == 3 && f->high_watermark == 3);
+    assert_true(batch_is_control(f->records.bytes.data));
+    assert_int_equal(f->aborted_transactions_count > 0, !commit);
+}
+
+static void a_lost_commit_marker_is_written_again(void **state)
+{
+    a_lost_marker_is_written_again(true);
+}
+
+static void a_lost_abort_marker_is_written_again(void **state)
+{
+    a_lost_marker_is_written_again(false);
+}
+
+// The history says that offset 3 is of a later epoch, as one that was rebuilt around damage can.
+static void a_wrong_epoch_history_costs_a_leader_no_record(void **state)
+{
+    tier_start(0, "", "");
+    produce_and_settle(5);
+    struct sim_node *s = tier_leader();
+    struct partition *p = replica(s);
+    struct remote_head head = tier_head();
+    assert_int_equal(plog_assign_epoch(p->log, head.last_epoch + 1, 3, NULL), 0);
+    assert_int_equal(partition_fit_locked(p, &head), REMOTE_DIVERGED);
+    tier_delete_records(1); // its commit has the leader compare its log with the head
+    tier_run(SETTLE_MS);
+    assert_true(tier_leader() == s && p->state.log_end == 5 && tier_local_start() == 1);
+    assert_int_equal(find_files(s, "cutoff").count, 0);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(every_replica_drops_uploaded_segments_and_keeps_its_log_start),
+        TEST(an_overdue_active_segment_is_rolled_uploaded_and_dropped),
+        TEST(an_idle_log_expires_after_a_clean_restart),
+        TEST(nothing_goes_and_a_failover_works_while_the_store_is_down),
+        TEST(a_broker_that_cannot_read_the_tier_keeps_its_segments),
+        TEST(deleted_remote_records_stay_deleted_before_their_commit),
+        TEST(lost_files_do_not_move_the_log_start),
+        TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
+        TEST(every_replica_starts_locally_once_the_tier_is_off),
+        TEST(a_new_replica_copies_only_the_tail_and_knows_the_producers),
+        TEST(a_new_replica_copies_the_leaders_disk_while_the_store_is_down),
+        TEST(a_follower_below_the_leaders_local_start_waits_for_the_store),
+        TEST(a_leader_behind_the_tier_serves_nobody_until_it_has_restarted),
+        TEST(a_leader_with_other_records_keeps_them_in_cutoff_files),
+        TEST(a_lost_commit_marker_is_written_again),
+        TEST(a_lost_abort_marker_is_written_again),
+        TEST(a_wrong_epoch_history_costs_a_leader_no_record),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
