@@ -38,6 +38,8 @@ DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 150
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
+TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
+TIER_REPLICAS = 'tests/unit/core/server/test_server_tier_replicas'
 HOLES = 'tests/unit/storage/test_storage_damage'
 
 STATE = 'core/replica/partition_state.c'
@@ -142,6 +144,11 @@ BUGS = [
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
     Bug('patch-not-synced', 'storage/log/log_patch.c', 'if (rc == 0) rc = fs->ops->sync(p->file);', '', HOLES),
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
+
+    # Tiered logs
+    Bug('local-retention-before-commit', 'core/server/partition/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
+    Bug('leader-stays-behind-its-tier', 'core/replica/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
+    Bug('restart-forgets-producers', 'storage/log/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
 
     # Consumer groups
     Bug('commit-of-former-member', 'core/group/offset_requests.c',

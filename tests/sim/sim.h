@@ -18,6 +18,7 @@ struct sim_load;
 struct sim_checks;
 struct sim_node;
 struct sim_share;
+struct sim_store;
 
 struct sim {
     const struct plan *plan;
@@ -25,6 +26,7 @@ struct sim {
     struct sim_cluster *cluster;
     struct sim_load *load;
     struct sim_checks *checks;
+    struct sim_store *store;            // NULL unless the plan is tiered
     uint64_t step;                      // events of the world so far
     bool calm;                          // faults are over: everything must be well soon
     bool quiet;                         // all clients have finished writing
@@ -230,6 +232,8 @@ struct sim_note {
     uint32_t count;   // of them
     log_offset offset;
     log_offset high_watermark, log_start;
+    mono_us asked_us;           // read, read error: when a consumer sent the fetch; 0 not known
+    log_offset expected_offset; // read, with asked_us: the next offset that it had not got
     struct slice bytes;
     int error;
     bool obeyed;

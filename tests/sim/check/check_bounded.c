@@ -3,7 +3,7 @@
 //
 // Memory: a base for the process and its loops, the metadata (images share what did not change, but several
 // are alive at a time), and for each client's connection what may be under way on it. Files: those of the
-// metadata log, one for each segment of each partition, and a few for jobs.
+// metadata log, one for each segment of each partition and each cached remote chunk, and a few for jobs.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
@@ -51,7 +51,8 @@ static void check_memory(struct bounds *b, struct sim_node *n, uint64_t bytes)
 
 static void check_files(struct bounds *b, struct sim_node *n, unsigned files)
 {
-    uint64_t bound = BASE_FILES + partitions(b) * PARTITION_FILES + sim_node_segments(n);
+    uint64_t bound =
+        BASE_FILES + partitions(b) * PARTITION_FILES + sim_node_segments(n);
     if (files > bound)
         sim_fail(b->sim, NAME, "node %d holds %u open files; %llu are bound to be enough", n->id, files,
                  (unsigned long long)bound);

@@ -2,7 +2,8 @@
 // last-copy-survives: no broker destroys the last intact copy of a committed record.
 //
 // It watches each truncation and removal of a segment, so no fault and no election excuses anything: a record
-// that the leader has lost must stay in another replica's log or in a cutoff file.
+// that the leader has lost must stay in another replica's log or in a cutoff file, or be in a
+// committed remote segment.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"
@@ -11,6 +12,7 @@
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/records.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/format.h"
 
 #define NAME "last-copy-survives"
@@ -120,6 +122,13 @@ static bool must_survive(struct last_copy *c, const struct ledger_partition *p, 
                         record_key(p->topic_id, p->partition, r->offset, r->client, r->number));
 }
 
+static bool is_tiered(const struct remote_log *remote, struct slice batch)
+{
+    struct slice copy = remote_log_find(remote, batch_base_offset(batch.data));
+    return copy.len == batch.len && memcmp(copy.data + BATCH_CRC_START, batch.data + BATCH_CRC_START,
+                                           batch.len - BATCH_CRC_START) == 0;
+}
+
 static void on_discard(void *data, struct world_host *h, const char *path, uint64_t from)
 {
     struct last_copy *c = data;
@@ -134,14 +143,17 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
         return;
     char name[64];
     (void)snprintf(name, sizeof name, "%s-%d", p->topic, p->partition);
+    struct remote_log remote;
+    remote_log_open(&remote, c->sim, p->topic_id, p->partition);
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
         struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .doomed_from = from};
-        if ((uint64_t)(it.batch - file.data) + it.size > from && must_survive(c, p, s.batch) &&
-            !has_other_copy(c->sim, s, n, path))
+        if ((uint64_t)(it.batch - file.data) + it.size > from && !is_tiered(&remote, s.batch) &&
+            must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path))
             sim_fail(c->sim, NAME,
                      "broker %d cuts %s at byte %llu, with the last copy of committed offset %lld", n->id,
                      path, (unsigned long long)from, (long long)batch_base_offset(it.batch));
     }
+    remote_log_close(&remote);
 }
 
 // ---- the checker ------------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
+#include "core/metadata/tier_heads.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"
 
@@ -201,8 +202,18 @@ static bool is_automatic(const struct model *m, const struct config_event *e)
     return m->sim->plan->elr && e->name[0] == 0 && strcmp(e->key, "min.insync.replicas") == 0;
 }
 
+// Heads are left to the checkers of the tier.
+static bool is_tier_section(int8_t type, struct slice name)
+{
+    struct uuid topic;
+    partition_id index;
+    return tier_section_parse(type, name, &topic, &index);
+}
+
 static void config_changed(struct model *m, const struct reference_batch *b, const struct kp_config_record *r)
 {
+    if (is_tier_section(r->resource_type, r->resource_name))
+        return;
     GROW(m->configs, m->configs_count, m->configs_cap);
     struct config_event e = {.offset = b->last, .type = r->resource_type, .removed = slice_is_null(r->value)};
     copy_text(e.name, r->resource_name);
@@ -474,6 +485,8 @@ static int check_entries(const struct image_config *c, void *data)
     const struct config_look *l = data;
     struct model *m = l->m;
     char name[64];
+    if (is_tier_section(c->type, c->name))
+        return 0;
     copy_text(name, c->name);
     if (c->type != CONFIG_RESOURCE_TOPIC && strcmp(name, "recovery") == 0)
         return 0; // written when a quorum is founded, and in no batch

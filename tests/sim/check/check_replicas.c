@@ -7,6 +7,7 @@
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/replica.h"
 
 #define REPLICATED "committed-is-replicated"
@@ -50,6 +51,7 @@ const struct sim_checker check_committed_is_replicated = {
 struct replica_files {
     broker_id id;                        // whose
     const struct partition_state *state; // offsets
+    log_offset local_start;              // the store has what is below
     const struct vfs_faulty *disk;       // of that broker
     char dir[300];                       // of the log
     struct disk_log_cursor cursor;       // of the walk
@@ -61,26 +63,32 @@ static struct replica_files files_of(struct sim *s, const struct ledger_partitio
     const struct partition *r = sim_node_replica(n, p->topic_id, p->partition);
     if (!r)
         sim_fail(s, EQUAL, "%s-%d: broker %d is in the ISR and has no log", p->topic, p->partition, id);
-    struct replica_files f = {.id = id, .state = &r->state, .disk = world_host_disk(n->host)};
+    struct replica_files f = {.id = id,
+                              .state = &r->state,
+                              .local_start = plog_start_offset(r->log),
+                              .disk = world_host_disk(n->host)};
     (void)snprintf(f.dir, sizeof f.dir, "%s/%s-%d", log_dir_path(plog_dir(r->log)), p->topic, p->partition);
     return f;
 }
 
 // Damage below the log start is not repaired, and may stop a walk from the beginning of the segment.
-static struct slice find_batch(struct replica_files *f, log_offset offset)
+static struct slice find_batch(struct replica_files *f, const struct remote_log *remote, log_offset offset)
 {
+    if (offset < f->local_start)
+        return remote_log_find(remote, offset);
     struct slice batch = disk_log_find(f->disk, f->dir, offset, false, &f->cursor);
     return slice_is_null(batch) ? disk_log_search(f->disk, f->dir, offset, &f->cursor) : batch;
 }
 
-static void compare(struct sim *s, struct replica_files leader, struct replica_files follower)
+static void compare(struct sim *s, const struct remote_log *remote, struct replica_files leader,
+                    struct replica_files follower)
 {
     log_offset at = leader.state->log_start;
     if (follower.state->log_start > at)
         at = follower.state->log_start;
     while (at < leader.state->high_watermark) {
-        struct slice want = find_batch(&leader, at);
-        struct slice have = find_batch(&follower, at);
+        struct slice want = find_batch(&leader, remote, at);
+        struct slice have = find_batch(&follower, remote, at);
         if (slice_is_null(want) || !slice_equal(want, have))
             sim_fail(s, EQUAL,
                      "%s of broker %d differs from leader %d at offset %lld (batches of %zu and %zu bytes)",
@@ -99,9 +107,12 @@ static void at_end(void *state)
         const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
         if (!ip || ip->leader < 0 || sim_topic_is_internal(p->topic)) // each replica compacts by itself
             continue;
+        struct remote_log remote;
+        remote_log_open(&remote, s, p->topic_id, p->partition);
         for (unsigned k = 0; k < ip->isr_count; k++)
             if (partition_isr(ip)[k] != ip->leader)
-                compare(s, files_of(s, p, ip->leader), files_of(s, p, partition_isr(ip)[k]));
+                compare(s, &remote, files_of(s, p, ip->leader), files_of(s, p, partition_isr(ip)[k]));
+        remote_log_close(&remote);
     }
 }
 

@@ -39,5 +39,8 @@ extern const struct sim_checker check_committed_reads;
 extern const struct sim_checker check_transactions_are_atomic;
 extern const struct sim_checker check_stable_offset;
 extern const struct sim_checker check_share_group;
+extern const struct sim_checker check_local_data_goes_after_commit;
+extern const struct sim_checker check_no_consumer_skips;
+extern const struct sim_checker check_remote_tier_is_whole;
 
 #endif

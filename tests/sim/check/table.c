@@ -26,6 +26,10 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_replicas_are_equal,
     &check_last_copy,
     &check_move_plans,
+    // tiered storage
+    &check_local_data_goes_after_commit,
+    &check_no_consumer_skips,
+    &check_remote_tier_is_whole,
     // consumer groups
     &check_commits_are_durable,
     &check_one_owner,

@@ -7,6 +7,7 @@
 #include "core/base/assert.h"
 #include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
+#include "tests/sim/cluster/store.h"
 #include "tests/sim/share.h"
 
 // ---- properties -----------------------------------------------------------------------------------------
@@ -74,6 +75,17 @@ static void add_share_groups(struct strbuf *b, const struct plan *p)
                       "share.coordinator.state.topic.prune.interval.ms=3000\n");
 }
 
+// Short pauses, and in every other run the smallest cache.
+static void add_tiering(struct strbuf *b, const struct plan *p)
+{
+    strbuf_printf(b, "log.local.retention.ms=%u\n", p->local_ms);
+    add_number(b, "kraft.remote.cache.bytes", p->seed % 2 ? 1 << 20 : 0);
+    strbuf_add_str(b, "remote.log.storage.system.enable=true\nrsm.config.storage.root=" SIM_STORE_ROOT "\n"
+                      "remote.log.manager.task.interval.ms=500\nkraft.remote.log.sweep.interval.ms=5000\n"
+                      "remote.log.manager.task.retry.backoff.ms=100\n"
+                      "remote.log.manager.task.retry.backoff.max.ms=1000\nremote.fetch.max.wait.ms=10\n");
+}
+
 void cluster_write_properties(struct sim_node *n)
 {
     const struct plan *p = n->sim->plan;
@@ -104,8 +116,11 @@ void cluster_write_properties(struct sim_node *n)
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
     add_number(b, "kraft.log.scrub.interval.ms", 7000); // several passes in a run
+    add_number(b, "log.retention.check.interval.ms", p->tiered ? 1000 : 5000);
+    if (p->tiered)
+        add_tiering(b, p);
     strbuf_add_str(b, "auto.create.topics.enable=false\nlog.index.interval.bytes=512\n"
-                      "log.retention.check.interval.ms=5000\nlog.segment.delete.delay.ms=2000\n");
+                      "log.segment.delete.delay.ms=2000\n");
 }
 
 // ---- disks ----------------------------------------------------------------------------------------------
@@ -233,6 +248,7 @@ struct sim_cluster *sim_cluster_new(struct sim *s)
     for (unsigned i = 0; i < p->brokers; i++)
         (void)cluster_add_node(c, SIM_BROKER);
     c->planned = c->count;
+    s->store = p->tiered ? sim_store_new(s) : NULL;
     for (unsigned i = 0; i < c->count; i++) {
         c->nodes[i]->wanted = true;
         cluster_draw_dirs(c->nodes[i]);
@@ -256,6 +272,8 @@ void sim_cluster_free(struct sim_cluster *c)
         strbuf_fini(&n->properties);
         free(n);
     }
+    sim_store_free(c->sim->store);
+    c->sim->store = NULL;
     c->sim->cluster = NULL;
     free(c);
 }

@@ -29,6 +29,7 @@ struct sim_node {
     unsigned disk_number;    // of the disk it has: rises with each wipe or restore
     struct server *server;   // running assembly; NULL: down
     struct server_config *config; // of it
+    struct object_store *store;   // of it; NULL none
     uint64_t life;                // number of this start
     bool running;                 // `running` was called in this life
     bool stopped;                 // `stopped` was called
@@ -99,7 +100,7 @@ log_offset sim_node_answers_from(const struct sim_node *n);
 struct quorum *sim_node_quorum(struct sim_node *n);           // controllers
 struct sim_node *sim_cluster_active(struct sim_cluster *c);   // serving controller; NULL none
 void sim_node_held(struct sim_node *n, struct sim_held *out); // frees what the node keeps for reuse
-unsigned sim_node_segments(const struct sim_node *n);         // of the logs that a running broker has open
+unsigned sim_node_segments(const struct sim_node *n);         // of a running broker's logs and remote cache
 unsigned sim_node_dirs_offline(struct sim_node *n); // directories that a running broker has given up
 // What a running broker should have done by itself this long ago, and has not; NULL: nothing.
 const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms);

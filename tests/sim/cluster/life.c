@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
+#include "tests/sim/cluster/store.h"
 
 #define CLOSE_US 50000     // between the end of the server's work and its files' being closed
 #define JOBS_WAIT_MS 10000 // node_shutdown waits this long for pool jobs
@@ -26,6 +27,7 @@ static void close_server(void *data)
 {
     struct sim_node *n = data;
     server_free(n->server);
+    store_close(n->store);
     server_config_free(n->config);
     n->server = NULL;
     n->config = NULL;
@@ -120,10 +122,12 @@ static void start_server(void *data)
     err = check_dirs(n, dirs, msg);
     for (unsigned i = 0; i < n->dirs_count && i < dirs->count; i++)
         ids[i] = dirs->dirs[i].props.directory_id;
+    n->store = sim_store_open(n);
     struct server_opts o = {.node = world_host_node(n->host),
                             .fs = world_host_fs(n->host),
                             .log = &n->log,
                             .config = n->config,
+                            .store = n->store,
                             .data_loops = n->sim->plan->data_loops,
                             .cluster_id = dirs->cluster_id,
                             .log_dir_ids = ids,

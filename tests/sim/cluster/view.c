@@ -6,6 +6,7 @@
 #include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/log_move.h"
+#include "core/server/partition/remote_cache_priv.h"
 #include "core/server/partition/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
@@ -58,9 +59,17 @@ static unsigned segments_of(const struct partition_log *log)
     return log && log->loaded ? log->loaded->count : 1;
 }
 
+// Chunks and tables of remote reads, which go after minutes without a reader. A chunk holds a file.
+static unsigned cached_spans(const struct sim_node *n)
+{
+    const struct remote_cache *c =
+        n->server && n->server->broker_ready ? n->server->broker.replicas->remote : NULL;
+    return c ? (unsigned)hmap_count(&c->entries) : 0;
+}
+
 unsigned sim_node_segments(const struct sim_node *n)
 {
-    unsigned count = 0;
+    unsigned count = cached_spans(n);
     if (!n->server || !n->server->broker_ready || !n->server->broker.replicas)
         return 0;
     const struct hmap *topics = &n->server->broker.replicas->topics;
@@ -113,7 +122,7 @@ static unsigned kept(struct sim_node *n)
         return count;
     for (const struct doomed *d = n->server->broker.replicas->doomed; d; d = d->next)
         count++;
-    count += used_logs(n->server);
+    count += used_logs(n->server) + cached_spans(n);
     // Each session has an entry for each partition that was asked for, be it gone meanwhile.
     return count + (unsigned)fetch_sessions_count(n->server->broker.sessions) +
            (unsigned)fetch_sessions_partitions(n->server->broker.sessions);
@@ -146,14 +155,15 @@ void sim_node_held(struct sim_node *n, struct sim_held *out)
 {
     if (n->server)
         (void)world_call_bare(world_host_node(n->host), drop_pools, n->server);
-    *out = (struct sim_held){.bytes = world_host_memory(n->host),
-                             .blocks = world_host_blocks(n->host),
-                             .files = world_open_files(n->host),
-                             .conns = world_conns(n->host),
-                             .lost = world_conns_lost(n->host),
-                             .segments = sim_node_segments(n) + metadata_segments(n),
-                             .sessions = busy_sessions(n),
-                             .kept = kept(n)};
+    *out =
+        (struct sim_held){.bytes = world_host_memory(n->host),
+                          .blocks = world_host_blocks(n->host),
+                          .files = world_open_files(n->host),
+                          .conns = world_conns(n->host),
+                          .lost = world_conns_lost(n->host),
+                          .segments = sim_node_segments(n) + metadata_segments(n),
+                          .sessions = busy_sessions(n),
+                          .kept = kept(n)};
 }
 
 unsigned sim_node_dirs_offline(struct sim_node *n)

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include "tests/sim/load/reading.h"
 
+#define REWIND_PERCENT 3 // for each partition and tick
+
 struct consumer {
     struct reading reading; // positions and sessions
     int64_t from;           // where a new partition is begun: -2 start, -1 end
@@ -50,8 +52,22 @@ static void new_metadata(struct client *c)
     reading_step(r);
 }
 
+// A consumer that keeps up would never read from the store.
+static void rewind_some(struct client *c)
+{
+    for (struct position *p = consumer_of(c)->reading.first; p; p = p->next) {
+        if (p->asking || p->sent_offset <= 0 || p->offset < p->sent_offset ||
+            !client_chance(c, REWIND_PERCENT))
+            continue;
+        p->offset = (log_offset)client_between(c, 0, (uint64_t)p->sent_offset - 1);
+        p->rewound = true;
+    }
+}
+
 static uint64_t tick(struct client *c)
 {
+    if (c->load->sim->plan->tiered && !c->load->sim->calm)
+        rewind_some(c);
     reading_step(&consumer_of(c)->reading);
     return client_pause(c);
 }

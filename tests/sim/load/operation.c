@@ -106,7 +106,7 @@ static void send_create(struct operation *op)
 {
     struct kp_create_topics_request m;
     struct kp_create_topics_request_creatable_topic t;
-    struct kp_create_topics_request_creatable_topic_config configs[3];
+    struct kp_create_topics_request_creatable_topic_config configs[4];
     struct kp_create_topics_request_creatable_replica_assignment assignments[TOPICS_PARTITIONS_MAX];
     const struct plan *plan = op->client->load->sim->plan;
     char segment[16], min_isr[16];
@@ -128,7 +128,7 @@ static void send_create(struct operation *op)
     }
     t.assignments = assignments;
     t.configs = configs;
-    for (unsigned i = 0; i < 3; i++)
+    for (unsigned i = 0; i < sizeof configs / sizeof *configs; i++)
         kp_create_topics_request_creatable_topic_config_init(&configs[i]);
     if (op->admin.flushed) {
         configs[t.configs_count].name = slice_str("flush.messages");
@@ -138,6 +138,10 @@ static void send_create(struct operation *op)
         (void)snprintf(min_isr, sizeof min_isr, "%u", plan->min_isr);
         configs[t.configs_count].name = slice_str("min.insync.replicas");
         configs[t.configs_count++].value = slice_str(min_isr);
+    }
+    if (plan->tiered) {
+        configs[t.configs_count].name = slice_str("remote.storage.enable");
+        configs[t.configs_count++].value = slice_str("true");
     }
     if (segment_bytes) {
         configs[t.configs_count].name = slice_str("internal.segment.bytes");

@@ -97,6 +97,8 @@ static void note_error(struct position *p, int error)
                          .producer_id = -1,
                          .offset = p->offset,
                          .error = error};
+    if (error == KE_OFFSET_OUT_OF_RANGE && p->offset == p->sent_offset)
+        n.asked_us = p->reading->sessions[p->sent_node].asked_us;
     client_note(p->reading->client, &n);
 }
 
@@ -105,6 +107,7 @@ static void took_offset(struct position *p, log_offset offset)
 {
     if (!p->asked_end) {
         p->offset = offset;
+        p->rewound = false;
         return;
     }
     p->until = offset;
@@ -161,7 +164,7 @@ static void ask_offset(struct position *p, unsigned node, leader_epoch epoch)
 }
 
 // ---- answers of Fetch -----------------------------------------------------------------------------------
-static void read_batch(struct position *p, const uint8_t *batch, size_t size,
+static void read_batch(struct position *p, const uint8_t *batch, size_t size, log_offset expected,
                        const struct kp_fetch_response_partition_data *d)
 {
     struct sim_note n = {.kind = NOTE_READ,
@@ -174,12 +177,14 @@ static void read_batch(struct position *p, const uint8_t *batch, size_t size,
                          .count = (uint32_t)batch_count(batch),
                          .offset = batch_base_offset(batch),
                          .asked_epoch = p->sent_epoch,
+                         .asked_us = p->reading->sessions[p->sent_node].asked_us,
+                         .expected_offset = expected,
                          .high_watermark = d->high_watermark,
                          .log_start = d->log_start_offset,
                          .bytes = slice_of(batch, size)};
     p->reading->batches++;
     p->corrupt = 0;
-    if (batch_next_offset(batch) > p->offset)
+    if (batch_next_offset(batch) > p->offset && !p->rewound)
         p->offset = batch_next_offset(batch);
     client_note(p->reading->client, &n);
 }
@@ -202,17 +207,18 @@ static bool is_plausible(const struct position *p, const uint8_t *batch,
 static void read_records(struct position *p, const struct kp_fetch_response_partition_data *d)
 {
     struct batch_iter it = batch_iter_of(d->records.bytes);
-    log_offset before = p->offset;
+    log_offset before = p->offset, expected = p->sent_offset;
     while (batch_iter_next(&it)) {
         if (it.size < BATCH_HEADER_BYTES || batch_check_crc(it.batch, NULL) != 0 ||
             !is_plausible(p, it.batch, d)) {
             it.err = ERR_CORRUPT;
             break;
         }
-        read_batch(p, it.batch, it.size, d);
+        read_batch(p, it.batch, it.size, expected, d);
+        expected = batch_next_offset(it.batch);
     }
     // A first batch that does not end where the answer does has a rotten length.
-    bool whole = it.err == 0 || (it.err == ERR_AGAIN && p->offset > before);
+    bool whole = it.err == 0 || (it.err == ERR_AGAIN && (p->offset > before || p->rewound));
     if (!whole) {
         p->corrupt++;
         note_error(p, KE_CORRUPT_MESSAGE);
@@ -318,6 +324,7 @@ static void list(struct making *x, struct position *p, leader_epoch epoch)
     t->partitions = f;
     t->partitions_count = 1;
     p->sent_offset = p->offset;
+    p->rewound = false;
     p->sent_epoch = epoch;
 }
 
@@ -373,6 +380,7 @@ static void fetch(struct session *s, size_t count)
         begin_anew(s);
     fill(&x, s);
     s->under_way = true;
+    s->asked_us = world_now(r->client->load->sim->world);
     struct wire_request q = {.node = s->node,
                              .api = KP_API_FETCH,
                              .version = r->version,

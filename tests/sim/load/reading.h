@@ -25,6 +25,7 @@ struct position {
     bool wants_end;            // `until` is to be asked for, once `offset` is known
     bool asked_end;            // the ListOffsets under way is for it
     uint64_t retry_ms;         // not before this
+    bool rewound;              // `offset` was set back since it was last sent
     bool given_up;             // the last reader's: it has rotted, or its topic is gone
     unsigned corrupt;          // answers in a row whose records were damaged
     // what the session of a broker knows of it
@@ -40,6 +41,7 @@ struct session {
     int32_t id, epoch;       // 0, 0: to be begun
     bool under_way;          // a request has no answer yet
     uint64_t next_ms;        // not before this
+    mono_us asked_us;        // when the last request was sent
 };
 
 struct reading {

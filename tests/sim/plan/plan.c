@@ -39,6 +39,11 @@ bool plan_kind_is_fault(enum plan_kind k)
     return k < PLAN_TOPIC_CREATE;
 }
 
+bool plan_kind_is_of_store(enum plan_kind k)
+{
+    return k >= PLAN_STORE_ERROR && k <= PLAN_STORE_LATE;
+}
+
 uint32_t plan_nodes(const struct plan *p)
 {
     return p->controllers + p->observers + p->brokers;

@@ -71,6 +71,10 @@ enum plan_mode {
     X(CLOCK_JUMP, "clock-jump", "wall clock jumps by a ms")                                                  \
     X(CLOCK_DRIFT, "clock-drift", "clock runs a ppm faster")                                                 \
     X(CLOCK_WRONG, "clock-wrong", "wall clock is a days ahead for for_ms, on one node at a time")            \
+    /* the object store, in tiered plans; b: for all nodes */                                                \
+    X(STORE_ERROR, "store-error", "a percent of the calls to the store fail; b: of all nodes")               \
+    X(STORE_SLOW, "store-slow", "calls to the store take up to a ms; b: of all nodes")                       \
+    X(STORE_LATE, "store-late", "a percent of puts and deletes time out and happen later; b: of all nodes")  \
     /* the quorum; only when --fault names it */                                                             \
     X(RECOVER, "recover",                                                                                    \
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
@@ -103,6 +107,7 @@ const char *plan_kind_word(enum plan_kind k);
 const char *plan_kind_what(enum plan_kind k); // what its numbers mean
 int plan_kind_of(struct slice word);          // -1: none
 bool plan_kind_is_fault(enum plan_kind k);    // not the operator's
+bool plan_kind_is_of_store(enum plan_kind k);
 
 struct plan_event {
     unsigned id;         // 1.. in the plan as it was made; stays when others are removed
@@ -152,6 +157,8 @@ struct plan {
     uint32_t lag_ms;         // replica.lag.time.max.ms; 0: default
     uint32_t balance_s;      // leader.imbalance.check.interval.seconds; 0: default
     bool elr;                // eligible leader replicas (KIP-966)
+    bool tiered;             // every topic of the clients is
+    uint32_t local_ms;       // their local.retention.ms
     uint32_t log_dirs;       // of each broker
     uint32_t data_loops;     // that serve the clients of each broker
     uint64_t faults_ms;      // faults come within this time
@@ -174,6 +181,7 @@ struct plan_filter {
     uint64_t faults_ms;           // length; 0: drawn
     bool replicated;              // every plan has replicated topics, instead of every other one
     bool share;                   // every plan has a share group; implies `replicated`
+    bool tiered;                  // every plan is, instead of none
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

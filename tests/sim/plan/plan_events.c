@@ -7,7 +7,8 @@
 
 #include <stdlib.h>
 
-#define EVENTS_OF_KIND_MAX 60 // of one kind in a plan
+#define EVENTS_OF_KIND_MAX 60  // of one kind in a plan
+#define STORE_FAULT_PERCENT 60 // of tiered plans have each fault of the store
 
 // ---- adding ---------------------------------------------------------------------------------------------
 void plan_maker_add(struct plan_maker *m, const struct plan_event *e)
@@ -58,7 +59,7 @@ static bool needs_node_known(enum plan_kind k) // the active one cannot be meant
 
 static int draw_target(struct plan_maker *m, struct stream *s)
 {
-    if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE)
+    if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE || plan_kind_is_of_store(s->kind))
         return plan_maker_broker(m);
     if (s->kind == PLAN_RECOVER)
         return (int)plan_between(&m->random, 0, m->p->controllers - 1);
@@ -148,6 +149,15 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
     case PLAN_RECOVER:
         e->a = plan_chance(r, 50);
         e->b = plan_chance(r, 70);
+        break;
+    case PLAN_STORE_ERROR:
+    case PLAN_STORE_LATE:
+        e->a = plan_chance(r, 40) ? 100 : (int64_t)plan_between(r, 5, 60);
+        e->b = plan_chance(r, 50);
+        break;
+    case PLAN_STORE_SLOW:
+        e->a = (int64_t)plan_scaled(r, 10, 2000);
+        e->b = plan_chance(r, 50);
         break;
     case PLAN_CLOCK_WRONG:
         e->a = (int64_t)plan_between(r, 8, 400);
@@ -274,10 +284,11 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_ELECT:
     case PLAN_REASSIGN:
         return plan_is_replicated(p);
-    case PLAN_READ_ROT: // no checksum covers a batch's offset and epoch, so followers would copy the damage
-        return !plan_is_replicated(p);
+    case PLAN_READ_ROT: // no checksum covers a batch's offset and epoch, so followers and uploads would copy
+                        // it
+        return !plan_is_replicated(p) && !p->tiered;
     default:
-        return true;
+        return p->tiered || !plan_kind_is_of_store(k);
     }
 }
 
@@ -292,8 +303,11 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
         bool fault = plan_kind_is_fault((enum plan_kind)k);
         struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
-        bool apart = k == PLAN_DAMAGE || k == PLAN_CLOCK_WRONG; // the fixed seeds keep their other faults
-        bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, fault ? share : operations);
+        bool of_store = plan_kind_is_of_store((enum plan_kind)k);
+        // The fixed seeds keep their other faults.
+        bool apart = k == PLAN_DAMAGE || k == PLAN_CLOCK_WRONG || of_store;
+        uint32_t percent = of_store ? STORE_FAULT_PERCENT : fault ? share : operations;
+        bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, percent);
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }

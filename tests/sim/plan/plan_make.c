@@ -172,6 +172,14 @@ static void spare_the_disks(struct plan *p)
     }
 }
 
+// Segments roll and leave the disks within seconds, so that most faults meet an upload or a remote read.
+static void draw_tiering(struct plan *p, struct plan_random *r)
+{
+    p->tiered = true;
+    p->segment_bytes = (uint32_t)plan_scaled(r, 8 << 10, 128 << 10);
+    p->local_ms = (uint32_t)plan_scaled(r, 100, 10000);
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -200,6 +208,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "transactions");
     if (plan_is_replicated(p) && plan_chance(&r, 50))
         draw_transactions(p, &r);
+    r = plan_random_make(seed, "tiering");
+    if (f->tiered && p->mode == PLAN_SURVIVE)
+        draw_tiering(p, &r);
     r = plan_random_make(seed, "share group");
     if (f->share && p->mode == PLAN_SURVIVE)
         draw_share_group(p, &r);

@@ -47,6 +47,8 @@ static const struct setting settings[] = {
     NUMBER("lag-ms", lag_ms, 0, 600000),
     NUMBER("balance-s", balance_s, 0, 3600),
     FLAG("elr", elr),
+    FLAG("tiered", tiered),
+    NUMBER("local-ms", local_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
     NUMBER("log-dirs", log_dirs, 1, 3),
     NUMBER("data-loops", data_loops, 1, 4),

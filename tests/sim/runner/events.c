@@ -7,6 +7,7 @@
 #include "tests/sim/runner/runner.h"
 
 #include "core/base/assert.h"
+#include "tests/sim/cluster/store.h"
 
 #define WHOLE_WAIT_MS 4000 // that a fault which takes promises waits for the other voters to be whole
 #define WHOLE_LOOK_MS 25   // between two looks
@@ -150,6 +151,11 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         break;
     case PLAN_CLOCK_WRONG:
         set_clock_right(r);
+        break;
+    case PLAN_STORE_ERROR:
+    case PLAN_STORE_SLOW:
+    case PLAN_STORE_LATE:
+        sim_store_fault(r->sim.store, e, n, false);
         break;
     default:
         break;
@@ -539,6 +545,10 @@ static void run_fault(struct run *r, const struct plan_event *e)
         skip(r, e, "no such node now");
         return;
     }
+    if (plan_kind_is_of_store(e->kind) && !r->sim.store) {
+        skip(r, e, "the plan is not tiered");
+        return;
+    }
     if (needs_life && !sim_node_is_up(n)) {
         skip(r, e, "the node is down");
         return;
@@ -590,6 +600,12 @@ static void run_fault(struct run *r, const struct plan_event *e)
     case PLAN_CLOCK_WRONG:
         clock_fault(r, e, n);
         break;
+    case PLAN_STORE_ERROR:
+    case PLAN_STORE_SLOW:
+    case PLAN_STORE_LATE:
+        sim_store_fault(r->sim.store, e, n, true);
+        ends(r, e, n);
+        break;
     default:
         disk_fault(r, e, n);
         break;
@@ -631,6 +647,7 @@ void run_event(struct run *r, const struct plan_event *e)
 void run_heal(struct run *r)
 {
     world_heal(r->sim.world);
+    sim_store_heal(r->sim.store);
     set_clock_right(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);

@@ -14,11 +14,13 @@
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/runner/trace.h"
 
 #define SAME_TIME_MAX 2000000 // events at one time: something turns in circles
 #define IDLE_RUNS 4           // one of so many
 #define REST_MS 300           // until connections are closed and what was under way is over
+#define STORE_LOOK_MS 1000    // between two listings of the store
 #define TICK_MS 250           // between two looks at what the operator has to repair
 
 // ---- later ----------------------------------------------------------------------------------------------
@@ -224,6 +226,14 @@ static bool all_was_read(struct run *r, const char **why_not)
     return sim_load_final_read_done(r->sim.load);
 }
 
+static bool store_is_settled(struct run *r, const char **why_not)
+{
+    *why_not = remote_log_unsettled(&r->sim);
+    if (*why_not)
+        run_to(r, run_now_ms(r) + STORE_LOOK_MS);
+    return *why_not == NULL;
+}
+
 static void become_well(struct run *r)
 {
     struct sim_note note = {.kind = NOTE_WELL, .client = -1};
@@ -255,6 +265,8 @@ static void end(struct run *r)
     settle(r, s->plan->settle_ms, load_is_idle);
     s->quiet = true;
     become_well(r);
+    if (s->store)
+        settle(r, s->plan->settle_ms, store_is_settled);
     sim_trace(s, "run", "everything is read");
     sim_load_final_read(s->load);
     settle(r, s->plan->settle_ms, all_was_read);

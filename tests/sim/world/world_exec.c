@@ -175,6 +175,7 @@ static void run_done(void *data)
 struct queued_job {
     struct node_pool *pool;
     struct node_job *job;
+    unsigned thread;
 };
 
 void world_done_event(struct world *w, struct world_event *e)
@@ -186,13 +187,23 @@ void world_done_event(struct world *w, struct world_event *e)
     (void)world_in_context(w, e->node, e->loop, run_done, q.job);
 }
 
+bool world_prolong_job(struct world *w, mono_us us, mono_us max_us)
+{
+    w->job_extra_us = w->job_extra_us + us < max_us ? w->job_extra_us + us : max_us;
+    return w->loop == NULL;
+}
+
 void world_job_event(struct world *w, struct world_event *e)
 {
     struct queued_job *q = e->data;
     struct node_loop *loop = q->job->loop;
     bool has_done = q->job->done != NULL;
     world_mark(w, e->node->host, "job", q->pool->name, 0, 0);
-    if (!world_in_context(w, e->node, NULL, run_work, q->job) || !has_done) {
+    w->job_extra_us = 0;
+    bool alive = world_in_context(w, e->node, NULL, run_work, q->job);
+    if (alive)
+        q->pool->free_at[q->thread] += w->job_extra_us;
+    if (!alive || !has_done) {
         e->node->jobs--;
         world_release(w, q);
         return;
@@ -201,7 +212,7 @@ void world_job_event(struct world *w, struct world_event *e)
     if (at < loop->last_post)
         at = loop->last_post;
     loop->last_post = at;
-    world_schedule(w, at, EVENT_DONE, e->node, loop, q);
+    world_schedule(w, at + w->job_extra_us, EVENT_DONE, e->node, loop, q);
 }
 
 void node_pool_run(struct node_pool *pool, struct node_job *j)
@@ -216,7 +227,7 @@ void node_pool_run(struct node_pool *pool, struct node_job *j)
     mono_us start = pool->free_at[best] > w->now ? pool->free_at[best] : w->now;
     mono_us took = world_job_us(pool->node->host, start);
     pool->free_at[best] = start + took;
-    *q = (struct queued_job){pool, j};
+    *q = (struct queued_job){pool, j, best};
     pool->node->jobs++;
     world_schedule(w, start + took, EVENT_JOB, pool->node, NULL, q);
 }

@@ -199,6 +199,7 @@ struct world {
     struct world_link links[WORLD_HOSTS_MAX][WORLD_HOSTS_MAX]; // [from][to]
     struct node *current;                                      // whose code runs; memory is booked to it
     struct node_loop *loop;                                    // on which loop; NULL: a pool job
+    mono_us job_extra_us;                                      // see world_prolong_job
     jmp_buf *escape;                                           // where a death goes
     enum world_death dying;                                    // why
     struct mem_hooks hooks;

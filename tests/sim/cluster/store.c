@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+// Wraps the directory store in the three faults of a store.
+//
+//   store-error  a call fails; half of the failed puts and deletes have taken effect all the same
+//   store-slow   a call holds its thread, and the job ends that much later
+//   store-late   a put or delete times out, and takes effect afterwards
+#include "tests/sim/cluster/store.h"
+
+#include <stdlib.h>
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/metadata/image.h"
+#include "storage/remote/directory_store.h"
+#include "storage/remote/store_impl.h"
+#include "tests/sim/cluster/cluster_priv.h"
+#include "tests/sim/plan/plan_random.h"
+
+#define FAULT_KINDS (PLAN_STORE_LATE - PLAN_STORE_ERROR + 1)
+#define JOB_US_MAX 4000000 // a stop waits for the job
+
+struct late_call {
+    struct late_call *next; // in the store's list
+    struct sim_store *store;
+    char key[STORE_KEY_BYTES];
+    bool is_put;
+    size_t len;
+    uint8_t body[];
+};
+
+struct sim_store {
+    struct sim *sim;
+    struct world_host *host;
+    struct object_store *direct;
+    struct plan_random random;
+    const struct plan_event *faults[CLUSTER_NODES_MAX][FAULT_KINDS]; // by the node that the event names
+    struct late_call *late;                                          // all of the run
+    uint64_t *strays; // hashes of the keys that were put for deleted topics
+    size_t strays_count;
+};
+
+struct store_link {
+    struct object_store base;
+    struct sim_node *node;
+    struct object_store *inner;
+};
+
+// The node with the newest image decides. A key is CLUSTER/TOPIC-ID/...
+static bool topic_is_deleted(struct sim *s, const char *key)
+{
+    const struct image *newest = NULL;
+    for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++) {
+        struct sim_node *n = sim_cluster_node(s->cluster, i);
+        const struct image *img = n->superseded ? NULL : sim_node_image(n);
+        if (img && (!newest || image_offset(img) > image_offset(newest)))
+            newest = img;
+    }
+    struct uuid topic;
+    bool parsed = uuid_parse(slice_of(strchr(key, '/') + 1, UUID_TEXT_BYTES - 1), &topic);
+    MUST(parsed);
+    return newest && !image_topic(newest, topic);
+}
+
+static void note_put(struct sim_store *store, const char *key)
+{
+    if (!topic_is_deleted(store->sim, key))
+        return;
+    store->strays = realloc(store->strays, (store->strays_count + 1) * sizeof *store->strays);
+    MUST(store->strays != NULL);
+    store->strays[store->strays_count++] = hash_bytes_seeded(key, strlen(key), 0);
+}
+
+bool sim_store_was_put_for_nobody(const struct sim_store *store, const char *key)
+{
+    uint64_t hash = hash_bytes_seeded(key, strlen(key), 0);
+    for (size_t i = 0; i < store->strays_count; i++)
+        if (store->strays[i] == hash)
+            return true;
+    return false;
+}
+
+// ---- faults ---------------------------------------------------------------------------------------------
+void sim_store_fault(struct sim_store *store, const struct plan_event *e, const struct sim_node *n, bool on)
+{
+    store->faults[n->index][e->kind - PLAN_STORE_ERROR] = on ? e : NULL;
+}
+
+void sim_store_heal(struct sim_store *store)
+{
+    if (store)
+        memset((void *)store->faults, 0, sizeof store->faults);
+}
+
+// The largest `a` of the faults of this kind that hit the node; 0 none.
+static int64_t strength(const struct store_link *link, enum plan_kind kind)
+{
+    const struct sim_store *store = link->node->sim->store;
+    int64_t most = 0;
+    for (unsigned i = 0; i < CLUSTER_NODES_MAX; i++) {
+        const struct plan_event *e = store->faults[i][kind - PLAN_STORE_ERROR];
+        if (e && (e->b || i == link->node->index) && e->a > most)
+            most = e->a;
+    }
+    return most;
+}
+
+static bool strikes(const struct store_link *link, enum plan_kind kind)
+{
+    int64_t percent = strength(link, kind);
+    return percent > 0 && plan_chance(&link->node->sim->store->random, (uint32_t)percent);
+}
+
+// Returns the error that the call is to report.
+static int begin_call(const struct store_link *link, const char *what, const char *key, struct errmsg *msg)
+{
+    struct sim *s = link->node->sim;
+    uint64_t us = (uint64_t)strength(link, PLAN_STORE_SLOW) * 1000;
+    if (!world_prolong_job(s->world, us > 0 ? plan_between(&s->store->random, us / 2, us) : 0, JOB_US_MAX))
+        sim_fail(s, "store-is-off-the-loops", "node %d calls the store on a loop: %s %s", link->node->id,
+                 what, key);
+    bool fails = strikes(link, PLAN_STORE_ERROR);
+    world_note(s->world, link->node->host, "store %s %s%s", what, key, fails ? " fails" : "");
+    return fails ? err_set(msg, ERR_IO, "the store does not respond") : 0;
+}
+
+static void take_effect(void *data)
+{
+    struct late_call *c = data;
+    world_note(c->store->sim->world, NULL, "store late %s %s", c->is_put ? "put" : "delete", c->key);
+    int err = c->is_put ? store_put_bytes(c->store->direct, c->key, slice_of(c->body, c->len), NULL, NULL)
+                        : store_delete(c->store->direct, c->key, NULL, NULL);
+    MUST(err == 0);
+}
+
+// `body` is NULL for a delete.
+static int time_out(const struct store_link *link, const char *key, const struct rope *body,
+                    struct errmsg *msg)
+{
+    struct sim *s = link->node->sim;
+    struct late_call *c = calloc(1, sizeof *c + (body ? body->len : 0));
+    MUST(c != NULL);
+    c->next = s->store->late;
+    s->store->late = c;
+    c->store = s->store;
+    c->is_put = body != NULL;
+    c->len = body ? body->len : 0;
+    (void)snprintf(c->key, sizeof c->key, "%s", key);
+    mono_us at = world_now(s->world) + 1000 * plan_scaled(&s->store->random, 1, SIM_STORE_LATE_MS_MAX);
+    if (!body || store_read_body(body, 0, c->body, c->len) == 0)
+        world_at(s->world, at, take_effect, c);
+    return err_set(msg, ERR_TIMEOUT, "the request timed out");
+}
+
+// ---- a node's store -------------------------------------------------------------------------------------
+static int change(struct object_store *s, const char *key, const struct rope *body,
+                  const struct store_call *call, struct errmsg *msg)
+{
+    const struct store_link *link = (struct store_link *)s;
+    struct sim_store *store = link->node->sim->store;
+    int failure = begin_call(link, body ? "put" : "delete", key, msg);
+    if (body)
+        note_put(store, key);
+    if (failure != 0 && plan_chance(&store->random, 50))
+        return failure;
+    if (failure == 0 && strikes(link, PLAN_STORE_LATE))
+        return time_out(link, key, body, msg);
+    const struct store_ops *ops = link->inner->ops;
+    int err = body ? ops->put(link->inner, key, body, call, msg) : ops->remove(link->inner, key, call, msg);
+    return failure != 0 ? failure : err;
+}
+
+static int remove_object(struct object_store *s, const char *key, const struct store_call *call,
+                         struct errmsg *msg)
+{
+    return change(s, key, NULL, call, msg);
+}
+
+static int get_range(struct object_store *s, const char *key, uint64_t pos, size_t len, void *buf,
+                     const struct store_call *call, struct errmsg *msg)
+{
+    const struct store_link *link = (struct store_link *)s;
+    int err = begin_call(link, "get", key, msg);
+    return err != 0 ? err : link->inner->ops->get_range(link->inner, key, pos, len, buf, call, msg);
+}
+
+static int get(struct object_store *s, const char *key, size_t bytes_max, struct strbuf *out,
+               const struct store_call *call, struct errmsg *msg)
+{
+    const struct store_link *link = (struct store_link *)s;
+    int err = begin_call(link, "get", key, msg);
+    return err != 0 ? err : link->inner->ops->get(link->inner, key, bytes_max, out, call, msg);
+}
+
+static int list(struct object_store *s, const char *directory, enum store_depth depth, store_entry_cb *each,
+                void *data, const struct store_call *call, struct errmsg *msg)
+{
+    const struct store_link *link = (struct store_link *)s;
+    int err = begin_call(link, "list", directory, msg);
+    return err != 0 ? err : link->inner->ops->list(link->inner, directory, depth, each, data, call, msg);
+}
+
+static void close_link(struct object_store *s)
+{
+    struct store_link *link = (struct store_link *)s;
+    store_close(link->inner);
+    mem_free(link);
+}
+
+static const struct store_ops link_ops = {.name = "directory",
+                                          .put = change,
+                                          .get_range = get_range,
+                                          .get = get,
+                                          .remove = remove_object,
+                                          .list = list,
+                                          .close = close_link};
+
+struct object_store *sim_store_open(struct sim_node *n)
+{
+    if (!n->sim->store || !(n->roles & SIM_BROKER))
+        return NULL;
+    struct store_link *link = mem_zalloc(sizeof *link);
+    object_store_init(&link->base, &link_ops, SIM_STORE_ROOT);
+    link->node = n;
+    link->inner = directory_store_open(world_host_fs(n->sim->store->host), SIM_STORE_ROOT, n->id, n->life);
+    return &link->base;
+}
+
+// ---- the store itself -----------------------------------------------------------------------------------
+struct sim_store *sim_store_new(struct sim *s)
+{
+    struct sim_store *store = calloc(1, sizeof *store);
+    MUST(store != NULL);
+    store->sim = s;
+    store->host = world_host_new(s->world, "store");
+    store->direct = directory_store_open(world_host_fs(store->host), SIM_STORE_ROOT, 0, 0);
+    store->random = plan_random_make(s->plan->seed, "store");
+    return store;
+}
+
+void sim_store_free(struct sim_store *store)
+{
+    if (!store)
+        return;
+    while (store->late) {
+        struct late_call *c = store->late;
+        store->late = c->next;
+        free(c);
+    }
+    store_close(store->direct);
+    free(store->strays);
+    free(store);
+}
+
+struct object_store *sim_store_direct(struct sim_store *store)
+{
+    return store->direct;
+}
+
+struct slice sim_store_peek(struct sim_store *store, const char *key)
+{
+    char path[sizeof SIM_STORE_ROOT + STORE_KEY_BYTES];
+    (void)snprintf(path, sizeof path, SIM_STORE_ROOT "/%s", key);
+    return vfs_faulty_peek(world_host_disk(store->host), path, false);
+}

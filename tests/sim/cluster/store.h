@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// The object store of a tiered plan: a directory store on a host of its own, and each node's faulty way to
+// it.
+#ifndef KRAFT_SIM_STORE_H
+#define KRAFT_SIM_STORE_H
+
+#include "storage/remote/store.h"
+#include "tests/sim/cluster/cluster.h"
+
+#define SIM_STORE_ROOT "/store"
+#define SIM_STORE_LATE_MS_MAX                                                                                \
+    1500 // below log.segment.delete.delay.ms, which a deleted tier waits for late puts
+
+struct sim_store *sim_store_new(struct sim *s);
+void sim_store_free(struct sim_store *store); // NULL is allowed
+
+// For a starting node, from inside it. NULL unless the plan is tiered.
+struct object_store *sim_store_open(struct sim_node *n);
+// Begins or ends a store fault of the plan.
+void sim_store_fault(struct sim_store *store, const struct plan_event *e, const struct sim_node *n, bool on);
+void sim_store_heal(struct sim_store *store); // NULL is allowed
+
+// For checkers, which see no faults. Use the store from outside the nodes only.
+struct object_store *sim_store_direct(struct sim_store *store);
+struct slice sim_store_peek(struct sim_store *store, const char *key); // SLICE_NULL: no such object
+// Whether a node began to put the object when a controller had already deleted its topic.
+bool sim_store_was_put_for_nobody(const struct sim_store *store, const char *key);
+
+#endif
