@@ -51,8 +51,7 @@ static void check_memory(struct bounds *b, struct sim_node *n, uint64_t bytes)
 
 static void check_files(struct bounds *b, struct sim_node *n, unsigned files)
 {
-    uint64_t bound =
-        BASE_FILES + partitions(b) * PARTITION_FILES + sim_node_segments(n);
+    uint64_t bound = BASE_FILES + partitions(b) * PARTITION_FILES + sim_node_segments(n);
     if (files > bound)
         sim_fail(b->sim, NAME, "node %d holds %u open files; %llu are bound to be enough", n->id, files,
                  (unsigned long long)bound);

@@ -155,15 +155,14 @@ void sim_node_held(struct sim_node *n, struct sim_held *out)
 {
     if (n->server)
         (void)world_call_bare(world_host_node(n->host), drop_pools, n->server);
-    *out =
-        (struct sim_held){.bytes = world_host_memory(n->host),
-                          .blocks = world_host_blocks(n->host),
-                          .files = world_open_files(n->host),
-                          .conns = world_conns(n->host),
-                          .lost = world_conns_lost(n->host),
-                          .segments = sim_node_segments(n) + metadata_segments(n),
-                          .sessions = busy_sessions(n),
-                          .kept = kept(n)};
+    *out = (struct sim_held){.bytes = world_host_memory(n->host),
+                             .blocks = world_host_blocks(n->host),
+                             .files = world_open_files(n->host),
+                             .conns = world_conns(n->host),
+                             .lost = world_conns_lost(n->host),
+                             .segments = sim_node_segments(n) + metadata_segments(n),
+                             .sessions = busy_sessions(n),
+                             .kept = kept(n)};
 }
 
 unsigned sim_node_dirs_offline(struct sim_node *n)
