@@ -5,9 +5,8 @@
 // and its result is stored. Failures:
 // - The action fails: it is repeated after a growing pause.
 // - The group coordinator moves: the next one finds the intent and repeats the action.
-// - A call arrives late, when members already use the partition: each attempt to initialize has a higher
-// state
-//   epoch than the one before, so the late call is fenced.
+// - A call to initialize arrives late, when members already use the partition: each attempt has a higher
+//   state epoch than the one before, so the late call is fenced. A call to delete has no epoch.
 // - This coordinator was replaced without knowing it: every action follows a record, which it cannot commit.
 #include "core/base/mem.h"
 #include "core/group/footprint.h"

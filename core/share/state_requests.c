@@ -24,8 +24,10 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
         return shard_refuse(call, KE_INVALID_REQUEST, "The start offset must be -1 or an offset.");
     if (e && in->state_epoch < e->state.state_epoch)
         return refuse_state_epoch(call);
-    // A request that was repeated and arrives late must not undo what members have done since.
-    if (e && in->state_epoch == e->state.state_epoch && in->start == SHARE_UNSET)
+    // A request that was repeated and arrives late must not undo what members have done since. Kafka's group
+    // coordinator can reset a partition twice in one epoch, but only if no member has joined in between.
+    if (e && in->state_epoch == e->state.state_epoch &&
+        (in->start == SHARE_UNSET || in->start == e->initial_start))
         return KE_NONE;
     if (!e && !shard_may_grow(s, 0, share_entry__bytes(key->group.len, 0)))
         return refuse_growth(call);
@@ -35,6 +37,7 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
                                            .leader_epoch = e->state.leader_epoch,
                                            .start = in->start,
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
+    e->initial_start = in->start;
     e->changed = s->wall;
     share_records__snapshot(s, e);
     return KE_NONE;
@@ -109,7 +112,7 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     int16_t error = check_leader(call, e, in->leader_epoch);
     if (error != KE_NONE)
         return error;
-    if (in->state_epoch < e->state.state_epoch)
+    if (in->state_epoch != e->state.state_epoch) // a higher one is from a deleted group of the same name
         return refuse_state_epoch(call);
     if (!has_valid_batches(in))
         return shard_refuse(call, KE_INVALID_REQUEST, "The state batches are malformed or too many.");

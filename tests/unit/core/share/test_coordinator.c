@@ -262,6 +262,28 @@ static void requests_that_arrive_late_undo_nothing(void **state)
     assert_true(now.start == 2 && now.complete == 0 && now.batches_count == 0);
 }
 
+static void a_late_copy_of_a_reset_undoes_nothing(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(initialize(f, 3, 0), KE_NONE);
+    assert_int_equal(write_start(f, 3, 0, 10, 0), KE_NONE);
+    advance(f, PRUNE_MS);
+    assert_int_equal(initialize(f, 3, 0), KE_NONE);
+    assert_int_equal(start_of(f), 10);
+    assert_int_equal(initialize(f, 4, 0), KE_NONE);
+    assert_int_equal(start_of(f), 0);
+}
+
+static void a_write_for_a_deleted_group_does_not_reach_its_successor(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(initialize(f, 9, 0), KE_NONE);
+    (void)ask(f, SHARE_STATE_DELETE, 0);
+    assert_int_equal(initialize(f, 2, 0), KE_NONE);
+    assert_int_equal(write_start(f, 9, 0, 500, 0), KE_FENCED_STATE_EPOCH);
+    assert_int_equal(start_of(f), 0);
+}
+
 static void malformed_batches_are_refused(void **state)
 {
     struct fixture *f = *state;
@@ -428,6 +450,7 @@ static void overlapping_writes_in_any_order_give_the_highest_count_and_state(voi
     for (int round = 0; round < 300; round++) {
         int expected[OFFSETS] = {0};
         log_offset start = 0;
+        (void)ask(f, SHARE_STATE_DELETE, 0);
         assert_int_equal(initialize(f, 0, 0), KE_NONE);
         for (int i = 0; i < 8; i++) {
             write_randomly(f, expected, &start);
@@ -476,6 +499,8 @@ int main(void)
         SHARE_TEST(only_initialized_partitions_of_known_topics_have_state),
         SHARE_TEST(a_read_fences_older_leaders_across_failovers_and_resets),
         SHARE_TEST(requests_that_arrive_late_undo_nothing),
+        SHARE_TEST(a_late_copy_of_a_reset_undoes_nothing),
+        SHARE_TEST(a_write_for_a_deleted_group_does_not_reach_its_successor),
         SHARE_TEST(malformed_batches_are_refused),
         SHARE_TEST(kafkas_reset_with_leader_epoch_0_keeps_the_fence),
         SHARE_TEST(a_full_budget_refuses_growth_but_not_progress),
