@@ -87,13 +87,13 @@ static const struct own_request own_creation = {KP_API_CREATE_TOPICS, CREATE_VER
 
 // Broker defaults, but for the internal topics, which have keys of their own (KIP-590).
 static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const struct server_config *config,
-                       struct slice name, struct arena *arena)
+                       const struct image *image, struct slice name, struct arena *arena)
 {
     kp_create_topics_request_creatable_topic_init(t);
     t->name = name;
     t->num_partitions = config->num_partitions;
     t->replication_factor = config->replication_factor;
-    internal_topic_configure(t, &config->values, arena);
+    internal_topic_configure(t, &config->values, image, arena);
 }
 
 void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,
@@ -119,7 +119,7 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
         memcpy(at, names[i].data, names[i].len);
         c->names[i] = slice_of(at, names[i].len);
         at += names[i].len;
-        fill_topic(&q.topics[q.topics_count++], config, c->names[i], &arena);
+        fill_topic(&q.topics[q.topics_count++], config, request_image(rq), c->names[i], &arena);
     }
     struct kp_request_header h;
     kp_request_header_init(&h);

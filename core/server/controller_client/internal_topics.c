@@ -3,6 +3,7 @@
 #include "core/server/controller_client/internal_topics.h"
 
 #include "core/config/resolve.h"
+#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/errors.h"
 
@@ -54,15 +55,32 @@ static const struct internal_topic {
     },
 };
 
+static bool has_stock_controller(const struct image *image)
+{
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
+        if (release_of(c->features, c->features_count) == RELEASE_STOCK)
+            return true;
+    return false;
+}
+
+// Kafka's controllers would take FACTOR_GROWING for default.replication.factor, which is usually 1.
+static int16_t replication_factor(const struct internal_topic *t, const struct config_values *config,
+                                  const struct image *image)
+{
+    int64_t factor = config_resolve_long(&(struct config_chain){.file = config}, CONFIG_KIND_BROKER, t->factor_key);
+    if (config && !slice_is_null(config_values_get(config, t->factor_key)))
+        return (int16_t)factor;
+    if (!has_stock_controller(image))
+        return FACTOR_GROWING;
+    return (int16_t)(image_broker_count(image) < factor ? image_broker_count(image) : factor);
+}
+
 static void configure(const struct internal_topic *t, struct kp_create_topics_request_creatable_topic *out,
-                      const struct config_values *config, struct arena *arena)
+                      const struct config_values *config, const struct image *image, struct arena *arena)
 {
     struct config_chain chain = {.file = config};
-    bool factor_set = config && !slice_is_null(config_values_get(config, t->factor_key));
     out->num_partitions = (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, t->partitions_key);
-    out->replication_factor =
-        (int16_t)(factor_set ? config_resolve_long(&chain, CONFIG_KIND_BROKER, t->factor_key)
-                             : FACTOR_GROWING);
+    out->replication_factor = replication_factor(t, config, image);
     out->configs = arena_zalloc(arena, CONFIGS_MAX * sizeof *out->configs);
     for (int i = 0; i < CONFIGS_MAX && t->configs[i].name; i++) {
         const char *value = t->configs[i].value;
@@ -85,11 +103,11 @@ static const struct internal_topic *find(struct slice name)
 }
 
 void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
-                              const struct config_values *config, struct arena *arena)
+                              const struct config_values *config, const struct image *image, struct arena *arena)
 {
     const struct internal_topic *t = find(topic->name);
     if (t)
-        configure(t, topic, config, arena);
+        configure(t, topic, config, image, arena);
 }
 
 const char *internal_topic_explain(const char *name, int16_t error, struct arena *arena)

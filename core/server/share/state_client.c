@@ -256,7 +256,7 @@ static void create_topic(struct share_client *c)
     struct arena arena;
     struct kp_create_topics_request_creatable_topic topic = {.name = SLICE_LIT(TOPIC_SHARE_GROUP_STATE)};
     arena_init(&arena);
-    internal_topic_configure(&topic, b->settings.config, &arena);
+    internal_topic_configure(&topic, b->settings.config, c->loop->image, &arena);
     b->ops->create_own_topic(b, loop_of(c), &topic, c, topic_created);
     arena_fini(&arena);
 }
@@ -294,7 +294,8 @@ static void give_up_cb(struct node_task *t)
 void share_state_send(struct broker_loop *loop, struct share_state_call *call)
 {
     struct share_client *c = loop->share_client;
-    struct pending *p = mem_alloc(sizeof *p + NAME_PREFIX_BYTES + call->key.group.len);
+    size_t group_bytes = call->op == SHARE_STATE_WRITE ? call->key.group.len : 0; // see send_remote
+    struct pending *p = mem_alloc(sizeof *p + NAME_PREFIX_BYTES + group_bytes);
     *p = (struct pending){.client = c,
                           .call = call,
                           .retry.fire = retry_cb,
