@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Share groups in the group coordinator of real processes: joining, administration, failover, the gate and ACLs."""
+import base64
 import json
 from pathlib import Path
 
 import group_wire
 import guarded
 import kraft
+import pytest
 import replicated
+import share_wire
 import wire
 from share_member import ShareMember
 
 SETTINGS = {'offsets.topic.num.partitions': 2, 'share.coordinator.state.topic.num.partitions': 3, 'kraft.network.loops': 2}
-NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, TOPIC_DENIED = 68, 69, 29
+INVALID_GROUP_ID, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, TOPIC_DENIED = 24, 68, 69, 29
 NO_OFFSET = (0, -1, -1)
 
 
@@ -39,7 +42,7 @@ def test_a_group_from_its_first_member_to_its_deletion(cluster):
     assert other.reset('jobs', {0: 1}) == [0]
     node.stop()
     node.start()
-    for group in 'a:b', 'other':
+    for group in 'a:b', 'other', 'none':
         group_wire.coordinator([node], group)
     member, other = member.at(node), other.at(node)
     kraft.wait_for('the lag', lambda: member.offsets() == {('jobs', 0): (0, 4, 6), ('jobs', 1): (0, 5, 0)})
@@ -78,6 +81,36 @@ def test_lag_comes_from_every_leader_and_members_survive_their_coordinator(clust
     kraft.wait_for('the same lag', lambda: member.offsets() == expected, 60)
 
 
+def test_describing_offsets_refuses_an_empty_id_and_a_long_one_with_many_partitions(cluster):
+    node = cluster.single(extra=SETTINGS)
+    replicated.Brokers([node]).create_topic('jobs', [[node.id]])
+    with ShareMember(node.port, 'g' * 32000) as admin:
+        empty = {'groups': [{'groupId': '', 'topics': [{'topicName': 'jobs', 'partitions': [0]}]}]}
+        assert admin.ask('DescribeShareGroupOffsets', 1, empty)['groups'][0]['errorCode'] == INVALID_GROUP_ID
+        assert admin.offsets({'jobs': [7]}) == {('jobs', 7): NO_OFFSET}
+        with pytest.raises(OSError, match='closed|reset'):
+            admin.offsets({'jobs': [0] * 20000})
+    assert ShareMember(node.port, 'g').offsets({'jobs': [7]}) == {('jobs', 7): NO_OFFSET}
+
+
+def test_lost_state_is_logged_and_a_reset_restores_it(cluster):
+    node = cluster.single(extra=SETTINGS)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('jobs', [[node.id]])
+    brokers.produce('jobs', wire.batch([b'v'] * 3))
+    member = ShareMember(group_wire.coordinator([node], 'g').port, 'g')
+    topic, = member.join('jobs')
+    lose = {'groupId': 'g', 'topics': [{'topicId': topic, 'partitions': [{}]}]}
+    assert member.ask('DeleteShareGroupState', 0, lose)['results'][0]['partitions'][0]['errorCode'] == 0
+    partition = base64.urlsafe_b64decode(topic + '=='), 0
+    with share_wire.ShareSession(node.port, 'g', [partition]) as session:
+        kraft.wait_for('the warning', lambda: session.fetch(wait_ms=50) is not None and 'has no state' in Path(node.log_path).read_text())
+    member.leave()
+    assert member.reset('jobs', {0: 1}) == [0]
+    with share_wire.ShareSession(node.port, 'g', [partition]) as session:
+        assert session.acquire() == {partition: [(1, 2, 1)]}
+
+
 def test_clients_are_told_how_to_turn_share_groups_on(cluster):
     node = cluster.add(1, extra=SETTINGS)
     node.format(cluster.cluster_id, '--standalone', '--feature', 'share.version=0')
@@ -90,6 +123,11 @@ def test_clients_are_told_how_to_turn_share_groups_on(cluster):
     kraft.admin(node.address, 'features', 'set', '--feature', 'share.version=2')
     kraft.wait_for('the feature', lambda: member.describe()['errorCode'] == GROUP_ID_NOT_FOUND)
     assert list(member.join('jobs').values()) == [[0]]
+
+    kraft.admin(node.address, 'features', 'set', '--feature', 'share.version=0', '--downgrade')
+    group_wire.coordinator([node], 'none')
+    kraft.wait_for('the remedy', lambda: 'share.version=2' in kraft.admin(node.address, 'groups', 'describe', 'g', check=False).stderr)
+    assert 'does not exist' in kraft.admin(node.address, 'groups', 'describe', 'none', check=False).stderr
 
 
 def test_rights_on_the_group_reveal_and_change_nothing_of_other_topics(cluster):

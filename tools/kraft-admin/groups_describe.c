@@ -61,6 +61,19 @@ static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
                                 "members", group_sorted(g, members, "member_id")));
 }
 
+// While share groups are turned off, only ListGroups shows them.
+static bool is_listed_as_share(struct group_client *g)
+{
+    json_t *r, *listed;
+    if (group_call_node(g, g->coordinator, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION,
+                        json_pack("{s:[s]}", "typesFilter", "share"), &r) != 0)
+        return false;
+    for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
+        if (strcmp(field_text(listed, "groupId"), g->id) == 0)
+            return true;
+    return false;
+}
+
 int group_lookup(struct group_client *g, json_t **out)
 {
     json_t *r;
@@ -75,6 +88,8 @@ int group_lookup(struct group_client *g, json_t **out)
     bool missing = group_error(r) == KE_GROUP_ID_NOT_FOUND || group_error(r) == KE_UNSUPPORTED_VERSION;
     if (status == ADMIN_OK && missing)
         status = share_group_describe(g, &r);
+    if (status == ADMIN_OK && missing && group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as_share(g))
+        return group_check(g, r);
     if (status || (missing && !g->share))
         return status;
     *out = group_of(g, field_at(r, "groups", 0), classic);

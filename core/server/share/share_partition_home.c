@@ -33,13 +33,13 @@ static mono_us now_of(const struct share_partition *sp)
 
 // ---- the stored state
 
-static void warn_of_failure(struct share_partition *sp)
+static void warn_of_failure(struct share_partition *sp, const char *message)
 {
     if (!log_limit_allow(&sp->home->warnings, now_of(sp), WARNING_PERIOD_US, 1, NULL))
         return;
     const struct image_topic *t = image_topic(sp->home->data->image, sp->key.topic_id);
     struct slice topic = t ? topic_name(t) : SLICE_LIT("");
-    log_warn(sp->leader->broker->log, "share", "the share coordinator failed a request; it will be repeated",
+    log_warn(sp->leader->broker->log, "share", message,
              "group=%s topic=" SLICE_FMT " partition=%d request=%s error=%s", AUDIT_TEXT(sp->key.group),
              SLICE_ARG(topic), sp->key.partition, sp->call.op == SHARE_STATE_READ ? "read" : "write",
              kafka_error_name(sp->call.error));
@@ -50,6 +50,8 @@ static void note_failure(struct share_partition *sp, struct wake_list *wl)
     if (sp->call.error == KE_FENCED_LEADER_EPOCH) {
         share_partition__retire(sp, KE_NOT_LEADER_OR_FOLLOWER, "The partition has a newer leader.", wl);
     } else if (sp->call.error == KE_INVALID_REQUEST && sp->call.op == SHARE_STATE_READ) {
+        if (sp->phase == SHARE_READING) // clients retry without reporting it, even if the state was lost
+            warn_of_failure(sp, "a share partition has no state; if this lasts, reset the group's offsets");
         share_partition__retire(
             sp, KE_UNKNOWN_TOPIC_OR_PARTITION,
             "The group has no state for the partition. Join the group and subscribe first.", wl);
@@ -57,7 +59,7 @@ static void note_failure(struct share_partition *sp, struct wake_list *wl)
         share_partition__retire(sp, KE_NONE, "The group's offsets were reset or deleted.", wl);
     } else if (!sp->retired) {
         sp->retry_at = now_of(sp) + SHARE_RETRY_US;
-        warn_of_failure(sp);
+        warn_of_failure(sp, "the share coordinator failed a request; it will be repeated");
     }
 }
 

@@ -173,6 +173,7 @@ static void listed(struct request *rq, const struct coordinator_item *items)
         for (int32_t j = 0; j < g->topics_count; j++) {
             partitions += (size_t)g->topics[j].partitions_count;
             bytes += TOPIC_BYTES + g->topics[j].topic_name.len;
+            bytes += (size_t)g->topics[j].partitions_count * g->group_id.len; // each call repeats the id
         }
     }
     bytes += partitions * (sizeof(partition_answer) + sizeof(struct summary) + 2 * sizeof(struct end_offset) +
@@ -240,6 +241,8 @@ static void handle(struct request *rq)
     out->groups_count = in->groups_count;
     for (int32_t i = 0; i < in->groups_count; i++) {
         out->groups[i].group_id = ids[i];
+        if (items[i].error == KE_NONE)
+            items[i].error = group_api_check_id(ids[i]);
         if (items[i].error != KE_NONE) {
             refuse_group(&out->groups[i], &items[i]);
         } else if (in->groups[i].topics_count >= 0) {
