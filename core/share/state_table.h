@@ -17,7 +17,8 @@ struct share_entry {
     int32_t snapshot_epoch;   // of the last snapshot
     int32_t updates;          // records since then
     time_ms changed;          // when a change last caused a snapshot
-    log_offset initial_start; // that its last initialization asked for; not stored, so SHARE_UNSET after a load
+    log_offset
+        initial_start; // that its last initialization asked for; not stored, so SHARE_UNSET after a load
     uint32_t name_bytes;
     uint8_t name[]; // topic id, partition, group
 };

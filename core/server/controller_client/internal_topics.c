@@ -67,7 +67,8 @@ static bool has_stock_controller(const struct image *image)
 static int16_t replication_factor(const struct internal_topic *t, const struct config_values *config,
                                   const struct image *image)
 {
-    int64_t factor = config_resolve_long(&(struct config_chain){.file = config}, CONFIG_KIND_BROKER, t->factor_key);
+    int64_t factor =
+        config_resolve_long(&(struct config_chain){.file = config}, CONFIG_KIND_BROKER, t->factor_key);
     if (config && !slice_is_null(config_values_get(config, t->factor_key)))
         return (int16_t)factor;
     if (!has_stock_controller(image))
@@ -103,7 +104,8 @@ static const struct internal_topic *find(struct slice name)
 }
 
 void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
-                              const struct config_values *config, const struct image *image, struct arena *arena)
+                              const struct config_values *config, const struct image *image,
+                              struct arena *arena)
 {
     const struct internal_topic *t = find(topic->name);
     if (t)

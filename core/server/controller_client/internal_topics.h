@@ -11,7 +11,8 @@ struct image;
 // If `topic->name` is an internal topic, sets its partitions, replication factor and configs from the
 // broker's settings.
 void internal_topic_configure(struct kp_create_topics_request_creatable_topic *topic,
-                              const struct config_values *config, const struct image *image, struct arena *arena);
+                              const struct config_values *config, const struct image *image,
+                              struct arena *arena);
 // Tells an operator why the controller has refused the internal topic `name` with `error`.
 const char *internal_topic_explain(const char *name, int16_t error, struct arena *arena);
 

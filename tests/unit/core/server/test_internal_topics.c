@@ -26,7 +26,8 @@ static void register_controller(struct history *h, bool is_kraft)
 
 static void assert_factor(struct history *h, int16_t factor)
 {
-    static const char *const names[] = {TOPIC_CONSUMER_OFFSETS, TOPIC_TRANSACTION_STATE, TOPIC_SHARE_GROUP_STATE};
+    static const char *const names[] = {TOPIC_CONSUMER_OFFSETS, TOPIC_TRANSACTION_STATE,
+                                        TOPIC_SHARE_GROUP_STATE};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         struct kp_create_topics_request_creatable_topic topic = {.name = slice_str(names[i])};
         internal_topic_configure(&topic, NULL, h->img, &h->arena);
@@ -51,6 +52,7 @@ static void only_krafts_controllers_are_left_to_choose_the_factor(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_krafts_controllers_are_left_to_choose_the_factor)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_krafts_controllers_are_left_to_choose_the_factor)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
