@@ -78,7 +78,7 @@ static void table_row_cb(void *data, const struct tier_row *row)
         return;
     const tier_report *broker = &row->leader->tier;
     struct slice error = slice_is_null(p->error) && broker->failing ? broker->last_error : p->error;
-    bool failing = !slice_is_null(error), late = p->lag_ms > LATE_MS;
+    bool failing = !slice_is_null(p->error), late = p->lag_ms > LATE_MS;
     struct cell cells[] = {cell_slice(topic_name(row->topic)),
                            cell_number(p->partition_index),
                            failing ? cell_text("failing")

@@ -32,8 +32,12 @@ def needs(program):
 
 
 @pytest.fixture
-def brokers(cluster):
-    brokers = monitoring.trio(cluster)
+def brokers(cluster, request, tmp_path):
+    """With the parameter 'tiered', they have a store and a tiered topic too."""
+    tiered = getattr(request, 'param', None) == 'tiered'
+    brokers = monitoring.trio(cluster, settings={'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': tmp_path / 'store'} if tiered else {})
+    if tiered:
+        brokers.create_topic('history', [[1, 2]], {'remote.storage.enable': 'true'})
     brokers.create_topic('orders', [[1, 2, 3], [2, 3, 1], [3, 1, 2]], {'flush.messages': 1})
     brokers.produce('orders', wire.batch(time=int(time.time() * 1000)))
     monitoring.add_awkward_group(brokers.nodes, 'orders')
@@ -54,6 +58,7 @@ def start_prometheus(background, directory, nodes):
 
 
 @needs('prometheus')
+@pytest.mark.parametrize('brokers', ['tiered'], indirect=True)
 def test_prometheus_fills_the_dashboard_and_alerts_on_a_stopped_broker(brokers, background, tmp_path):
     subprocess.run(['promtool', 'check', 'config', FILES / 'prometheus.yml'], check=True)
     prometheus = start_prometheus(background, tmp_path, brokers.nodes)
@@ -77,6 +82,19 @@ def test_prometheus_fills_the_dashboard_and_alerts_on_a_stopped_broker(brokers, 
     kraft.wait_for('alerts', lambda: {a['alertname'] for a in query('ALERTS{alertstate="firing"}')} == {'KraftNodeDown', 'KraftBrokerFenced'}, 120, 1)
     assert query('ALERTS{alertname="KraftUnderReplicated"}')
     assert {rule['health'] for group in get(prometheus, '/api/v1/rules')['data']['groups'] for rule in group['rules']} == {'ok'}
+
+
+@needs('promtool')
+def test_the_alerts_of_tiered_storage_fire_only_for_lasting_trouble(tmp_path):
+    errors, calls, seconds = (f'kraft_tier_store_{name}_total{{operation="get"}}' for name in ('errors', 'calls', 'seconds'))
+    cases = [('KraftTierFailing', {errors: '0+1x30'}), ('KraftTierFailing', {'kraft_tier_failing_partitions{topic="t"}': '1x30'}),
+             ('KraftTierUploadsLate', {'kraft_tier_upload_lag_seconds{topic="t"}': '0+60x30'}), ('KraftTierReadsSlow', {calls: '0+10x30', seconds: '0+30x30'}),
+             (None, {errors: '0x24 1x5', calls: '0+10x30', seconds: '0+1x30'}), (None, {calls: '5x30', seconds: '99x30'})]
+    tests = [{'interval': '1m', 'input_series': [{'series': name, 'values': values} for name, values in series.items()],
+              'promql_expr_test': [{'expr': 'count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))', 'eval_time': '30m',
+                                    'exp_samples': [{'labels': f'{{alertname="{alert}"}}', 'value': 1}] if alert else []}]} for alert, series in cases]
+    (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': tests}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
 
 
 @needs('chromedriver')

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import json
+import os
 import random
 
 import kraft
@@ -109,6 +110,8 @@ class Trial:
             yield read_on
 
     def stop_store_in_upload(self):
+        first_segments = [os.path.join(node.data, f'{TOPIC}-0', f'{0:020}.log') for node in self.brokers.nodes]
+        until('local retention on every replica', lambda: not any(map(os.path.exists, first_segments)))
         tail = self.written
         trap = self.catch(0, SEGMENT, HALF)
         self.store.stop()

@@ -2,6 +2,7 @@
 """What kraft-admin, the metrics and the console say about tiered storage."""
 import json
 import re
+import shutil
 import time
 from pathlib import Path
 
@@ -35,6 +36,14 @@ def shows(table, **wanted):
     return any(row.items() >= wanted.items() for row in table)
 
 
+def metrics_with(node, name, condition):
+    """A scrape in which the one series of this name meets the condition. A partition that is busy may be missing from others."""
+    def scrape():
+        m = Metrics(node)
+        return m.values('kraft_tier_local_bytes') and all(map(condition, m.values(name))) and m
+    return until(name, scrape)
+
+
 def write(node, batches):
     with wire.Client(node.port) as client:
         for _ in range(batches):
@@ -60,27 +69,27 @@ def test_sizes_lag_and_errors_are_shown(cluster, s3):
     write(node, 3)
     until('uploads', lambda: shows(status(node, 'orders')['partitions'], state='tiered', start_offset=0, local_start_offset=2, remote_end_offset=2,
                                    end_offset=3, local_bytes=size, remote_bytes=2 * size, remote_segments=2, pending_bytes=0, lag_ms=0))
-    assert re.search(r'1 +ok +s3://tier .*orders +1 +tiered +600\.\d kB +1\.2 MB +2 ', kraft.admin(node.address, 'tier', 'status').stdout, re.S)
+    tables = re.compile(r'1 +ok +s3://tier .*orders +1 +tiered +600\.\d kB +1\.2 MB +2 ', re.S)
+    until('the tables', lambda: tables.search(kraft.admin(node.address, 'tier', 'status').stdout))
     assert status(node, 'plain')['partitions'] == []
     with wire.Client(node.port) as client:
         until('a remote record', lambda: client.fetch('orders', 0, max_wait=100)[2][0][3])
-    until('the counters', lambda: Metrics(node).values(f'{REMOTE}copybytes_total') == [2 * size])
-    m = Metrics(node)
+    m = metrics_with(node, f'{REMOTE}copybytes_total', lambda copied: copied == 2 * size)
     assert m.values(f'{REMOTE}logsizebytes', topic='orders') == m.values(f'{REMOTE}logsizebytes', topic='') == [2 * size]
     assert m.values('kraft_tier_local_bytes') == m.values(f'{REMOTE}fetchbytes_total') == [size]
     assert m.values('kraft_tier_store_bytes_total', operation='put')[0] > 2 * size and m.values('kraft_tier_store_errors_total') == [0] * 4
-    assert set(re.findall(r'\bkraft_tier_\w+', Path(kraft.TOP, 'deploy/monitoring/alerts.yml').read_text())) <= set(m.series)
+    shipped = ''.join(Path(kraft.TOP, 'deploy/monitoring', name).read_text() for name in ('alerts.yml', 'dashboard.json'))
+    assert set(re.findall(rf'(?:kraft_tier_|{REMOTE})\w+', shipped)) <= set(m.series)
     until('the console', lambda: shows(rows(node, 'tiers'), topic='orders', state='tiered', size=size, remote_size=2 * size))
-    assert [row['remote_size'] for row in rows(node, 'topics', sort='topic')] == [2 * size, None]
-    assert get(node, '/api/v1/overview')['totals']['remote_size'] == 2 * size
+    until('the topics', lambda: [row['remote_size'] for row in rows(node, 'topics', sort='topic')] == [2 * size, None])
+    until('the total', lambda: get(node, '/api/v1/overview')['totals']['remote_size'] == 2 * size)
 
     outage = s3.fail(404, 'NoSuchBucket')
     write(node, 2)
     until('the failure', lambda: shows(status(node)['topics'], state='failing', pending_bytes=2 * size, pending_segments=2))
     report = status(node)
     assert report['brokers'][0]['state'] == 'failing' and 'the bucket does not exist' in report['problems'][0]
-    until('the lag', lambda: Metrics(node).values('kraft_tier_upload_lag_seconds', topic='orders') >= [1])
-    m = Metrics(node)
+    m = metrics_with(node, 'kraft_tier_upload_lag_seconds', lambda lag: lag >= 1)
     assert m.values('kraft_tier_failing_partitions') == [1] and sum(m.values('kraft_tier_store_errors_total')) > 0
     assert m.values(f'{REMOTE}copylagbytes', topic='orders') == [2 * size]
     until('the problem', lambda: {'Broker 1 gets errors from the object store', 'Tiered storage fails for 1 partition'} <= set(problems(node)))
@@ -99,18 +108,22 @@ def test_a_stop_does_not_wait_for_the_store(cluster, s3):
 
 def test_a_broker_without_a_store_says_so(cluster):
     node = start(cluster, {'remote.log.storage.system.enable': 'true'})
-    report = status(node)
-    assert shows(report['brokers'], state='no store', store=None) and shows(report['topics'], topic='orders', state='no store', remote_bytes=0)
+    assert shows(status(node)['brokers'], state='no store', store=None)
+    until('the topic', lambda: shows(status(node)['topics'], topic='orders', state='no store', remote_bytes=0))
     until('the warning', lambda: 'all records stay on the local disks' in node.log_tail(1000))
 
 
 @pytest.mark.extended
+@pytest.mark.skipif(not shutil.which('chromedriver'), reason='chromedriver is not installed')
 def test_the_console_draws_the_tiers(cluster, background, tmp_path):
     node = start(cluster, {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': tmp_path / 'store'})
     write(node, 3)
     with browser.Browser(background) as page:
         page.call('/url', url=f'http://{kraft.HOST}:{node.http_port}/#topic=orders')
-        until('the remote size', lambda: page.texts('#facts a') == ['1.2 MB remote'])
+        until('the remote size', lambda: re.fullmatch(r'1\.20?\sMB remote', ''.join(page.texts('#facts a'))))
         page.click('#facts a')
         until('the table', lambda: page.texts('#table-tiers td')[:3] == ['orders', '0', 'tiered'])
-        assert 'Remote' in page.texts('#totals dt') and page.evaluate('!document.getElementById("tiers-link").hidden') and page.fits()
+        assert 'Remote' in page.texts('#totals dt') and page.evaluate('!document.getElementById("tiers-link").hidden')
+        for width in (360, 1400):
+            page.emulate(width, 'light')
+            assert page.fits()
