@@ -112,10 +112,11 @@ class Trial:
     def stop_store_in_upload(self):
         first_segments = [os.path.join(node.data, f'{TOPIC}-0', f'{0:020}.log') for node in self.brokers.nodes]
         until('local retention on every replica', lambda: not any(map(os.path.exists, first_segments)))
-        tail = self.written
         trap = self.catch(0, SEGMENT, HALF)
         self.store.stop()
         trap.release()
+        self.flush()
+        tail = self.written  # earlier records of other partitions may be remote by now
         with self.reader(0) as read_history, self.reader(tail) as read_tail:
             leader = self.brokers.wait_leader(TOPIC)
             leader.kill()
