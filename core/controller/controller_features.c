@@ -16,14 +16,16 @@ static int16_t current_level(const struct controller *c, struct slice name)
                                                         : image_feature_level(c->image, name);
 }
 
-// `kafka-features.sh upgrade --release-version` asks for that release's defaults. A new cluster has a higher
-// share.version than the default of its metadata.version, and keeps it.
+// A new cluster has a higher share.version than the default of its metadata.version. It keeps that when a
+// setup script turns share groups on, or `kafka-features.sh upgrade --release-version` asks for the defaults.
 static bool is_already_past(const struct controller *c, const struct kp_update_features_request *in,
                             const struct kp_update_features_request_feature_update_key *u)
 {
     if (!slice_equal_str(u->feature, "share.version") || u->upgrade_type != UPGRADE || u->allow_downgrade ||
         u->max_version_level >= current_level(c, u->feature))
         return false;
+    if (u->max_version_level > 0)
+        return true;
     for (int32_t i = 0; i < in->feature_updates_count; i++)
         if (slice_equal_str(in->feature_updates[i].feature, FEATURE_METADATA_VERSION))
             return u->max_version_level ==

@@ -388,7 +388,9 @@ static void an_upgrade_to_a_release_keeps_a_higher_share_version(void **state)
     controller_update_features(cluster_op(k), &in, 2, &out, &k->records);
     assert_int_equal(out.error_code, KE_NONE);
     assert_int_equal(k->records.count, 0);
-    assert_int_equal(update(k, "share.version", 1, 1).error_code, KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(update(k, "share.version", 1, 1).error_code, KE_NONE);
+    assert_int_equal(k->records.count, 0);
+    assert_int_equal(update(k, "share.version", 0, 1).error_code, KE_INVALID_UPDATE_VERSION);
     assert_int_equal(update(k, "share.version", 1, 2).error_code, KE_NONE);
 }
 
