@@ -276,7 +276,7 @@ static int finish_locked(struct attempt *a)
         int failed = end_transactions_locked(a);
         err = err != 0 ? err : failed;
     }
-    p->tier->confirmed |= a->head.objects > 0;
+    p->tier->confirmed |= a->head.objects > 0 && p->tier->head.start < a->head.end;
     p->tier->wants_confirmation = false;
     partition_tier_review_locked(p, &a->wl);
     partition_wake_watches_locked(p, 0, true, &a->wl);

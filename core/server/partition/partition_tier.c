@@ -239,7 +239,8 @@ void partition_set_head(struct partition *p, const struct remote_head *head, str
     // A first head that has objects was found in the store, after the metadata was lost.
     if (partition_head_locked(p) == NULL && head->objects > 0 && p->log != NULL)
         p->state.log_start = lower(p->state.log_start, higher(head->start, plog_prefix_start(p->log)));
-    p->tier->confirmed &= head->branch == p->tier->head.branch;
+    // A leader proves that it has the same store by reading the last manifest. An empty tier has none.
+    p->tier->confirmed &= head->branch == p->tier->head.branch && head->start < p->tier->head.end;
     p->tier->head = *head;
     partition_tier_review_locked(p, wl);
     partition_wake_watches_locked(p, 0, true, wl);

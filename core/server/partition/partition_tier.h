@@ -19,7 +19,7 @@ struct partition_tier {
     log_offset
         vouched_end;     // the batches, unlike the epoch history, do not contradict the head that ends here
     time_ms rests_until; // local retention takes nothing from the idle log before then
-    bool confirmed;      // this broker has read the head's branch from its own store
+    bool confirmed;      // this broker has read the tier from its own store since it was last empty
     bool wants_confirmation; // local retention waits for that
     bool queued;             // the realigner has a job for the partition
 };

@@ -451,6 +451,46 @@ static void without_a_store_every_record_stays(void **state)
                 tier_figures().status == TIER_NO_STORE);
 }
 
+// As if the segment had gone to another broker's store.
+static void misplace_segment(const char *key)
+{
+    if (strstr(key, ".segment"))
+        bucket_put(key, SLICE_LIT("x"));
+}
+
+// A leader whose tier is empty reads no manifest, so it cannot tell that its store is the wrong one.
+static void the_store_is_confirmed_again_after_the_tier_was_empty(void **state)
+{
+    tier_start(0, "", "local.retention.bytes=1");
+    produce_and_settle(5);
+    assert_int_equal(tier_local_start(), 4);
+    tier_delete_records(4);
+    tier_run(TIER_SETTLE_MS);
+    assert_int_equal(tier_head().objects, 0);
+    bucket.on_put = misplace_segment;
+    produce_and_settle(4);
+    assert_int_equal(tier_head().end, 8);
+    assert_int_equal(tier_local_start(), 4);
+}
+
+static void turning_off_and_on_gets_past_a_lost_manifest(void **state)
+{
+    char key[REMOTE_KEY_BYTES];
+    tier_start(0, "", "local.retention.bytes=1 remote.log.delete.on.disable=true");
+    produce_and_settle(5);
+    struct remote_head head = tier_head();
+    assert_int_equal(
+        store_delete(&bucket.store, remote_key(&head.manifest, 0, REMOTE_MANIFEST, key), NULL, NULL), 0);
+    produce_and_settle(4);
+    assert_true(tier_head().end == 4 && tier_local_start() == 4 && bucket_count(".segment") == 2);
+    configure("remote.storage.enable=false");
+    tier_run(TIER_SETTLE_MS);
+    configure("remote.storage.enable=true");
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().start == 4 && tier_head().end == 8);
+    tier_check_exact();
+}
+
 // ---- copies of a cluster --------------------------------------------------------------------------------
 // Stops the node, and starts it on the other copy's disk. Returns the disk of the copy that ran.
 static struct world_disk *switch_to(struct world_disk *other)
@@ -537,6 +577,8 @@ int main(void)
         TEST(the_old_tier_is_removed_beside_the_new_one),
         TEST(a_deleted_topic_leaves_nothing_even_after_an_outage),
         TEST(without_a_store_every_record_stays),
+        TEST(the_store_is_confirmed_again_after_the_tier_was_empty),
+        TEST(turning_off_and_on_gets_past_a_lost_manifest),
         TEST(two_copies_of_a_cluster_cannot_harm_each_other),
         TEST(a_tombstone_spares_a_branch_that_a_copy_has_claimed),
     };
