@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "core/base/hash.h"
 #include "core/base/hmap.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/private_state.h"
@@ -11,6 +12,7 @@
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
+#include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
 
 // A log on some broker's disk.
@@ -221,6 +223,19 @@ static int replay_records(struct restore *r)
     return err;
 }
 
+// Without a log of the partition, nothing shows that the cluster which wrote the tier is gone. The head gets
+// a new branch, so its objects are only borrowed and never deleted.
+static void borrow_tier(struct restore *r, const struct candidate *c, partition_id index)
+{
+    struct remote_head head;
+    if (tier_head_of(r->backup, c->id, index, &head) != 0 || remote_head_is_off(&head))
+        return;
+    head.parent = head.objects > 0 ? head.branch : 0;
+    head.branch = hash_u64(head.branch + (uint64_t)r->f->generation) | 1;
+    head.generation = r->f->generation;
+    tier_head_set(&r->records, c->id, index, &head);
+}
+
 // A partition that neither the backup nor any disk has was never written to. It goes to the brokers of
 // `model`. Counts a partition whose replicas have changed in `*moved`.
 static int restore_partition(struct restore *r, const struct candidate *c, partition_id index,
@@ -249,6 +264,8 @@ static int restore_partition(struct restore *r, const struct candidate *c, parti
     if (err)
         return err;
     leave_leaderless(r, &p);
+    if (h.count == 0)
+        borrow_tier(r, c, index);
     record_list_add(&r->records, METADATA_PARTITION, version)->body.partition = p;
     return replay_records(r);
 }
@@ -299,8 +316,8 @@ static void adopt(struct restore *r, const struct candidate *c, int32_t partitio
 static void note_changes(struct restore *r, const struct candidate *c, int32_t partitions, int32_t moved)
 {
     if (c->logs_count == 0)
-        strbuf_printf(r->f->notes, SLICE_FMT ": no broker has a log of it; restored empty\n",
-                      SLICE_ARG(c->name));
+        strbuf_printf(r->f->notes, SLICE_FMT ": no broker has a log of it; restored %s\n", SLICE_ARG(c->name),
+                      tier_topic_has_head(r->backup, c->old) ? "with its remote records only" : "empty");
     if (partitions > topic_partition_count(c->old))
         strbuf_printf(r->f->notes, SLICE_FMT ": has grown from %d to %d partitions\n", SLICE_ARG(c->name),
                       topic_partition_count(c->old), partitions);

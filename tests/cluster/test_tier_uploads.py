@@ -190,3 +190,68 @@ def test_a_backup_that_starts_a_second_cluster_harms_neither(cluster, tmp_path):
         kraft.wait_for('deletion', lambda: kept - set(names(store, '*.segment')))
         second.stop()
     check_values(first, 't', [value(offset) for offset in range(13)])
+
+
+def test_a_second_cluster_from_a_backup_cannot_delete_an_idle_tier(cluster, tmp_path):
+    """The first cluster has committed nothing since the backup, so the store shows no sign of it."""
+    store = tmp_path / 'store'
+    first = cluster.single(extra=settings(store))
+    create(first, 't')
+    fill(first, 't', 0, 4)
+    wait_at_rest(store)
+    backup = back_up(first, tmp_path / 'backup')
+    first.stop()
+    theirs = set(names(store, '*.segment'))
+    with kraft.Cluster() as other:
+        second = other.add(1, extra=settings(store))
+        second.write_config()
+        disaster.succeed('restore', second, '--backup', backup)
+        second.start()
+        kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 3)
+        fill(second, 't', 3, 6, b'b')
+        with wire.Client(second.port) as client:
+            client.delete_topics(['t'])
+        kraft.wait_for('deletion', lambda: set(names(store, '*.segment')) <= theirs)
+        second.stop()
+    assert set(names(store, '*.segment')) == theirs
+    check_values(first.start(), 't', [value(offset) for offset in range(4)])
+
+
+@pytest.mark.slow
+def test_a_restore_does_not_adopt_the_head_of_a_second_cluster(cluster, tmp_path):
+    def markers():
+        return set(names(store, '0*-*-*'))
+
+    def restore(node, backup):
+        """Returns once the leader has committed a head."""
+        before = markers()
+        disaster.succeed('restore', node, '--backup', backup)
+        node.start()
+        kraft.wait_for('claim', lambda: markers() - before)
+
+    store = tmp_path / 'store'
+    first = cluster.single(extra=settings(store))
+    create(first, 't')
+    fill(first, 't', 0, 4)
+    wait_at_rest(store)
+    early = back_up(first, tmp_path / 'early')
+    first.stop()
+    disaster.lose_metadata(first)
+    restore(first, early)
+    wait_at_rest(store)
+    late = back_up(first, tmp_path / 'late')
+    first.stop()
+    with kraft.Cluster() as other:
+        second = other.add(1, extra=settings(store))
+        second.write_config()
+        restore(second, early)
+        kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 3)
+        claimed = markers()
+        kraft.admin(second.address, 'topics', 'alter', 't', '-c', 'retention.ms=1')
+        kraft.wait_for('expiry', lambda: listed(second, 't', remote_wire.EARLIEST) == 3)
+        kraft.wait_for('its marker', lambda: markers() - claimed)
+        second.stop()
+    disaster.lose_metadata(first)
+    restore(first, late)
+    fill(first, 't', 4, 5)
+    check_values(first, 't', [value(offset) for offset in range(5)])

@@ -44,12 +44,18 @@ int tier__census(struct tier_turn *turn, const struct remote_head *head, struct 
                       STORE_ALL, count_marker_cb, &(struct counting){head, census}, &turn->call, &turn->msg);
 }
 
+// A restore takes the marker with the highest sequence.
+static void pass_markers(struct remote_head *next, int64_t highest)
+{
+    if (highest >= next->id.sequence && highest < REMOTE_NUMBER_MAX)
+        next->id.sequence = highest + 1;
+}
+
 static void move_to_new_branch(struct tier_turn *turn, struct remote_head *next, int64_t highest)
 {
     next->parent = next->branch;
     next->branch = node_random_u64(turn->tier->broker->node) | 1;
-    if (highest >= next->id.sequence && highest < REMOTE_NUMBER_MAX)
-        next->id.sequence = highest + 1;
+    pass_markers(next, highest);
 }
 
 int tier__leave_branch(struct tier_turn *turn, int64_t highest)
@@ -87,19 +93,29 @@ static bool continues(struct tier_turn *turn, const struct remote_head *head)
     return same;
 }
 
+// Another branch may be another copy's, so it counts only if the head's own is gone or leaves a gap.
+static int find_lost_head(struct tier_turn *turn, bool has_gap, struct remote_marker *found)
+{
+    struct remote_place at = turn->place;
+    partition_id index = turn->task->key.index;
+    int rc = remote_marker_load_latest(turn->store, &at, index, found, &turn->call, &turn->msg);
+    if (at.branch == 0 || (rc ? rc != ERR_NOTFOUND : !has_gap || found->head.end >= turn->view.local_start))
+        return rc;
+    at.branch = 0;
+    return remote_marker_load_latest(turn->store, &at, index, found, &turn->call, &turn->msg);
+}
+
 // The metadata was rebuilt, and the store has a head that it has lost. If our disks wrote that head, the
 // branch is ours again. Otherwise its objects are only borrowed, and only if records would be missing without
 // them.
 static int claim_lost_head(struct tier_turn *turn, bool has_gap, const struct remote_head *own)
 {
-    struct remote_place anywhere = turn->place;
     struct remote_marker found;
-    anywhere.branch = 0;
-    int rc = remote_marker_load_latest(turn->store, &anywhere, turn->task->key.index, &found, &turn->call,
-                                       &turn->msg);
+    int rc = find_lost_head(turn, has_gap, &found);
     if (rc)
         return rc;
-    bool is_ours = found.head.generation < own->generation && continues(turn, &found.head);
+    bool is_ours = found.head.generation >= turn->task->head.generation &&
+                   found.head.generation < own->generation && continues(turn, &found.head);
     if ((!is_ours && !has_gap) || found.head.id.sequence < own->id.sequence ||
         found.head.start < own->start || found.head.id.sequence == REMOTE_NUMBER_MAX)
         return 0;
@@ -127,6 +143,7 @@ int tier__claim(struct tier_turn *turn)
     if (rc || task->proposal.pending)
         return rc;
     if (!remote_head_is_off(&next)) {
+        pass_markers(&next, census.highest);
         if (census.shared || (rebuilt && has_gap)) // the gap may be a lost commit that has no marker
             move_to_new_branch(turn, &next, census.highest);
     } else if (!v->config.enabled) {
