@@ -13,7 +13,7 @@ void follower_check_purged(struct follower_source *source, const struct follower
     if (a->records.len == 0)
         return;
     a->purged_below = r->purged_below;
-    if (a->step == FOLLOWER_RESTART || at->log_start == at->log_end)
+    if (a->step == FOLLOWER_RESTART || at->log_start == at->log_end || at->all_remote)
         *source = (struct follower_source){true, at->epoch, r->purge_count};
     else if (source->epoch != at->epoch || source->purge_count != r->purge_count)
         source->known = false;

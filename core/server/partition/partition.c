@@ -397,13 +397,14 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
     topic_rules_unref(old);
 }
 
+// In a tiered log, a local start that is saved without its log start looks like lost segments.
 int16_t partition_persist_log_start(struct partition *p)
 {
-    struct log_dir *dir = atomic_load(&p->dir);
-    if (dir == NULL || log_dir_checkpoint_now(dir, NULL) != 0) {
+    if (partition_save_log_start(p) != 0) {
         return KE_KAFKA_STORAGE_ERROR;
     }
-    return partition_save_log_start(p) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
+    struct log_dir *dir = atomic_load(&p->dir);
+    return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }
 
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,

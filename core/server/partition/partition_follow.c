@@ -51,6 +51,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     if (!at->start_unchecked)
         p->state.unchecked_start = 0;
     at->log_start = at->start_unchecked ? p->state.unchecked_start : p->state.log_start;
+    at->all_remote = partition_starts_remotely_locked(p) && plog_start_offset(p->log) == p->state.log_end;
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->throttled = throttled_partitions_has(&p->rules->throttled_followers, p->index) &&

@@ -71,7 +71,7 @@ static int begin_locked(struct attempt *a)
 {
     struct partition *p = a->p;
     if (partition_head_locked(p) == NULL)
-        return err_set(a->why, ERR_AGAIN, "this broker does not know the remote tier yet");
+        return err_set(a->why, ERR_AGAIN, "the leader has a remote tier that this broker does not know");
     a->head = p->tier->head;
     a->epoch = a->follow_epoch >= 0 ? a->follow_epoch : p->state.epoch;
     int err = check_locked(a);

@@ -204,6 +204,15 @@ static bool is_tiered(const struct partition *p)
     return p->rules->tier.enabled && has_store(p);
 }
 
+// A power failure can take the end of the log although a log start above it was saved. New records would get
+// offsets that count as deleted, so the log continues at that start, as it does after a checkpoint.
+static void continue_at_saved_start(struct partition *p)
+{
+    log_offset start = plog_prefix_start(p->log);
+    if (start > p->state.log_end && plog_truncate_fully(p->log, start, NULL) == 0)
+        (void)partition_state_log_start(&p->state, start);
+}
+
 void partition_tier_open(struct partition *p, const struct remote_head *head)
 {
     if (p->log == NULL || (head == NULL && !p->rules->tier.enabled && !has_store(p)))
@@ -217,6 +226,7 @@ void partition_tier_open(struct partition *p, const struct remote_head *head)
     p->tier = mem_zalloc(sizeof *p->tier);
     if (head != NULL)
         p->tier->head = *head;
+    continue_at_saved_start(p);
     log_offset local_start = p->state.log_start;
     p->state.log_start = lower(local_start, higher(p->tier->head.start, plog_prefix_start(p->log)));
     if (!partition_starts_remotely_locked(p))

@@ -85,20 +85,23 @@ static void look_again(struct node_timer *t)
     look((struct delete_op *)(void *)((char *)t - offsetof(struct delete_op, timer)));
 }
 
-// One checkpoint for each directory covers all of its partitions, but a tiered one has a file of its own.
+// One checkpoint for each directory covers all of its partitions. A tiered one first writes a file of its own.
 static void persist(struct node_job *j)
 {
     struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        if (partition_save_log_start(op->parts[i].partition) != 0)
+            op->parts[i].disk_error = KE_KAFKA_STORAGE_ERROR;
+    }
     struct hmap by_dir; // the latest part in each directory
     hmap_init(&by_dir, HMAP_U64);
     for (int32_t i = 0; i < op->parts_count; i++) {
         struct delete_part *part = &op->parts[i];
         const struct delete_part *earlier =
             hmap_put_u64(&by_dir, (uintptr_t)atomic_load(&part->partition->dir), part);
-        part->disk_error =
-            earlier != NULL ? earlier->disk_error : partition_persist_log_start(part->partition);
-        if (partition_save_log_start(part->partition) != 0)
-            part->disk_error = KE_KAFKA_STORAGE_ERROR;
+        if (part->disk_error == KE_NONE)
+            part->disk_error =
+                earlier != NULL ? earlier->disk_error : partition_persist_log_start(part->partition);
     }
     hmap_fini(&by_dir);
 }

@@ -15,6 +15,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
+#include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
@@ -235,6 +236,62 @@ static void deleted_remote_records_stay_deleted_before_their_commit(void **state
     assert_true(tier_log_start() == 3 && replica(a_follower())->state.log_start == 3);
 }
 
+// DeleteRecords up to the high watermark, before anything of it is on disk.
+static void delete_all_cb(void *data)
+{
+    log_offset target, low;
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_delete_records(data, -1, &target, &low, &wl), KE_NONE);
+    wake_list_send(&wl);
+}
+
+static void save_start_cb(void *data)
+{
+    assert_int_equal(partition_save_log_start(data), 0);
+}
+
+static void fail_to_persist_start_cb(void *data)
+{
+    assert_int_equal(partition_persist_log_start(data), KE_KAFKA_STORAGE_ERROR);
+}
+
+static void call_replica(struct sim_node *s, void (*cb)(void *data))
+{
+    assert_true(world_call(world_host_node(s->host), cb, replica(s)));
+}
+
+static void a_saved_log_start_above_the_log_end_deletes_no_later_record(void **state)
+{
+    tier_start(0, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    struct sim_node *s = tier_leader();
+    tier_produce(1);
+    call_replica(s, delete_all_cb);
+    call_replica(s, save_start_cb);
+    node_crash(s, false);
+    vfs_faulty_replace(world_host_disk(s->host), DIR "/00000000000000000008.log", SLICE_LIT(""));
+    start(s);
+    produce_and_settle(3);
+    assert_true(tier_log_start() == 10 && replica(s)->state.log_end == 13);
+    check_readable(10, 13);
+}
+
+static void an_interrupted_deletion_above_the_remote_end_leaves_no_gap(void **state)
+{
+    tier_start(0, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    struct sim_node *s = tier_leader();
+    struct vfs_faulty *disk = world_host_disk(s->host);
+    call_replica(s, delete_all_cb);
+    vfs_faulty_fail_path(disk, "remote-prefix");
+    vfs_faulty_fail(disk, VFS_CALL_ANY, 1, ERR_IO, true, false);
+    call_replica(s, fail_to_persist_start_cb);
+    node_crash(s, false);
+    vfs_faulty_heal(disk);
+    start(s);
+    check_readable(0, 9);
+}
+
 static void lost_files_do_not_move_the_log_start(void **state)
 {
     tier_start(0, "", KEEP_A_SEGMENT);
@@ -300,6 +357,18 @@ static void a_new_replica_copies_only_the_tail_and_knows_the_producers(void **st
     assert_true(f->last_stable_offset == 10 && f->aborted_transactions_count == 1);
     assert_int_equal(f->aborted_transactions[0].first_offset, 7);
     assert_int_equal(plog_epoch_of(replica(s)->log, 0), tier_head().last_epoch);
+}
+
+static void a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end(void **state)
+{
+    tier_start(2, "", "");
+    reassign(11, -1);
+    produce_and_settle(9);
+    struct partition_log *log = replica(tier_leader())->log;
+    plog_purge_inherit(log, 10, fetch(tier_leader(), CONSUMER, 8)->records.bytes);
+    assert_true(plog_purged_below(log) == 9 && tier_head().end == 8);
+    reassign(11, 12);
+    assert_true(replica(tier_leader())->state.isr_count == 2 && local_start(nodes_get(&nodes, 12)) == 8);
 }
 
 static void a_new_replica_copies_the_leaders_disk_while_the_store_is_down(void **state)
@@ -429,10 +498,13 @@ int main(void)
         TEST(nothing_goes_and_a_failover_works_while_the_store_is_down),
         TEST(a_broker_that_cannot_read_the_tier_keeps_its_segments),
         TEST(deleted_remote_records_stay_deleted_before_their_commit),
+        TEST(a_saved_log_start_above_the_log_end_deletes_no_later_record),
+        TEST(an_interrupted_deletion_above_the_remote_end_leaves_no_gap),
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
         TEST(a_new_replica_copies_only_the_tail_and_knows_the_producers),
+        TEST(a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end),
         TEST(a_new_replica_copies_the_leaders_disk_while_the_store_is_down),
         TEST(a_follower_below_the_leaders_local_start_waits_for_the_store),
         TEST(a_leader_behind_the_tier_serves_nobody_until_it_has_restarted),
