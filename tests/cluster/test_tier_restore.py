@@ -105,7 +105,8 @@ def lost(tmp_path_factory):
         assert epoch > 0
         assert 'of this cluster' in refusal(node, 'restore', 'orders', '--as', 'copy')
         node.kill()
-        return types.SimpleNamespace(root=root, cluster_id=cluster.cluster_id, epoch=epoch, now=now, producer=max(first.id, second.id))
+        return types.SimpleNamespace(root=root, cluster_id=cluster.cluster_id, epoch=epoch, now=now, producer=max(first.id, second.id),
+                                     aborter=first.id)
 
 
 @pytest.fixture
@@ -202,6 +203,25 @@ def test_fetch_sessions_and_share_groups_read_from_the_store(cluster, store):
             return 6 in acquired
         kraft.wait_for('the last record', has_last, 60)
     assert acquired - {4} == {2, 6}  # 4 is a marker
+
+
+def test_consume_names_a_failing_store_and_forgets_a_transaction_without_a_marker(cluster, lost, store):
+    node = cluster.single(extra={**store_settings(store), 'transaction.partition.verification.enable': 'false'})
+    admin(node, 'tier', 'restore', 'orders')
+    producer = txn_wire.Producer([node], version=1)
+    producer.id = lost.aborter  # as from a block of ids that a broker held before the restore
+    assert (producer.produce('orders', 'later'), producer.write_marker('orders', 0, commit=True)) == (0, 0)
+    kraft.wait_for('the marker', lambda: listed(node, 'orders', remote_wire.LATEST).offset == 9)
+    command = ('consume', 'orders', '--partition', '0', '--from-beginning', '--committed', '--exit-eof')
+
+    segments = {path: path.read_bytes() for path in (store / lost.cluster_id).rglob('*.segment')}
+    for path in segments:
+        path.unlink()
+    error = 'orders-0 at offset 1: KAFKA_STORAGE_ERROR'
+    kraft.wait_for('the error', lambda: error in kraft.admin(node.address, *command, '--timeout', '1', check=False).stderr, 60)
+    for path, intact in segments.items():
+        path.write_bytes(intact)
+    assert kraft.admin(node.address, *command).stdout.split() == ['a', 'b', 'cut', 'later']
 
 
 def test_a_broker_without_a_store_names_the_keys(shared_node):

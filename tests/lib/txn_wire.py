@@ -90,5 +90,8 @@ class Producer:
         return error
 
     def write_abort_marker(self, topic, coordinator_epoch):
-        body = b'\0\2' + self.identity() + b'\0\2' + compact(topic) + struct.pack('>bixi2x', 2, 0, coordinator_epoch)
+        return self.write_marker(topic, coordinator_epoch, commit=False)
+
+    def write_marker(self, topic, coordinator_epoch, commit):
+        body = b'\0\2' + self.identity() + bytes([commit, 2]) + compact(topic) + struct.pack('>bixi2x', 2, 0, coordinator_epoch)
         return self.call(WRITE_MARKERS, 1, body, 17 + len(topic))

@@ -89,6 +89,7 @@ static int take_records(struct consumer *c, struct source_partition *s,
                         const struct kp_fetch_response_partition_data *p)
 {
     int64_t before = c->left;
+    s->aborted_count = 0; // every answer lists its own; in a restored topic, a marker may be missing
     if (c->committed) // those that are under way where the answer begins
         note_aborted(s, p, 0, s->next - 1);
     for (struct batch_iter it = batch_iter_of(p->records.bytes);
@@ -147,6 +148,7 @@ static int take_answer(struct consumer *c, const struct kp_fetch_response *r)
             struct source_partition *s = find_source(c, p->partition_index);
             if (!s)
                 continue;
+            s->unreadable = p->error_code == KE_KAFKA_STORAGE_ERROR;
             int status = p->error_code ? partition_error(c, s, p->error_code) : take_records(c, s, p);
             if (status)
                 return status;
@@ -244,6 +246,17 @@ bool consumer_only_follows(const struct consumer *c)
     return !c->exit_eof && c->idle_ms < 0 && !args_flag(&c->a->args, "timeout");
 }
 
+static int explain_wait(struct consumer *c)
+{
+    for (const struct source_partition *s = c->sources; s < c->sources + c->sources_count; s++)
+        if (s->unreadable)
+            return err_set(&c->a->err, ERR_AGAIN,
+                           "%s-%d at offset %lld: KAFKA_STORAGE_ERROR: the leader cannot read its disk or the "
+                           "object store; its log has the reason",
+                           c->topic, s->index, (long long)s->next);
+    return err_set(&c->a->err, ERR_AGAIN, "%s: some partitions have no leader", c->topic);
+}
+
 // Waits and looks up the leaders again. A consumer that only follows the topic never gives up.
 static int find_leaders(struct consumer *c, int64_t *lost_since)
 {
@@ -258,7 +271,7 @@ static int find_leaders(struct consumer *c, int64_t *lost_since)
     if (in_time && rc != ERR_NOTFOUND)
         return ADMIN_OK;
     if (rc == 0)
-        rc = err_set(&c->a->err, ERR_AGAIN, "%s: some partitions have no leader", c->topic);
+        rc = explain_wait(c);
     if (rc == ERR_NOTFOUND || !consumer_only_follows(c))
         return admin_failed(c->a, rc);
     fprintf(stderr, "kraft-admin consume: still retrying: %s\n", c->a->err.text);

@@ -21,6 +21,7 @@ struct source_partition {
     int64_t committed; // by this member in this generation; -1: nothing yet
     bool at_end;       // the last answer ended at the log's end
     bool out_of_range; // the leader said so of `next`
+    bool unreadable;   // its last answer was KAFKA_STORAGE_ERROR
     int64_t *aborted;  // producer ids whose open transaction is aborted; owned
     int aborted_count; // of them
 };
