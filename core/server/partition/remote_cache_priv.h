@@ -50,6 +50,7 @@ struct remote_cache {
     _Atomic int32_t fetch_wait_ms;  // remote.fetch.max.wait.ms
     _Atomic int64_t search_wait_ms; // remote.list.offsets.request.timeout.ms
     atomic_int borrowers;           // of the pool
+    struct log_limit damage_lines, failure_lines; // every missing span fails again each second
     uint32_t chunks_max;            // each holds a descriptor
 
     struct mutex lock; // guards the rest, and the entries

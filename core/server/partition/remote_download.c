@@ -9,6 +9,8 @@
 #define FREE_SHARE 10
 #define FREE_BYTES_MIN (64ULL << 20)
 #define FREE_BYTES_MAX (4ULL << 30)
+#define LOG_PERIOD_US 60000000
+#define LOG_LINES 10
 
 struct worker {
     struct node_job job;
@@ -25,6 +27,11 @@ int64_t remote_download__spare_bytes(const struct replica_manager *m, unsigned d
     uint64_t share = total / FREE_SHARE;
     uint64_t kept = share < FREE_BYTES_MIN ? FREE_BYTES_MIN : share < FREE_BYTES_MAX ? share : FREE_BYTES_MAX;
     return (int64_t)available - (int64_t)kept;
+}
+
+static bool may_log(const struct remote_cache *c, struct log_limit *limit)
+{
+    return log_limit_allow(limit, node_clock(c->manager->broker->node), LOG_PERIOD_US, LOG_LINES, NULL);
 }
 
 // Returns the log directory that has taken the chunk, or -1.
@@ -44,7 +51,8 @@ static int write_to_disk(struct remote_cache *c, struct slice bytes, struct vfs_
     struct errmsg why;
     if (cache_file_on_disk(log_dir_fs(dir), log_dir_path(dir), &c->naming, bytes, out, &why) == 0)
         return best;
-    log_warn(m->broker->log, "tier", "cannot write to the remote read cache", "reason=%s", why.text);
+    if (may_log(c, &c->failure_lines))
+        log_warn(m->broker->log, "tier", "cannot write to the remote read cache", "reason=%s", why.text);
     return -1;
 }
 
@@ -82,9 +90,10 @@ static struct download_result download(struct remote_cache *c, struct cache_entr
         result = download_chunk(c, e, &why);
     else
         result.err = span_table_load(b->store, &e->span, &e->table, &why);
-    if (result.err == ERR_CORRUPT || result.err == ERR_RANGE)
+    bool damaged = result.err == ERR_CORRUPT || result.err == ERR_RANGE;
+    if (damaged && may_log(c, &c->damage_lines))
         log_error(b->log, "tier", "a remote object is damaged", "reason=%s", why.text);
-    else if (result.err != 0 && result.err != ERR_CANCELED)
+    else if (!damaged && result.err != 0 && result.err != ERR_CANCELED && may_log(c, &c->failure_lines))
         log_warn(b->log, "tier", "cannot read from the object store", "reason=%s", why.text);
     return result;
 }

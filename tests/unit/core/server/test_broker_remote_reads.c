@@ -356,6 +356,26 @@ static void an_outage_is_a_retriable_error_that_makes_no_consumer_spin(void **st
     (void)read_all(c, 1, 0);
 }
 
+static int tier_lines;
+
+static void count_line(struct log_sink *sink, const struct log_line *line)
+{
+    tier_lines += strcmp(line->component, "tier") == 0;
+}
+
+static void an_outage_does_not_flood_the_log(void **state)
+{
+    static struct log_sink sink = {.write = count_line, .level = LOG_LEVEL_WARN};
+    fill(0, 1, KIB);
+    struct client *c = serve();
+    f.broker.log = &sink;
+    break_store();
+    for (int i = 0; i < 60; i++)
+        (void)fetch_one(c, 0, 0);
+    assert_true(figures().errors > 15);
+    assert_int_equal(tier_lines, 10);
+}
+
 // Each flipped bit is in the chunk, the footer or the manifest.
 static void damage_is_never_served_or_skipped(void **state)
 {
@@ -561,6 +581,7 @@ int main(void)
         TEST(read_committed_names_the_transactions_that_overlap_the_response),
         TEST(a_download_outlives_its_fetches_and_delays_no_local_partition),
         TEST(an_outage_is_a_retriable_error_that_makes_no_consumer_spin),
+        TEST(an_outage_does_not_flood_the_log),
         TEST(damage_is_never_served_or_skipped),
         TEST(a_search_that_waits_for_the_store_times_out),
         TEST(only_a_reader_that_goes_on_is_prefetched_for),
