@@ -90,7 +90,7 @@ static int take_records(struct consumer *c, struct source_partition *s,
 {
     int64_t before = c->left;
     s->aborted_count = 0; // every answer lists its own; in a restored topic, a marker may be missing
-    if (c->committed) // those that are under way where the answer begins
+    if (c->committed)     // those that are under way where the answer begins
         note_aborted(s, p, 0, s->next - 1);
     for (struct batch_iter it = batch_iter_of(p->records.bytes);
          c->left > 0 && !is_finished(s) && batch_iter_next(&it);) {
@@ -250,10 +250,11 @@ static int explain_wait(struct consumer *c)
 {
     for (const struct source_partition *s = c->sources; s < c->sources + c->sources_count; s++)
         if (s->unreadable)
-            return err_set(&c->a->err, ERR_AGAIN,
-                           "%s-%d at offset %lld: KAFKA_STORAGE_ERROR: the leader cannot read its disk or the "
-                           "object store; its log has the reason",
-                           c->topic, s->index, (long long)s->next);
+            return err_set(
+                &c->a->err, ERR_AGAIN,
+                "%s-%d at offset %lld: KAFKA_STORAGE_ERROR: the leader cannot read its disk or the "
+                "object store; its log has the reason",
+                c->topic, s->index, (long long)s->next);
     return err_set(&c->a->err, ERR_AGAIN, "%s: some partitions have no leader", c->topic);
 }
 

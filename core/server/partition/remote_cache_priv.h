@@ -45,13 +45,13 @@ struct shelf {
 struct remote_cache {
     struct replica_manager *manager;
     struct node_pool *pool;
-    struct throttle rate;           // remote.log.manager.fetch.max.bytes.per.second
-    struct mutex naming;            // see cache_file_on_disk; never held with `lock`
-    _Atomic int32_t fetch_wait_ms;  // remote.fetch.max.wait.ms
-    _Atomic int64_t search_wait_ms; // remote.list.offsets.request.timeout.ms
-    atomic_int borrowers;           // of the pool
+    struct throttle rate;                         // remote.log.manager.fetch.max.bytes.per.second
+    struct mutex naming;                          // see cache_file_on_disk; never held with `lock`
+    _Atomic int32_t fetch_wait_ms;                // remote.fetch.max.wait.ms
+    _Atomic int64_t search_wait_ms;               // remote.list.offsets.request.timeout.ms
+    atomic_int borrowers;                         // of the pool
     struct log_limit damage_lines, failure_lines; // every missing span fails again each second
-    uint32_t chunks_max;            // each holds a descriptor
+    uint32_t chunks_max;                          // each holds a descriptor
 
     struct mutex lock; // guards the rest, and the entries
     struct hmap entries;

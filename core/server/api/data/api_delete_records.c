@@ -85,7 +85,8 @@ static void look_again(struct node_timer *t)
     look((struct delete_op *)(void *)((char *)t - offsetof(struct delete_op, timer)));
 }
 
-// One checkpoint for each directory covers all of its partitions. A tiered one first writes a file of its own.
+// One checkpoint for each directory covers all of its partitions. A tiered one first writes a file of its
+// own.
 static void persist(struct node_job *j)
 {
     struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
