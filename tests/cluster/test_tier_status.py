@@ -106,8 +106,9 @@ def test_a_stop_does_not_wait_for_the_store(cluster, s3):
     node.stop()
 
 
-def test_a_broker_without_a_store_says_so(cluster):
-    node = start(cluster, {'remote.log.storage.system.enable': 'true'})
+@pytest.mark.parametrize('settings', [{}, {'rsm.config.storage.root': '/unused', 'rsm.config.storage.s3.bucket.name': 'b'}], ids=['none', 'invalid'])
+def test_a_broker_without_a_store_says_so(cluster, settings):
+    node = start(cluster, {'remote.log.storage.system.enable': 'true', **settings})
     assert shows(status(node)['brokers'], state='no store', store=None)
     until('the topic', lambda: shows(status(node)['topics'], topic='orders', state='no store', remote_bytes=0))
     until('the warning', lambda: 'all records stay on the local disks' in node.log_tail(1000))

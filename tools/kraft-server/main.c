@@ -232,7 +232,7 @@ static int create(struct program *p, struct errmsg *msg)
         .send_buffer_bytes = c->send_buffer_bytes > 0 ? (uint32_t)c->send_buffer_bytes : 0};
     int err = certificates_load(c, &p->loggers.sink, &p->tls, msg);
     if (err == 0)
-        err = tiering_open_store(c, &p->loggers.sink, &p->store, msg);
+        p->store = tiering_start(c, &p->loggers.sink);
     if (p->store)
         net.descriptors_kept += STORE_FILES;
     if (err == 0)

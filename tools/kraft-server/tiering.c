@@ -18,3 +18,13 @@ int tiering_open_store(const struct server_config *config, struct log_sink *log,
         log_info(log, "tier", "using an object store", "location=%s", store_location(*out));
     return err == ERR_NOTFOUND ? 0 : err;
 }
+
+struct object_store *tiering_start(const struct server_config *config, struct log_sink *log)
+{
+    struct object_store *store;
+    struct errmsg why;
+    if (tiering_open_store(config, log, &store, &why) != 0)
+        log_error(log, "tier", "the store's settings are invalid, so all records stay on the local disks",
+                  "reason=%s", why.text);
+    return store;
+}
