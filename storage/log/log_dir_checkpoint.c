@@ -197,6 +197,8 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .start = plog__load(&log->start),
                                     .clean_offset = plog__load(&log->clean_offset),
                                     .first_base = plog__load(&log->first_base)};
+        log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
+        now.start = now.start < ceiling ? now.start : ceiling;
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }

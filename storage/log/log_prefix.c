@@ -134,6 +134,18 @@ int plog_prefix_save_start(struct partition_log *log, log_offset log_start, stru
     return plog__prefix_write(log, lock, msg);
 }
 
+void plog_hold_start(struct partition_log *log)
+{
+    if (plog_start_offset(log) < plog__load(&log->start_ceiling))
+        plog__store(&log->start_ceiling, plog_start_offset(log));
+}
+
+void plog_release_start(struct partition_log *log)
+{
+    if (atomic_exchange(&log->start_ceiling, INT64_MAX) != INT64_MAX)
+        log_dir__touch(log->dir, false);
+}
+
 int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
                        struct errmsg *msg)
 {

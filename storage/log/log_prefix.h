@@ -24,6 +24,9 @@ void plog_epoch_history(const struct partition_log *log, log_offset end, struct 
 // Saves the log start durably. It may be above or below the local start.
 int plog_prefix_save_start(struct partition_log *log, log_offset log_start, struct mutex *lock,
                            struct errmsg *msg);
+// Keeps a higher local start out of the directory's checkpoint until it is released. Neither uses the disk.
+void plog_hold_start(struct partition_log *log);
+void plog_release_start(struct partition_log *log);
 
 // ---- local retention ------------------------------------------------------------------------------------
 struct plog_local_retention {

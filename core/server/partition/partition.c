@@ -422,7 +422,7 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
         if (to < 0 || (to > p->state.high_watermark && !gives_up)) {
             error = KE_OFFSET_OUT_OF_RANGE;
         } else if (to > p->state.log_start) {
-            error = (int16_t)error_map(plog_advance_start(p->log, to, NULL));
+            error = (int16_t)error_map(partition_advance_start_locked(p, to));
             if (error == KE_NONE && partition_state_log_start(&p->state, to)) {
                 partition_high_watermark_moved_locked(p, 0, wl);
             }

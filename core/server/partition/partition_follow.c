@@ -99,7 +99,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);
     p->follower_lag = a->high_watermark > s->log_end ? a->high_watermark - s->log_end : 0;
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;
-    if (start > s->log_start && plog_advance_start(p->log, start, NULL) == 0) {
+    if (start > s->log_start && partition_advance_start_locked(p, start) == 0) {
         (void)partition_state_log_start(s, start);
         moved = true;
     }

@@ -168,6 +168,14 @@ void partition_tier_note_damage_locked(struct partition *p)
     partition_tier_review_locked(p, NULL);
 }
 
+// A checkpoint with the new local start, but without the saved log start, would look like lost segments.
+int partition_advance_start_locked(struct partition *p, log_offset start)
+{
+    if (p->tier != NULL && start > plog_start_offset(p->log))
+        plog_hold_start(p->log);
+    return plog_advance_start(p->log, start, NULL);
+}
+
 int partition_save_log_start_locked(struct partition *p)
 {
     if (p->tier == NULL || p->log == NULL || p->deleted)
@@ -176,7 +184,12 @@ int partition_save_log_start_locked(struct partition *p)
     // Nothing lowers the log start to the head's unless a prefix or an upload may lie in front of it.
     bool matters = head != NULL && p->state.log_start > head->start &&
                    (!remote_head_is_off(head) || plog_has_prefix(p->log));
-    return plog_prefix_save_start(p->log, matters ? p->state.log_start : -1, &p->lock, NULL);
+    struct partition_log *log = p->log;
+    log_offset start = p->state.log_start;
+    int err = plog_prefix_save_start(log, matters ? start : -1, &p->lock, NULL);
+    if (err == 0 && (!matters || p->state.log_start <= start)) // else another save follows
+        plog_release_start(log);
+    return err;
 }
 
 int partition_save_log_start(struct partition *p)

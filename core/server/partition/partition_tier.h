@@ -60,6 +60,8 @@ bool partition_lacks_epochs_locked(const struct partition *p);
 bool partition_has_lost_marker_locked(const struct partition *p, const struct producer_entry *e);
 // A repair has failed. Has local retention drop the damaged segments if the store has them.
 void partition_tier_note_damage_locked(struct partition *p);
+// plog_advance_start for a new log start that the head does not have. The caller must then save it.
+int partition_advance_start_locked(struct partition *p, log_offset start);
 // Makes the log start durable unless the head has it. Needs the I/O lock too; releases the other for the
 // disk.
 int partition_save_log_start_locked(struct partition *p);

@@ -23,6 +23,7 @@
 #define DIR "/data/t-0"
 #define KEEP_A_SEGMENT "local.retention.bytes=900"
 #define UNCLEAN "unclean.leader.election.enable=true"
+#define TURN_OFF "remote.storage.enable=false remote.log.delete.on.disable=true"
 #define NO_WAIT "kraft.election.recovery.wait.ms=0\n"
 #define CONSUMER (-1)
 #define PRODUCER 7
@@ -292,6 +293,38 @@ static void an_interrupted_deletion_above_the_remote_end_leaves_no_gap(void **st
     check_readable(0, 9);
 }
 
+static void delete_all_and_checkpoint_cb(void *data)
+{
+    struct partition *p = data;
+    delete_all_cb(p);
+    assert_int_equal(log_dir_checkpoint(plog_dir(p->log), NULL), 0);
+}
+
+static void a_periodic_checkpoint_during_a_deletion_leaves_no_gap(void **state)
+{
+    tier_start(0, "", KEEP_A_SEGMENT);
+    produce_and_settle(9);
+    struct sim_node *s = tier_leader();
+    call_replica(s, delete_all_and_checkpoint_cb);
+    node_crash(s, false);
+    start(s);
+    check_readable(0, 9);
+}
+
+// Without remote records no prefix is written, so only the checkpoint keeps the new start.
+static void a_deletion_is_durable_once_the_tier_is_off(void **state)
+{
+    tier_start(0, "", "");
+    produce_and_settle(5);
+    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
+    tier_run(SETTLE_MS);
+    tier_delete_records(3);
+    struct sim_node *s = tier_leader();
+    node_crash(s, false);
+    start(s);
+    assert_int_equal(tier_log_start(), 3);
+}
+
 static void lost_files_do_not_move_the_log_start(void **state)
 {
     tier_start(0, "", KEEP_A_SEGMENT);
@@ -327,13 +360,29 @@ static void every_replica_starts_locally_once_the_tier_is_off(void **state)
 {
     tier_start(2, "", KEEP_A_SEGMENT);
     produce_and_settle(9);
-    assert_int_equal(tier_configure("remote.storage.enable=false remote.log.delete.on.disable=true"),
-                     KE_NONE);
+    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
     tier_run(SETTLE_MS);
     struct sim_node *s = a_follower();
     crash(s, true);
     start(s);
     assert_true(tier_log_start() == 6 && replica(s)->state.log_start == 6 && local_start(s) == 6);
+}
+
+static void a_restarted_follower_copies_what_it_lacks_once_the_tier_is_off(void **state)
+{
+    tier_start(2, "", "");
+    reassign(11, -1);
+    produce_and_settle(9);
+    reassign(11, 12);
+    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
+    tier_run(SETTLE_MS);
+    struct sim_node *s = nodes_get(&nodes, 12);
+    assert_true(tier_log_start() == 0 && local_start(s) == 8);
+    stop(s);
+    start(s);
+    assert_true(local_start(s) == 0 && replica(s)->state.isr_count == 2);
+    crash(tier_leader(), false);
+    check_readable(0, 9);
 }
 
 // ---- followers ------------------------------------------------------------------------------------------
@@ -500,9 +549,12 @@ int main(void)
         TEST(deleted_remote_records_stay_deleted_before_their_commit),
         TEST(a_saved_log_start_above_the_log_end_deletes_no_later_record),
         TEST(an_interrupted_deletion_above_the_remote_end_leaves_no_gap),
+        TEST(a_periodic_checkpoint_during_a_deletion_leaves_no_gap),
+        TEST(a_deletion_is_durable_once_the_tier_is_off),
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
+        TEST(a_restarted_follower_copies_what_it_lacks_once_the_tier_is_off),
         TEST(a_new_replica_copies_only_the_tail_and_knows_the_producers),
         TEST(a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end),
         TEST(a_new_replica_copies_the_leaders_disk_while_the_store_is_down),
