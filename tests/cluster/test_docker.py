@@ -20,9 +20,11 @@ BOOTSTRAP = {'bootstrap.servers': 'localhost:9092,localhost:9093', 'log_level': 
 class Compose:
     def __init__(self):
         self.file = os.path.join(DEPLOY, 'compose.yaml')
+        self.overrides = []  # further -f options
 
     def __call__(self, *args, **options):
-        done = subprocess.run(['docker', 'compose', '-p', f'kraft-test-{os.getpid()}', '-f', self.file, *args], capture_output=True, text=True, **options)
+        command = ['docker', 'compose', '-p', f'kraft-test-{os.getpid()}', '-f', self.file, *self.overrides, *args]
+        done = subprocess.run(command, capture_output=True, text=True, **options)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
@@ -103,6 +105,24 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
     compose('down')
     compose.up()
     assert consume('after-restart', len(values)) == values
+
+
+def test_the_tiered_cluster_serves_records_from_its_s3_server(compose):
+    compose.overrides = ['-f', os.path.join(DEPLOY, 'compose.tiered.yaml')]
+    server = json.loads(compose('config', '--format', 'json'))['services']['s3']['image']
+    if subprocess.run(['docker', 'image', 'inspect', server], capture_output=True).returncode != 0:
+        pytest.skip(f'needs docker pull {server}')
+    compose.up()
+    compose.admin('kafka-1', 'topics', 'create', 'history', '-p', '1', '-c', 'remote.storage.enable=true', '-c', 'segment.bytes=1048576',
+                  '-c', 'local.retention.bytes=1048576', '-c', 'file.delete.delay.ms=0')
+    lines = ''.join(f'{i}\n' for i in range(500000))
+    compose.admin('kafka-1', 'produce', 'history', input=lines)
+
+    def mostly_remote():
+        topic, = json.loads(compose.admin('kafka-1', 'tier', 'status', '--output', 'json'))['topics']
+        return topic['remote_bytes'] > 2 * topic['local_bytes']
+    kraft.wait_for('removal of local segments', mostly_remote, 120, 2)
+    assert compose.admin('kafka-1', 'consume', 'history', '--from-beginning', '-e') == lines
 
 
 def test_testcontainers_starts_the_image_and_passes_a_record(image):
