@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Share groups with real client libraries: the worker of the manual, and workers while workers, leaders and coordinators are killed."""
 import collections
+import json
 import re
 import subprocess
 import sys
@@ -48,8 +49,9 @@ def values(address, topic):
 
 
 def is_drained(address, group, partitions):
-    found = consumers.describe(address, group)
-    return found and [p['lag'] for p in found['partitions']] == [0] * partitions
+    """False also while the group or a coordinator is not ready."""
+    done = kraft.admin(address, 'groups', 'describe', group, '-o', 'json', check=False)
+    return done.returncode == 0 and [p['lag'] for p in json.loads(done.stdout)['partitions']] == [0] * partitions
 
 
 @pytest.mark.slow

@@ -14,12 +14,11 @@ import txn_wire
 import wire
 
 HOUR = 3600000
-NOW = int(time.time() * 1000)
 
 
 class Topic:
     def __init__(self, node, name):
-        self.node, self.name = node, name
+        self.node, self.name, self.now = node, name, int(time.time() * 1000)
 
     def admin(self, *args, status=0, **options):
         done = kraft.admin(self.node.address, *args, check=False, **options)
@@ -58,7 +57,7 @@ def topic(shared_node, request):
 @pytest.fixture
 def hourly(topic):
     """Records a to f, written 5.5 to 0.5 hours ago, in turn to partitions 0 and 1. Partition 2 is empty."""
-    topic.put({'value': v, 'partition': i % 2, 'timestamp': NOW - (5 - i) * HOUR - HOUR // 2} for i, v in enumerate('abcdef'))
+    topic.put({'value': v, 'partition': i % 2, 'timestamp': topic.now - (5 - i) * HOUR - HOUR // 2} for i, v in enumerate('abcdef'))
     return topic
 
 
@@ -110,10 +109,10 @@ def test_the_last_records_can_be_followed(hourly, background):
 def test_a_time_range(hourly):
     assert hourly.values('--since', '4h', '--until', '1h') == list('cde')
     assert hourly.values('--until', '4h') == list('ab')
-    assert hourly.values('--since', f'@{NOW - HOUR // 2}', '-e') == ['f']
+    assert hourly.values('--since', f'@{hourly.now - HOUR // 2}', '-e') == ['f']
     assert hourly.values('--since', '2001-02-03T04:05Z', '--until', 'now') == list('abcdef')
     assert hourly.values('--since', '1m', '-e') == hourly.values('--until', '7d') == []
-    hourly.put([{'value': 'late', 'partition': 1, 'timestamp': NOW - 9 * HOUR}])
+    hourly.put([{'value': 'late', 'partition': 1, 'timestamp': hourly.now - 9 * HOUR}])
     assert hourly.values('--since', '1h', '-e') == ['f']
 
 
@@ -139,7 +138,7 @@ def test_a_template_prints_the_fields_of_a_record(topic):
 def test_json_output_is_replayed_exactly(topic):
     binary = {'base64': base64.b64encode(bytes(range(256))).decode()}
     data = [None, '', 'null', 'line\nbreak\r\0 \u2028 \U0001f600', '{"base64":"AA=="}', binary]
-    records = [{'partition': p, 'offset': o, 'timestamp': [NOW, 0, -1, NOW - HOUR][o % 4], 'key': data[o % 6], 'value': data[o // 6],
+    records = [{'partition': p, 'offset': o, 'timestamp': [topic.now, 0, -1, topic.now - HOUR][o % 4], 'key': data[o % 6], 'value': data[o // 6],
                 'headers': [{'key': key, 'value': value} for key in ('same', '') for value in data[:o % 7]]}
                for p in (0, 2) for o in range(36)]
     topic.put(records)

@@ -147,8 +147,11 @@ def test_every_view_shows_lag_holders_redeliveries_and_blocked_dead_letters(node
     figures = {'kraft_share_group_lag': 5, 'kraft_share_group_acquired_records': 4, 'kraft_share_group_redeliveries_total': 2,
                'kraft_share_group_deliveries_total': 12, 'kraft_share_group_blocked_dead_letters': 1, 'kraft_share_group_members': 1,
                'kafka_server_sharepartitionmetrics_inflightmessagecount': 8}
-    m = until('a whole survey', lambda: (m := Metrics(node)).values('kraft_share_group_lag', group='shown') and m)
-    assert {name: m.values(name, group='shown') for name in figures} == {name: [value] for name, value in figures.items()}
+
+    def scrape():
+        m = Metrics(node)
+        return all(m.values(name, group='shown') == [value] for name, value in figures.items()) and m
+    m = until(f'metrics {figures}', scrape)
     assert not m.values('kafka_consumergroup_lag', consumergroup='shown')
     shipped = ''.join(Path(kraft.TOP, 'deploy/monitoring', name).read_text() for name in ('alerts.yml', 'dashboard.json'))
     assert set(re.findall(r'kraft_share_group_\w+', shipped)) <= set(m.series)

@@ -36,10 +36,11 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
         junk.join_alone(b'not an assignment', session_ms=600000)
         until('the assignment', lambda: new.beat('spread') == (wire.NONE, [0, 1, 2]))
     until('the owners', lambda: [row['member_id'] for row in rows(one, 'offsets')] == [None] * 3 + ['modern'] * 3 + [old.id, None, old.id])
-    assert [(row['partitions'], row['assignment']) for row in rows(one, 'members')] == [(None, None), (3, 'spread 0, 1, 2'), (2, 'spread 0, 2')]
-    assert [(row['restart'], row['restart_offline']) for row in rows(one, 'brokers')] == [('safe', 1)] * 3
+    until('the members', lambda: [(row['partitions'], row['assignment']) for row in rows(one, 'members')] == [
+        (None, None), (3, 'spread 0, 1, 2'), (2, 'spread 0, 2')])
+    until('the advice', lambda: [(row['restart'], row['restart_offline']) for row in rows(one, 'brokers')] == [('safe', 1)] * 3)
     until('the totals', lambda: [(row['records'], row['records_in'], row['lag']) for row in rows(one, 'topics', topic='spread')] == [(3, 0, 3)])
-    assert get(one, '/api/v1/groups')['complete'] and get(one, '/api/v1/overview')['totals']['groups'] == 3
+    until('all groups', lambda: get(one, '/api/v1/groups')['complete'] and get(one, '/api/v1/overview')['totals']['groups'] == 3)
 
     for node in brokers.nodes[1:]:
         node.signal(signal.SIGSTOP)  # so that the second cannot help to fence the first
@@ -48,11 +49,13 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
     until('the silence', lambda: [row['restart'] for row in rows(one, 'brokers', sort='id')] == ['wait', 'start', 'start'])
     until('the voters', lambda: [(row['id'], row['answers'], row['error']) for row in rows(one, 'quorum')] == [
         (1, True, None), (2, False, 'connection refused'), (3, False, 'connection refused')])
-    assert [(row['topic'], row['records'], row['bytes_in'], row['groups']) for row in rows(one, 'topics', search='s', sort='topic')[1:]] == [
-        ('shared', 3, None, None), ('spread', None, None, None)]
-    overview, groups = get(one, '/api/v1/overview'), get(one, '/api/v1/groups')
+    until('the unknown sums', lambda: [(row['topic'], row['records'], row['bytes_in'], row['groups'])
+                                       for row in rows(one, 'topics', search='s', sort='topic')[1:]] == [
+        ('shared', 3, None, None), ('spread', None, None, None)])
+    overview = until('a partial sample', lambda: (seen := get(one, '/api/v1/overview'))['traffic'][-1]['partial'] and seen)
+    groups = get(one, '/api/v1/groups')
     assert overview['totals']['groups'] is overview['totals']['size'] is None and overview['totals']['size_reported'] > 0
-    assert overview['traffic'][-1]['partial'] and not groups['complete'] and all(row['lag'] is None for row in groups['rows'])
+    assert not groups['complete'] and all(row['lag'] is None for row in groups['rows'])
     assert [(row['end_offset'], row['error']) for row in viewer.ask('positions', topic='spread')['partitions']] == [
         (1, None), *((None, f'Broker {i} does not answer (connection refused).') for i in (2, 3))]
     assert viewer.values('spread') == ['0'] and viewer.refusal('records', topic='spread', partition=1) == 'unavailable'

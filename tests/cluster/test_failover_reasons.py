@@ -68,7 +68,7 @@ def test_the_leader_tells_lag_from_silence(cluster, reason, settings):
     brokers.produce('t', wire.batch())
     brokers.wait_isr('t', [11, 12])
     assert reasons(brokers) == [(None, None), (None, None), (reason, None)]
-    assert f'removed=13 reason={reason}' in brokers[11].log_tail(100)
+    kraft.wait_for('the reason in the log', lambda: f'removed=13 reason={reason}' in brokers[11].log_tail(100))
     wait_metric(brokers[11], 'isr_removals_total', 1, reason=reason)
     assert sum(monitoring.Metrics(brokers[11], *brokers.controllers).values('kraft_isr_removals_total')) == 1
 

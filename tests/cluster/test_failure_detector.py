@@ -50,12 +50,18 @@ def isr(node, topic):
     return replicated.partitions(node, topic)[0].isr
 
 
+def wait_removal(leader, topic):
+    """The leader acts on the controller's response, which can come before the metadata."""
+    kraft.wait_for(f'ISR of {topic} without broker 13', lambda: isr(leader, topic) == [11, 12])
+
+
 def test_a_frozen_follower_leaves_only_the_isrs_that_wait_for_it_and_can_spare_it(cluster):
     everybody = [11, 12, 13]
     brokers = start(cluster, {'busy': (everybody, 2), 'idle': (everybody, 2), 'strict': (everybody, 3), 'pair': ([11, 13], 1)}, NO_QUICK_FENCING)
     leader = brokers[11]
     with kraft.frozen(brokers[13]):
         assert produce(leader, 'busy') == wire.NONE
+        wait_removal(leader, 'busy')
         assert [produce(leader, topic, 300) for topic in ('strict', 'pair')] == [REQUEST_TIMED_OUT] * 2
         assert [isr(leader, topic) for topic in ('busy', 'idle', 'strict', 'pair')] == [[11, 12], everybody, everybody, [11, 13]]
         kraft.wait_for('reason in the log', lambda: logged(leader, 'log=busy-0 isr=11,12 removed=13 reason=silent'))
@@ -71,6 +77,7 @@ def test_a_flapping_follower_waits_longer_each_time(cluster):
         wait_probing(brokers.nodes)
         with kraft.frozen(brokers[13]):
             assert produce(brokers[11], 't') == wire.NONE
+            wait_removal(brokers[11], 't')
             resumed = time.monotonic()
         brokers.wait_isr('t', [11, 12, 13])
         assert time.monotonic() - resumed >= wait_ms / 1000

@@ -114,7 +114,8 @@ def test_an_init_container_that_starts_first_waits_for_all_brokers(cluster, back
     brokers[0].start()
     kraft.wait_for('the list', lambda: 'listed' in init.lines())
     brokers[1].start()
-    assert init.wait() == 0 and 'early' in quorum.topics(brokers[0])
+    assert init.wait() == 0
+    kraft.wait_for('the topic', lambda: 'early' in quorum.topics(brokers[0]))
 
 
 def test_the_wait_ends_and_a_wrong_login_does_not_wait(cluster, tmp_path):

@@ -107,14 +107,13 @@ def test_a_controller_without_a_vote_observes_and_takes_a_voters_place(cluster):
         return answer["controllerId"], sorted(b["brokerId"] for b in answer["brokers"])
 
     kraft.wait_for("the observer's view", lambda: described() == (1, [1, 4]), step=0.1)
-    observer = members(first, "observer")[4]
-    assert (observer["address"], observer["state"]) == (f"CONTROLLER://{kraft.HOST}:{new.controller_port}", "online")
-    assert "kraft-admin quorum add --node 4" in log_of(new)
+    listed = {"address": f"CONTROLLER://{kraft.HOST}:{new.controller_port}", "state": "online"}
+    kraft.wait_for("the leader's view", lambda: members(first, "observer").get(4, {}).items() >= listed.items(), step=0.1)
+    kraft.wait_for("the advice", lambda: "kraft-admin quorum add --node 4" in log_of(new))
     assert "not a voter" in run("kraft-server", "--health", new.config).stderr
 
     assert admin_json(first, "quorum", "replace", "1", "--with", "4")[0]["changed"]
-    assert described()[0] == 4
-    assert list(voters(first)) == [4]
+    kraft.wait_for("the new voter as leader", lambda: described()[0] == 4 and list(voters(first)) == [4], step=0.1)
     assert not admin_json(first, "quorum", "replace", "1", "--with", "4")[0]["changed"]
     kraft.wait_for("the old voter as an observer", lambda: members(first, "observer").get(1, {}).get("address"), step=0.1)
     kraft.admin(first.address, "quorum", "add", "1")
@@ -144,7 +143,7 @@ def test_a_combined_node_with_a_new_metadata_disk_is_led_back_into_its_cluster(c
     kraft.admin(other.address, "quorum", "replace", "1")
     victim.wait_answer()
     assert "orders" in quorum.topics(victim)
-    assert {v["state"] for v in voters(other).values()} == {"online"}
+    kraft.wait_for("voters that are all online", lambda: {v["state"] for v in voters(other).values()} == {"online"}, step=0.1)
     assert "the same node id twice" not in log_of(victim)
 
 
@@ -175,6 +174,7 @@ def test_without_a_majority_the_tools_name_the_voters_to_start(cluster):
     with kraft.frozen(*dead):  # neither may see the other go, and fence it
         for node in dead:
             node.process.kill()
+            node.process.wait()
 
     described, advice = admin_json(survivor, "quorum", "describe", status=3)
     assert described["leader"] == -1

@@ -8,10 +8,10 @@ import guarded
 import kraft
 import replicated
 import wire
+from share_wire import RETRIABLE
 
 STATE_TOPIC, GROUP = '__share_group_state', 'jobs:eu'
 INVALID_REQUEST, FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH = 42, 74, 124
-NOT_READY = (14, 15, 16)
 ACKNOWLEDGED = 2
 
 
@@ -20,7 +20,7 @@ def ask(node, api, topic_id, **fields):
     def attempt():
         body = {'groupId': GROUP, 'topics': [{'topicId': topic_id, 'partitions': [fields]}]}
         result = connection.ask(api, guarded.APIS[api].versions[1], body)['results'][0]['partitions'][0]
-        return result['errorCode'] not in NOT_READY and result
+        return result['errorCode'] not in RETRIABLE and result
     with guarded.Connection(node.port) as connection:
         return kraft.wait_for(f'answer to {api}', attempt)
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The controllers' side of silent failures: early elections, quick fencing, and a voter that was removed."""
+import itertools
 import re
 import time
 from pathlib import Path
@@ -123,9 +124,9 @@ def test_a_removed_voter_gets_metadata_also_after_the_log_has_moved_on(cluster):
     removed.stop()
     bulk = {'leader.replication.throttled.replicas': ','.join(f'{i}:1' for i in range(4000))}
     first_segment = Path(brokers[active].data, '__cluster_metadata-0', f'{0:020}.log')
-    topics = (f'bulk-{i}' for i in range(400))
-    while first_segment.exists():
-        brokers.create_topic(next(topics), [[active]], bulk)
+    for number in itertools.takewhile(lambda _: first_segment.exists(), range(400)):
+        brokers.create_topic(f'bulk-{number}', [[active]], bulk)
+    kraft.wait_for('deletion of the first segment', lambda: not first_segment.exists())
     removed.start()
     wait_line([removed], 'snapshot loaded')
     brokers.create_topic('later', [[removed.id]])

@@ -10,7 +10,6 @@ import wire
 
 BATCH = wire.batch([bytes(400000)])  # two fill a segment
 BATCHES = 11
-NEXT_TO_UPLOAD = -6  # a ListOffsets timestamp
 TIERED = {'remote.storage.enable': 'true', 'retention.ms': '-1', 'segment.ms': str(2**63 - 1),
           'segment.bytes': str(1 << 20), 'local.retention.bytes': str(2 * len(BATCH))}
 
@@ -32,7 +31,7 @@ def test_a_drain_copies_only_the_tail(cluster):
         brokers.produce('events', BATCH)
     kraft.wait_for('local retention', lambda: segments(brokers[11]) == segments(brokers[12]) == [8, 10], 30)
     with wire.Client(brokers[11].port) as client:
-        kraft.wait_for('the last upload', lambda: remote_wire.list_offset(client, 'events', NEXT_TO_UPLOAD).offset == 10, 30)
+        kraft.wait_for('the last upload', lambda: remote_wire.list_offset(client, 'events', remote_wire.NEXT_UPLOAD).offset == 10, 30)
 
     admin(brokers, 'brokers drain --broker 11 --wait')
     assert segments(brokers[13]) == [10]

@@ -101,6 +101,7 @@ def lost(tmp_path_factory):
         kraft.wait_for('second marker', lambda: listed(node, 'orders', remote_wire.LATEST).offset == 9)
         kraft.admin(node.address, 'topics', 'alter', 'orders', '-c', 'remote.storage.enable=true')
         kraft.wait_for('uploads', lambda: in_store(observer, 'orders', 7), 60, 0.05)
+        kraft.wait_for('the head in the metadata', lambda: listed(node, 'orders', remote_wire.LAST_TIERED).offset == 6)
         epoch = listed(node, 'orders', remote_wire.LAST_TIERED).epoch
         assert epoch > 0
         assert 'of this cluster' in refusal(node, 'restore', 'orders', '--as', 'copy')
@@ -119,7 +120,8 @@ RECORDS = [(1, 'a'), (2, 'b'), (6, 'cut')]
 
 def test_a_restored_topic_keeps_its_offsets_and_never_changes_its_source(cluster, lost, store):
     cluster.cluster_id = lost.cluster_id  # as with two copies of one compose file
-    brokers, source = replicated.start(cluster, 2, extra=store_settings(store)), objects(store)
+    source = objects(store / lost.cluster_id)  # without .staging, where the kill may have left an upload
+    brokers = replicated.start(cluster, 2, extra=store_settings(store))
     node = brokers[11]
     found, = admin(node, 'tier', 'list')
     assert (found['topic'], found['partitions'], found['cluster'], found['in_this_cluster']) == ('orders', PARTITIONS, lost.cluster_id, False)
@@ -171,7 +173,7 @@ def test_a_restore_explains_what_stops_it_and_a_dry_run_changes_nothing(cluster,
         path.write_bytes(intact)
 
     source = admin(node, 'tier', 'restore', 'orders')['source_topic_id']
-    assert viewing.Viewer(node).values('orders', offset=1, limit=1) == ['a']
+    assert kraft.wait_for('a downloaded record', lambda: viewing.Viewer(node).values('orders', offset=1, limit=1)) == ['a']
     kraft.wait_for('the new topic in the store', lambda: len(admin(node, 'tier', 'list')) == 2)
     assert source in refusal(node, 'restore', 'orders', '--as', 'again')
     assert '--as NAME' in refusal(node, 'restore', 'orders', '--topic-id', source)

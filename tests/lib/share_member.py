@@ -2,8 +2,7 @@
 """What a share group's members and administrators ask of the group coordinator, made by hand."""
 import guarded
 import kraft
-
-RETRIABLE = (14, 15, 16)  # the coordinator is loading, unavailable or elsewhere
+from share_wire import RETRIABLE
 
 
 class ShareMember(guarded.Connection):

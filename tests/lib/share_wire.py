@@ -11,6 +11,7 @@ import wire
 SHARE_GROUP_HEARTBEAT, SHARE_FETCH, SHARE_ACKNOWLEDGE = 76, 78, 79
 GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
 NOT_LEADER, INVALID_RECORD_STATE, SESSION_NOT_FOUND, INVALID_SESSION_EPOCH, SESSION_LIMIT_REACHED = 6, 121, 122, 123, 133
+RETRIABLE = (14, 15, 16)  # the coordinator is loading, unavailable or elsewhere
 GROUP_RESOURCE = 32
 
 # `acquired` is a list of (first, last, delivery count), and `leader` is (id, epoch).
@@ -87,6 +88,8 @@ def join(nodes, group, member, topics, count=1):
     def assigned():
         nonlocal epoch
         error, new_epoch, partitions = heartbeat(client, group, member, epoch, topics)
+        if error in RETRIABLE:
+            return None
         assert error == wire.NONE, error
         epoch = new_epoch
         return partitions if len(partitions or ()) >= count else None
