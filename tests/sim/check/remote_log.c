@@ -86,10 +86,22 @@ static void name_key(struct census *c, const char *key)
     (void)hmap_put_u64(&c->named, hash_bytes_seeded(key, strlen(key), 0), c);
 }
 
-static void name_objects(struct census *c, const struct remote_log *log, struct uuid topic)
+static int name_key_cb(void *data, const struct store_entry *entry)
+{
+    name_key(data, entry->key);
+    return 0;
+}
+
+static void name_directory(struct census *c, const char *directory)
+{
+    (void)store_list(sim_store_direct(c->sim->store), directory, STORE_ALL, name_key_cb, c, NULL, NULL);
+}
+
+static void name_objects(struct census *c, const struct remote_log *log, const struct image_topic *t)
 {
     char key[REMOTE_KEY_BYTES];
-    struct remote_ref marker = {.place = {.topic = topic, .branch = log->head.branch}, .id = log->head.id};
+    struct remote_ref marker = {.place = {.topic = topic_id(t), .branch = log->head.branch},
+                                .id = log->head.id};
     remote_cluster_name(SIM_CLUSTER_ID, marker.place.cluster);
     name_key(c, remote_topic_key(&marker.place, key));
     name_key(c, remote_key(&marker, log->partition, REMOTE_MARKER, key));
@@ -99,6 +111,11 @@ static void name_objects(struct census *c, const struct remote_log *log, struct 
         name_key(c, remote_key(&log->manifest.pages[i].ref, log->partition, REMOTE_PAGE, key));
     for (uint32_t i = 0; i < log->manifest.segments_count; i++)
         name_key(c, remote_key(&log->manifest.segments[i].ref, log->partition, REMOTE_SEGMENT, key));
+    // Only a leader deletes from a live tier, and a plan may remove the broker with the only replica.
+    if (topic_partition(t, log->partition)->leader < 0) {
+        name_directory(c, remote_marker_directory(&marker.place, log->partition, key));
+        name_directory(c, remote_branch_directory(&marker.place, log->partition, key));
+    }
 }
 
 // A transaction whose marker an election has lost holds the last stable offset back for good.
@@ -136,7 +153,7 @@ const char *remote_log_unsettled(struct sim *s)
         for (partition_id i = 0; i < topic_partition_count(t); i++) {
             struct remote_log log;
             remote_log_open(&log, s, topic_id(t), i);
-            name_objects(&c, &log, topic_id(t));
+            name_objects(&c, &log, t);
             if (has_backlog(s, t, &log))
                 (void)snprintf(why, sizeof why, SLICE_FMT "-%d has closed segments above its remote end %lld",
                                SLICE_ARG(topic_name(t)), i, (long long)log.head.end);

@@ -8,6 +8,7 @@
 #include "tests/sim/cluster/cluster.h"
 
 #define SIM_STORE_ROOT "/store"
+#define SIM_DELETE_DELAY_MS_MAX 60000 // that an operator sets; unused objects wait that long
 #define SIM_STORE_LATE_MS_MAX                                                                                \
     1500 // below log.segment.delete.delay.ms, which a deleted tier waits for late puts
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include "core/protocol/gen/errors.h"
 #include "raft/quorum.h"
+#include "tests/sim/cluster/store.h"
 
 #define GIVE_UP_MS 40000 // an operation that could not even be sent
 #define FORWARD_MS 30000 // a broker's patience with the controller, for a request whose client has gone
@@ -187,7 +188,7 @@ static const struct config_choice topic_choices[] = {
     {"max.message.bytes", 1048588, 4194304},
     {"segment.ms", 2000, 600000},
     {"index.interval.bytes", 64, 8192},
-    {"file.delete.delay.ms", 100, 60000},
+    {"file.delete.delay.ms", 100, SIM_DELETE_DELAY_MS_MAX},
     {"delete.retention.ms", 1000, 86400000},
     {"flush.ms", 200, 100000},
     {"min.insync.replicas", 1, 1},
@@ -196,7 +197,7 @@ static const struct config_choice broker_choices[] = {
     {"log.retention.ms", 86400000, 864000000},
     {"message.max.bytes", 1048588, 4194304},
     {"log.index.interval.bytes", 64, 8192},
-    {"log.segment.delete.delay.ms", 100, 60000},
+    {"log.segment.delete.delay.ms", 100, SIM_DELETE_DELAY_MS_MAX},
 };
 
 const struct config_choice *config_choice(bool of_broker, uint64_t draw)

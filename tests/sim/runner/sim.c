@@ -15,6 +15,7 @@
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
 #include "tests/sim/check/remote_log.h"
+#include "tests/sim/cluster/store.h"
 #include "tests/sim/runner/trace.h"
 
 #define SAME_TIME_MAX 2000000 // events at one time: something turns in circles
@@ -266,7 +267,7 @@ static void end(struct run *r)
     s->quiet = true;
     become_well(r);
     if (s->store)
-        settle(r, s->plan->settle_ms, store_is_settled);
+        settle(r, s->plan->settle_ms + SIM_DELETE_DELAY_MS_MAX, store_is_settled);
     sim_trace(s, "run", "everything is read");
     sim_load_final_read(s->load);
     settle(r, s->plan->settle_ms, all_was_read);
