@@ -238,8 +238,9 @@ def produce_beside_uploads(bench: Any, node: Any, server: s3_servers.Minio, mega
 
 def compare_latencies(bench: Any, megabytes: int, seconds: float) -> None:
     with minio(bench) as server:
-        for thread in os.listdir(f'/proc/{server.process.pid}/task'):  # it stands for another machine
-            os.setpriority(os.PRIO_PROCESS, int(thread), min(os.nice(0) + 19, 19))
+        # It stands for another machine. A thread that is merely nice would still finish its time slice in front of the broker.
+        for thread in os.listdir(f'/proc/{server.process.pid}/task'):
+            os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
         for _ in range(bench.opts.pairs):
             with single_node(bench, server.settings() | PROMPT) as node:
                 bench.record('O3', node, produce_beside_uploads(bench, node, server, megabytes, seconds))
