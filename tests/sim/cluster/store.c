@@ -52,7 +52,7 @@ static bool topic_is_deleted(struct sim *s, const char *key)
     const struct image *newest = NULL;
     for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++) {
         struct sim_node *n = sim_cluster_node(s->cluster, i);
-        const struct image *img = n->superseded ? NULL : sim_node_image(n);
+        const struct image *img = n->stopping || n->stopped ? NULL : sim_node_image(n); // a stop releases it
         if (img && (!newest || image_offset(img) > image_offset(newest)))
             newest = img;
     }
