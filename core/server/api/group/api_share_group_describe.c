@@ -60,6 +60,7 @@ static void handle(struct request *rq)
 const struct request_api api_share_group_describe = {
     .key = KP_API_SHARE_GROUP_DESCRIBE,
     .version_min = KP_SHARE_GROUP_DESCRIBE_REQUEST_MIN_VERSION,
+    .advertised_min = KP_SHARE_GROUP_DESCRIBE_REQUEST_MIN_VERSION,
     .version_max = KP_SHARE_GROUP_DESCRIBE_REQUEST_MAX_VERSION,
     .on_broker = handle,
 };

@@ -42,6 +42,7 @@ static void handle(struct request *rq)
 const struct request_api api_share_group_heartbeat = {
     .key = KP_API_SHARE_GROUP_HEARTBEAT,
     .version_min = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MIN_VERSION,
+    .advertised_min = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MIN_VERSION,
     .version_max = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MAX_VERSION,
     .on_broker = handle,
 };
