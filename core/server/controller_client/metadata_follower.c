@@ -119,6 +119,7 @@ void metadata_follower__replay(struct metadata_follower *mf, struct slice bytes)
     struct image *next = image_builder_finish(b);
     image_unref(mf->image);
     mf->image = next;
+    mf->bytes_since_snapshot += bytes.len;
 }
 
 void metadata_follower__publish(struct metadata_follower *mf)
@@ -352,7 +353,6 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
     const struct slice *last = &batches[count - 1];
     struct slice run = slice_of(batches[0].data, (size_t)(last->data + last->len - batches[0].data));
     metadata_follower__replay(mf, run);
-    mf->bytes_since_snapshot += run.len;
     if (mf->opts.on_clock)
         mf->opts.on_clock(mf->opts.data, batch_max_timestamp(last->data));
     return true;

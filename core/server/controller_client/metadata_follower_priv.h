@@ -53,7 +53,7 @@ struct metadata_follower {
     leader_epoch quorum_epoch;          // named in requests; -1 unless the controllers are Kafka's
     unsigned commit_polls;              // fetches since one brought only uncommitted batches; else 0
     struct follower_snapshot snapshot;  // fetched
-    uint64_t bytes_since_snapshot;      // appended since the last snapshot of our own
+    uint64_t bytes_since_snapshot;      // replayed since the last snapshot, at the start too
     bool writing;                       // a snapshot of our own is being written
     uint64_t apply_errors;              // records that did not replay (Kafka's metadata-apply-error-count)
 };
