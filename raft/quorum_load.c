@@ -415,7 +415,10 @@ static int load_state(struct quorum *q, bool *had_file, struct errmsg *msg)
         err = generation_read(fs, q->dir, &q->generation, msg);
     if (err)
         return err;
-    err = quorum_state_read(fs, q->dir, &q->state, msg);
+    struct errmsg why = {""};
+    err = quorum_state_read(fs, q->dir, &q->state, &why);
+    if (err)
+        (void)err_set(msg, err, "%s%s", why.text, err == ERR_CORRUPT ? ". " ADVICE_REPLACE : "");
     *had_file = err == 0;
     if (!err && q->state.kafkas)
         return kafka_quorum_import(fs, q->dir, node_wall(q->opts.node), msg);
