@@ -196,5 +196,5 @@ def test_500_connections_with_10_mb_frames_share_the_budget(node):
     assert kraft.SANITIZED or node.memory_kib()[1] < 200 * 1024, node.memory_kib()
     for s in held:
         s.close()
-    with wire.Client(node.port) as c:
+    with wire.Client(node.port, timeout=90) as c:  # it queues behind the closed ones
         assert c.produce('read', wire.batch([b'z' * 500000]))[0] == 0

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Metrics, probes and the console's API in clusters, as nodes fail and return."""
+import contextlib
 import os
 import re
 import signal
@@ -187,10 +188,24 @@ def test_a_stalled_disk_does_not_stall_the_listener(cluster):
     os.mkfifo(epochs)  # each attempt to load the log now blocks
     os.truncate(Path(node.data, 'stalled-0', f'{0:020}.log'), 0)
     replicated.Brokers([node.start()]).wait_leader('stalled')
+    replaced = []
+
+    def release_one_attempt():
+        """A new pipe takes the name first, or the next attempts could pass while the old one is open for writing."""
+        fresh = Path(cluster.root, 'pipe')
+        replaced.append(Path(cluster.root, f'pipe-{len(replaced)}'))
+        os.link(epochs, replaced[-1])
+        os.mkfifo(fresh)
+        fresh.replace(epochs)
+        for pipe in replaced:
+            with contextlib.suppress(OSError):  # nobody waits at this one
+                os.close(os.open(pipe, os.O_WRONLY | os.O_NONBLOCK))
+                return True
+        return False
     with wire.Client(node.port) as blocked:
         blocked.send_produce('stalled', wire.batch())
         until('a scrape during the load', lambda: Metrics(node).values('kafka_log_log_logendoffset') == [1, 1])
-        epochs.write_bytes(b'')  # the load finds the damage, and is repeated with the partition's lock held
+        until('a waiting load', release_one_attempt)  # the load finds the damage, and is repeated with the partition's lock held
         until('a scrape without the stalled log', lambda: Metrics(node).values('kafka_log_log_logendoffset') == [1])
         until('the same in the console', lambda: [row['records'] for row in rows(node, 'topics')] == [1, None])
         assert status(node.http_port, '/livez') == 200
