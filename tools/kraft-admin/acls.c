@@ -213,7 +213,7 @@ static int acls_remove(struct admin *a)
 // clang-format off
 #define SUBJECT_OPTIONS \
     {"topic", "NAME", "a topic; '*' stands for all topics"}, \
-    {"group", "NAME", "a consumer group"}, \
+    {"group", "NAME", "a consumer or share group"}, \
     {"transactional-id", "NAME", "a transactional id"}, \
     {"cluster", NULL, "the cluster"}, \
     {"principal", "User:NAME", "a principal; 'User:*' stands for everyone"}, \
