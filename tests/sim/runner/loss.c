@@ -131,7 +131,7 @@ static bool has_any(const char *text, const char *const *words)
 }
 
 // Does it speak of damage to the metadata, of a lost or of an empty log? Only who was hit can know of that,
-// and an observer that meets controllers which have less than it, or a wrong id.
+// an observer that meets controllers which have less than it, and whoever meets a wrong id.
 static bool tells_of_loss(struct run *r, const struct sim_note *n)
 {
     static const char *const lines[] = {"the metadata log is empty",
@@ -141,7 +141,8 @@ static bool tells_of_loss(struct run *r, const struct sim_note *n)
                                         "metadata on disk is damaged",
                                         NULL};
     static const char *const met[] = {"the quorum lost committed records",
-                                      "the controllers belong to another cluster", NULL};
+                                      "the controllers belong to another cluster",
+                                      "has a different directory id than in the voter set", NULL};
     static const char *const ends[] = {"format a fresh directory", "has forgotten its vote",
                                        "meta.properties", NULL};
     if (!n->node || !n->text)
@@ -187,7 +188,7 @@ void run_loss_tick(struct run *r)
         x->lost = x->lost && !has_all(r, n);
         whole = whole && !x->lost;
     }
-    if (whole && !r->promises_lost)
+    if (whole && !r->promises_lost && majority(r, was_not_hit))
         r->reports = 0;
 }
 
