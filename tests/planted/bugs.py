@@ -40,7 +40,7 @@ OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
 TIER_REPLICAS = 'tests/unit/core/server/test_server_tier_replicas'
-HOLES = 'tests/unit/storage/test_storage_damage'
+HOLES = 'tests/unit/storage/test_storage_patch'
 
 STATE = 'core/replica/partition_state.c'
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-storage_fixture_lib = static_library('storage_fixture', files('compaction_fixture.c', 'fixture.c', 'model.c'),
+storage_fixture_lib = static_library('storage_fixture', files('compaction_fixture.c', 'damage_fixture.c', 'fixture.c', 'model.c'),
   include_directories: root_inc, dependencies: [faulty_disk_dep, cmocka_dep])
 foreach t : [
     'aside',
@@ -16,6 +16,7 @@ foreach t : [
     'log_dir',
     'meta_properties',
     'model',
+    'patch',
     'power',
     'prefix',
     'producer_state',

@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+// Patching damaged ranges from another replica, and the transactions in them.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/log/log_check.h"
+#include "tests/unit/storage/damage_fixture.h"
+
+// ---- patches ----------------------------------------------------------------------------------------------
+// A read begins at the index entry in front of its offset, which may lie below the log start.
+static void damage_below_the_log_start_does_not_block_the_records_behind_it(void **state)
+{
+    for (int batch = 0; batch < PER_SEGMENT - 1; batch++) {
+        struct replica r;
+        log_offset next, start = (log_offset)(batch + 1) * RECORDS;
+        replica_init(&r, NULL, true);
+        assert_int_equal(plog_advance_start(r.locks.log, start, NULL), 0);
+        flip(&r, batch, 10, 1); // its length
+        (void)check_all(&r, UINT64_MAX);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(read_at(&r, start, &next), 0);
+        assert_true(next > start);
+        replica_fini(&r);
+    }
+}
+
+static void a_patch_refuses_batches_that_do_not_fit(void **state)
+{
+    static const struct batch_spec wrong[] = {{.base = 22, .count = 2, .epoch = 3},  // too early
+                                              {.base = 26, .count = 2, .epoch = 3},  // leaves a gap
+                                              {.base = 24, .count = 3, .epoch = 3},  // too long
+                                              {.base = 24, .count = 2, .epoch = 9}}; // of another history
+    struct replica r;
+    struct plog_patch *patch;
+    replica_init(&r, NULL, true);
+    flip(&r, 12, 70, 1);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, 0, 0, &patch, NULL), ERR_NOTFOUND);
+    assert_int_equal(plog_patch_begin(&r.owner, 24, 0, &patch, NULL), 0);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        struct slice batch = batch_make(&wrong[i]);
+        assert_int_equal(plog_patch_add(patch, batch, NULL), ERR_MALFORMED);
+        batch_free(batch);
+    }
+    assert_int_equal(plog_patch_add(patch, fetch(&r, 24, 5), NULL), 0);
+    assert_int_equal(plog_truncate_to(r.locks.log, 30, NULL), 0);
+    assert_int_equal(plog_patch_commit(patch, NULL), ERR_CANCELED);
+    assert_int_equal(only_damage(&r).from, 24);
+    replica_fini(&r);
+}
+
+static void a_partial_patch_keeps_the_rest_and_finds_further_damage(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    for (int batch = 8; batch < 13; batch++)
+        flip(&r, batch, 70, 1);
+    (void)check_all(&r, UINT64_MAX);
+    flip(&r, 14, 16, 1);
+    assert_int_equal(try_patch(&r, 16, 1), ERR_CANCELED);
+    assert_int_equal(try_patch(&r, 16, 1), 0);
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    struct plog_damage found[2];
+    assert_int_equal(plog_damage_list(r.locks.log, found, 2), 2);
+    assert_true(found[0].from == 22 && found[0].to == 26 && found[1].from == 28);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    replica_init(&r, NULL, true);
+    r.store.config.cleanup_compact = true;
+    go_down(&r, STOPPED);
+    come_up(&r, STOPPED);
+    struct slice batch = batch_make(&(struct batch_spec){.base = END + 1, .epoch = 5});
+    assert_int_equal(plog_append_copied(r.locks.log, batch, r.store.now, NULL), 0);
+    store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END + 4, .epoch = 5});
+    assert_int_equal(
+        vfs_faulty_corrupt(r.store.disk, segment_path(64, ".log"), PER_SEGMENT * r.batch_bytes + 70, 1), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).to, END + 4);
+    assert_int_equal(plog_patch_begin(&r.owner, END, 0, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
+    assert_int_equal(plog_patch_next(patch), -1);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
+    batch_free(batch);
+    replica_fini(&r);
+}
+
+static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
+{
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        for (uint64_t seed = 0; seed < 8; seed++) {
+            struct replica r;
+            replica_init(&r, NULL, true);
+            go_down(&r, STOPPED);
+            if (seed % 2)
+                remove_segment(&r, 32);
+            else
+                flip(&r, 18, 70, 1);
+            come_up(&r, STOPPED);
+            (void)check_all(&r, UINT64_MAX);
+            vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+            (void)try_patch(&r, only_damage(&r).from, 100);
+            failed = vfs_faulty_failed(r.store.disk) > 0;
+            plog_drop(r.locks.log);
+            store_drop_dir(&r.store);
+            vfs_faulty_heal(r.store.disk);
+            vfs_faulty_crash(r.store.disk, seed + n);
+            come_up(&r, KILLED);
+            patch_all(&r);
+            assert_whole(&r);
+            replica_fini(&r);
+        }
+    }
+}
+
+// ---- transactions -----------------------------------------------------------------------------------------
+// One producer. Batch 17 aborts the transaction of the batches 14 to 16, and the last one commits the others.
+static void init_with_abort(struct replica *r, bool flushed)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0, sequence = 0; i < BATCHES; i++) {
+        specs[i] = (struct batch_spec){.count = RECORDS};
+        if (i == 17 || i == BATCHES - 1)
+            specs[i] =
+                (struct batch_spec){.producer = 8, .transactional = true, .marker = true, .commit = i != 17};
+        else if (i >= 14)
+            specs[i] = (struct batch_spec){
+                .count = RECORDS, .producer = 8, .transactional = true, .sequence = RECORDS * sequence++};
+    }
+    replica_init(r, specs, flushed);
+}
+
+static int aborted_in(struct replica *r, log_offset from, log_offset to)
+{
+    struct plog_aborted *list;
+    unsigned count;
+    int rc = plog_aborted_in(r->locks.log, from, to, &list, &count, NULL);
+    mem_free(list);
+    return rc ? -1 : (int)count;
+}
+
+static void a_lost_abort_marker_never_exposes_its_records(void **state)
+{
+    for (int missing = 0; missing < 2; missing++) {
+        struct replica r;
+        init_with_abort(&r, missing);
+        go_down(&r, KILLED);
+        if (missing)
+            remove_segment(&r, 32);
+        else
+            flip(&r, 17, 65, 1);
+        come_up(&r, KILLED);
+        for (int i = 0; i < 2; i++) {
+            assert_int_equal(aborted_in(&r, 0, 28), 0);
+            assert_int_equal(aborted_in(&r, 28, 32), -1);
+            go_down(&r, STOPPED);
+            come_up(&r, STOPPED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 28, 32), 1);
+        assert_int_equal(aborted_in(&r, 35, END), 0);
+        assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
+static void a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, true);
+    assert_int_equal(plog_expire_producers(r.locks.log, r.store.now), 1);
+    go_down(&r, STOPPED);
+    remove_segment(&r, 32);
+    come_up(&r, STOPPED);
+    assert_int_equal(aborted_in(&r, 28, 32), -1);
+    replica_fini(&r);
+}
+
+static void damage_that_a_replay_meets_is_recorded_and_patched_too(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, false);
+    go_down(&r, KILLED);
+    flip(&r, 17, 65, 1);
+    come_up(&r, KILLED);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(47, ".log"), 70, 1), 0);
+    assert_int_equal(try_patch(&r, 34, 100), 0);
+    assert_false(log_dir_is_offline(r.store.dir));
+    assert_int_equal(only_damage(&r).from, 47);
+    patch_all(&r);
+    assert_int_equal(aborted_in(&r, 28, 32), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+// The index is rebuilt while the first batch of the transaction is unreadable, before or during the patch.
+static void a_patch_restores_the_beginning_of_an_aborted_transaction(void **state)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS};
+    for (int i = 9; i <= 11; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS,
+                                       .producer = 8,
+                                       .transactional = true,
+                                       .sequence = i * RECORDS,
+                                       .marker = i == 11};
+    for (int during = 0; during < 2; during++) {
+        struct replica r;
+        struct plog_patch *patch = NULL;
+        replica_init(&r, specs, true);
+        flip(&r, 9, 70, 1);
+        (void)check_all(&r, UINT64_MAX);
+        if (during)
+            assert_int_equal(plog_patch_begin(&r.owner, 18, 0, &patch, NULL), 0);
+        vfs_faulty_replace(r.store.disk, segment_path(16, ".txnindex"), SLICE_NULL);
+        assert_int_equal(aborted_in(&r, 20, 22), 1);
+        if (during) {
+            assert_int_equal(plog_patch_add(patch, fetch(&r, 18, 1), NULL), 0);
+            assert_int_equal(plog_patch_commit(patch, NULL), ERR_CANCELED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 18, 20), 1);
+        replica_fini(&r);
+    }
+}
+
+// The first pass removes the aborted records, and the second one their index entry.
+static void init_with_forgotten_abort(struct replica *r)
+{
+    init_with_abort(r, true);
+    r->store.config.cleanup_compact = true;
+    r->store.config.min_cleanable_ratio = 0;
+    go_down(r, STOPPED);
+    come_up(r, STOPPED);
+    for (int pass = 0; pass < 2; pass++) {
+        assert_int_equal(pass ? plog_roll(r->locks.log, r->store.now, NULL) : plog_load(r->locks.log, NULL),
+                         0);
+        assert_true(owner_begin(&r->locks, r->store.now, plog_end_offset(r->locks.log)));
+        assert_int_equal(owner_finish(&r->locks), 0);
+    }
+    assert_int_equal(aborted_in(r, 0, END), 0);
+}
+
+static void aborted_records_from_a_less_compacted_source_stay_hidden(void **state)
+{
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        struct replica r;
+        init_with_forgotten_abort(&r);
+        flip(&r, 0, 65, 1);
+        (void)check_all(&r, UINT64_MAX);
+        vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+        (void)try_patch(&r, 0, 100);
+        failed = vfs_faulty_failed(r.store.disk) > 0;
+        vfs_faulty_heal(r.store.disk);
+        if (failed) {
+            go_down(&r, KILLED);
+            vfs_faulty_crash(r.store.disk, n);
+            come_up(&r, KILLED);
+        }
+        patch_all(&r);
+        assert_int_equal(aborted_in(&r, 28, 32), 1);
+        replica_fini(&r);
+    }
+}
+
+// Without that file, every later load would read the whole active segment.
+static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, true);
+    go_down(&r, STOPPED);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/producer-batches", SLICE_NULL);
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_true(vfs_faulty_exists(r.store.disk, "/data/t-0/producer-batches"));
+    replica_fini(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(damage_below_the_log_start_does_not_block_the_records_behind_it),
+        cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
+        cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
+        cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
+        cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
+        cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
+        cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
+        cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
+        cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
+        cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
+        cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
