@@ -26,11 +26,13 @@ struct plog_patch {
     uint64_t size;                                        // its bytes
     struct batch_hole *holes;                             // a copy of its holes
     unsigned holes_count, hole;                           // of them; index of the one to fill
-    struct vfs_file *old;                                 // its file; NULL if no byte of it is kept
+    struct vfs_file *old;                                 // its file; NULL if no byte of it is needed
     bool separate;                                        // the batches become a segment behind it
     bool sparse;                                          // the log is compacted, so offsets may be missing
-    uint8_t bad_header[BATCH_HEADER_BYTES];               // the hole's first bytes; zeros if there are none
-    int64_t segment_bytes, index_interval;                // of the log's configuration
+    uint8_t bad_header[BATCH_HEADER_BYTES];               // the hole's first bytes
+    size_t bad_header_bytes;                              // of them
+    bool gap_skipped;                      // the first fetched batch must be the one with that header
+    int64_t segment_bytes, index_interval; // of the log's configuration
 
     struct vfs_file *file;        // the new one
     log_offset base;              // of the new segment
@@ -124,6 +126,8 @@ static int begin(struct plog_patch *p, log_offset offset, time_ms now, struct er
     describe(p, log, s, hole);
     if (!p->separate && (hole->pos > 0 || hole->end < s->size))
         rc = plog__open(log, s, &p->old, msg);
+    else if (p->sparse && hole->pos < hole->end && plog__open(log, s, &p->old, NULL) != 0)
+        p->old = NULL; // only its first header would be read
     if (rc == 0 && !layout_path(p->path, p->dir, p->base, LAYOUT_LOG, LAYOUT_TMP))
         rc = err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", p->dir);
     s->patch = p;
@@ -146,8 +150,9 @@ int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms 
         rc = fs->ops->open(fs, p->path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
     mutex_unlock(owner->io_lock);
     size_t got;
-    if (rc == 0 && p->old)
-        (void)fs->ops->pread(p->old, p->bad_header, sizeof p->bad_header, p->holes[p->hole].pos, &got);
+    if (rc == 0 && p->old &&
+        fs->ops->pread(p->old, p->bad_header, sizeof p->bad_header, p->holes[p->hole].pos, &got) == 0)
+        p->bad_header_bytes = got;
     if (rc)
         plog_patch_abort(p);
     else
@@ -184,12 +189,34 @@ log_offset plog_patch_next(const struct plog_patch *p)
     return is_complete(p) || full ? -1 : p->next;
 }
 
+log_offset plog_patch_skip_gap(struct plog_patch *p)
+{
+    log_offset base = batch_base_offset(p->bad_header);
+    if (!p->sparse || p->written > 0 || p->bad_header_bytes < BATCH_CRC_START || base <= p->next ||
+        base >= p->holes[p->hole].to)
+        return -1;
+    p->gap_skipped = true;
+    return p->next = base;
+}
+
+// Whether `b` is the batch that the hole begins with, going by what is left of its header.
+static bool begins_hole(const struct plog_patch *p, const uint8_t *b)
+{
+    int differing_bits = 0;
+    for (size_t i = 0; i < p->bad_header_bytes; i++)
+        differing_bits += __builtin_popcount(b[i] ^ p->bad_header[i]);
+    return p->bad_header_bytes >= BATCH_CRC_START && differing_bits <= 1;
+}
+
 static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errmsg *msg)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
     log_offset base = batch_base_offset(b);
     if (batch_check_crc(b, NULL) != 0)
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld fails its checksum", (long long)p->next);
+    if (p->gap_skipped && p->written == 0 && (base != p->next || !begins_hole(p, b)))
+        return err_set(msg, ERR_MALFORMED, "the batch at offset %lld is not the damaged one",
+                       (long long)base);
     bool overlaps = base < (p->written ? p->next : hole->from);
     if (overlaps || (base > p->next && !p->sparse) ||
         (base < hole->to && (batch_next_offset(b) > hole->to || batch_next_offset(b) <= p->next)))
@@ -211,11 +238,7 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
 static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
-    int differing_bits = 0;
-    for (size_t i = 0; i < sizeof p->bad_header; i++)
-        differing_bits += __builtin_popcount(b[i] ^ p->bad_header[i]);
-    bool same = differing_bits <= 1;
-    return p->sparse && same && batch_size(b) == hole->end - hole->pos && hole->end < p->size;
+    return p->sparse && begins_hole(p, b) && batch_size(b) == hole->end - hole->pos && hole->end < p->size;
 }
 
 static void accept_batch(struct plog_patch *p, const uint8_t *b)

@@ -23,11 +23,14 @@ int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms 
                      struct errmsg *msg);
 // The offset to fetch next; -1 once the patch is complete. No lock.
 log_offset plog_patch_next(const struct plog_patch *patch);
+// In a compacted log the range includes the gap in front of its first batch, where every source may be
+// damaged. This moves an empty patch on to the offset in that batch's header and returns it; -1 if there is
+// no gap to skip. The patch then accepts only a first batch with the same header. No lock.
+log_offset plog_patch_skip_gap(struct plog_patch *patch);
 // Adds the source's response to a fetch at plog_patch_next. Batches behind the range and a partial last batch
 // are ignored.
 //   ERR_MALFORMED  a batch fails its checksum or does not fit this log's offsets or leader epochs. The
-//   batches
-//                  before it are kept, so the caller can go on with another source
+//                  batches before it are kept, so the caller can go on with another source
 //   ERR_AGAIN      there is no whole batch in `batches`
 //   other          the patch cannot be written, for example ERR_NOSPACE; abort it
 int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);

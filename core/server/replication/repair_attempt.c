@@ -286,6 +286,17 @@ static bool open_range(struct repair_attempt *a)
     return err != ERR_NOTFOUND && err != ERR_CANCELED; // a leader that cannot patch may still hand over
 }
 
+// No source had the start of the range. They are asked again if this log had compacted that part away.
+static bool skip_gap(struct repair_attempt *a)
+{
+    log_offset first = a->patch != NULL && a->bytes == 0 ? plog_patch_skip_gap(a->patch) : -1;
+    if (first < 0)
+        return false;
+    a->range.next = first;
+    a->asked = 0;
+    return true;
+}
+
 // Goes on with the current source, the next one, or the next range.
 static struct repair_command proceed(struct repair_attempt *a)
 {
@@ -299,6 +310,8 @@ static struct repair_command proceed(struct repair_attempt *a)
                                            .offset = a->range.next,
                                            .last_epoch = a->range.last_epoch,
                                            .max_bytes = repair_fetch_bytes(&a->range, a->bytes)};
+        if (skip_gap(a))
+            continue;
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
         log_offset end = close_patch(a) && complete ? a->range.from : a->range.to;
         // A range that spans several segments goes on at a higher offset; any other is not tried twice.

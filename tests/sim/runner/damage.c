@@ -186,11 +186,23 @@ static bool may_cut_a_source(struct run *r, const struct run_damage *d, log_offs
     return false;
 }
 
+// Without its bytes, a replica cannot tell that it had compacted an offset away. If another is damaged there,
+// that offset may have no copy left.
+static bool hides_a_damaged_gap(struct run *r, const struct run_damage *d, log_offset known_below)
+{
+    for (const struct run_damage *o = r->damages; o; o = o->next) {
+        log_offset at = o->node != d->node && o->partition == d->partition ? first_unhealed(r, o) : -1;
+        if (at >= known_below && slice_is_null(batch_on(d->node, d->partition, at, false)))
+            return true;
+    }
+    return false;
+}
+
 // Whether the bytes [from, to) of a segment may be destroyed. Notes which offsets they hold.
 static bool is_expendable(struct run *r, struct run_damage *d, struct slice file, size_t from, size_t to)
 {
     struct batch_iter it = batch_iter_of(file);
-    log_offset first = -1, last = -1;
+    log_offset first = -1, last = -1, known_below = 0;
     while (batch_iter_next(&it)) {
         size_t pos = (size_t)(it.batch - file.data);
         if (pos >= to || pos + it.size <= from)
@@ -200,10 +212,15 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
             return false;
         if (!has_copy(r, d, slice_of(it.batch, it.size)))
             return false;
+        if (from >= pos + BATCH_CRC_START)
+            known_below = batch_base_offset(it.batch);
         first = first < 0 ? batch_base_offset(it.batch) : first;
         last = batch_last_offset(it.batch);
     }
     if (it.err != 0 || (first >= 0 && may_cut_a_source(r, d, first)))
+        return false;
+    if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_internal(d->partition->topic) &&
+        hides_a_damaged_gap(r, d, known_below))
         return false;
     d->first = first;
     d->last = last;

@@ -75,25 +75,64 @@ static void a_partial_patch_keeps_the_rest_and_finds_further_damage(void **state
     replica_fini(&r);
 }
 
+#define LONE (END + 2) // offset of a batch with gaps on both sides
+
+// Returns that batch.
+static struct slice init_with_gaps(struct replica *r)
+{
+    replica_init(r, NULL, true);
+    r->store.config.cleanup_compact = true;
+    go_down(r, STOPPED);
+    come_up(r, STOPPED);
+    struct slice batch = batch_make(&(struct batch_spec){.base = LONE, .epoch = 5});
+    assert_int_equal(plog_append_copied(r->locks.log, batch, r->store.now, NULL), 0);
+    store_append_ok(&r->store, r->locks.log, &(struct batch_spec){.base = LONE + 3, .epoch = 5});
+    return batch;
+}
+
+static struct plog_patch *damage_lone_batch(struct replica *r, size_t byte)
+{
+    struct plog_patch *patch;
+    assert_int_equal(
+        vfs_faulty_corrupt(r->store.disk, segment_path(64, ".log"), PER_SEGMENT * r->batch_bytes + byte, 1),
+        0);
+    (void)check_all(r, UINT64_MAX);
+    assert_true(only_damage(r).from == END && only_damage(r).to == LONE + 3);
+    assert_int_equal(plog_patch_begin(&r->owner, END, 0, &patch, NULL), 0);
+    return patch;
+}
+
 static void a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it(void **state)
 {
     struct replica r;
-    struct plog_patch *patch;
-    replica_init(&r, NULL, true);
-    r.store.config.cleanup_compact = true;
-    go_down(&r, STOPPED);
-    come_up(&r, STOPPED);
-    struct slice batch = batch_make(&(struct batch_spec){.base = END + 1, .epoch = 5});
-    assert_int_equal(plog_append_copied(r.locks.log, batch, r.store.now, NULL), 0);
-    store_append_ok(&r.store, r.locks.log, &(struct batch_spec){.base = END + 4, .epoch = 5});
-    assert_int_equal(
-        vfs_faulty_corrupt(r.store.disk, segment_path(64, ".log"), PER_SEGMENT * r.batch_bytes + 70, 1), 0);
-    (void)check_all(&r, UINT64_MAX);
-    assert_int_equal(only_damage(&r).to, END + 4);
-    assert_int_equal(plog_patch_begin(&r.owner, END, 0, &patch, NULL), 0);
+    struct slice batch = init_with_gaps(&r);
+    struct plog_patch *patch = damage_lone_batch(&r, 70);
     assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
     assert_int_equal(plog_patch_next(patch), -1);
     assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
+    batch_free(batch);
+    replica_fini(&r);
+}
+
+static void the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch(void **state)
+{
+    static const struct batch_spec others[] = {{.base = LONE, .count = 2, .epoch = 5},
+                                               {.base = LONE + 1, .epoch = 5},
+                                               {.base = LONE + 3, .epoch = 5}};
+    struct replica r;
+    struct slice batch = init_with_gaps(&r);
+    struct plog_patch *patch = damage_lone_batch(&r, 18); // in the checksum
+    assert_int_equal(plog_patch_skip_gap(patch), LONE);
+    assert_int_equal(plog_patch_skip_gap(patch), -1);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        struct slice other = batch_make(&others[i]);
+        assert_int_equal(plog_patch_add(patch, other, NULL), ERR_MALFORMED);
+        batch_free(other);
+    }
+    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_false(plog_is_damaged(r.locks.log));
     assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
     batch_free(batch);
     replica_fini(&r);
@@ -303,6 +342,7 @@ int main(void)
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
+        cmocka_unit_test(the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
         cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
