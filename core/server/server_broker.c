@@ -515,7 +515,7 @@ void server_broker_start(struct server *s)
     s->broker.forwarder = s->forwarder;
     s->producer_ids = producer_ids_create(&s->broker, s->broker_loop, s->forwards);
     s->dirs = dir_assignments_create(&s->broker, s->broker_loop, s->forwards);
-    s->broker.tier = tier_create(&s->broker, s->broker_loop, s->forwards);
+    s->broker.tier = tier_create(&s->broker, s->incarnation, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);

@@ -63,6 +63,22 @@ const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_
     return below_topic(at, out, "topic");
 }
 
+const char *remote_presence_directory(const char *cluster, char out[REMOTE_KEY_BYTES])
+{
+    (void)snprintf(out, REMOTE_KEY_BYTES, "%s/presence/", cluster);
+    return out;
+}
+
+const char *remote_presence_key(const char *cluster, const struct remote_process *process,
+                                char out[REMOTE_KEY_BYTES])
+{
+    char incarnation[UUID_TEXT_BYTES];
+    uuid_format(process->incarnation, incarnation);
+    size_t n = strlen(remote_presence_directory(cluster, out));
+    (void)snprintf(out + n, REMOTE_KEY_BYTES - n, "%d-%s", process->broker, incarnation);
+    return out;
+}
+
 static const char *last_name(const char *key)
 {
     const char *slash = strrchr(key, '/');
@@ -98,4 +114,14 @@ bool remote_shared_name_parse(const char *key, uint64_t *branch)
     const char *name = last_name(key);
     return strncmp(name, SHARED_PREFIX, strlen(SHARED_PREFIX)) == 0 &&
            remote_hex_parse(slice_str(name + strlen(SHARED_PREFIX)), branch);
+}
+
+bool remote_presence_name_parse(const char *key, struct remote_process *process)
+{
+    const char *name = last_name(key), *hyphen = strchr(name, '-');
+    int64_t id;
+    if (!hyphen || !text_number(slice_of(name, (size_t)(hyphen - name)), &id) || id > INT32_MAX)
+        return false;
+    process->broker = (broker_id)id;
+    return uuid_parse(slice_str(hyphen + 1), &process->incarnation);
 }

@@ -9,6 +9,7 @@ storage_sources += files(
   'keys.c',
   'manifest.c',
   'marker.c',
+  'presence.c',
   'segment_upload.c',
   'span.c',
   'store.c',

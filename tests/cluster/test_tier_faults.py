@@ -19,7 +19,7 @@ TOPIC = 'history'
 RECORD_BYTES, RECORDS_PER_SEGMENT = 16000, 66
 SETTINGS = {'kraft.remote.log.sweep.interval.ms': 1000, 'log.segment.delete.delay.ms': 500, 'log.retention.check.interval.ms': 200,
             'remote.log.manager.task.interval.ms': 500, 'remote.log.manager.task.retry.backoff.ms': 100,
-            'remote.log.manager.task.retry.backoff.max.ms': 500}
+            'remote.log.manager.task.retry.backoff.max.ms': 500, 'kraft.remote.log.presence.interval.ms': 200}
 TIERED = {'remote.storage.enable': 'true', 'segment.bytes': 1 << 20, 'local.retention.bytes': 1, 'min.insync.replicas': 2}
 SEGMENT, MANIFEST, MARKER = r'\w+/[\w-]+\.segment$', r'\w+/[\w-]+\.manifest$', r'head/\d'
 LATE, HALF, UNANSWERED = 0, 0.5, 1
@@ -134,13 +134,14 @@ class Trial:
         """How many objects of each kind each partition has."""
         counts = collections.Counter()
         for key in self.store.keys():
-            _cluster, _topic, partition, *rest = key.split('/')
+            _cluster, topic, partition, *rest = key.split('/')
+            partition = topic if topic == 'presence' else partition
             counts[partition, 'marker' if rest[:1] == ['head'] else key.rpartition('.')[2] if rest else None] += 1
         return counts
 
     def assert_no_orphan_stays(self):
         def wanted():
-            counts = {('topic', None): 1}
+            counts = {('topic', None): 1, ('presence', None): len(self.brokers.nodes)}
             for row in self.status()['partitions']:
                 p = str(row['partition'])
                 counts |= {(p, 'segment'): row['remote_segments'], (p, 'manifest'): 1, (p, 'marker'): 1}

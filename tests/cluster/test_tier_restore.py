@@ -26,7 +26,7 @@ PARTITIONS = 34  # more than one response describes
 
 def store_settings(root):
     return {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': root, 'log.segment.delete.delay.ms': 0,
-            'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 50}
+            'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 50, 'kraft.remote.log.presence.interval.ms': 50}
 
 
 def admin(node, *arguments):
@@ -40,7 +40,7 @@ def refusal(node, *arguments):
 
 
 def objects(directory):
-    return {path: path.read_bytes() for path in pathlib.Path(directory).rglob('*') if path.is_file()}
+    return {path: path.read_bytes() for path in pathlib.Path(directory).rglob('*') if path.is_file() and path.parent.name != 'presence'}
 
 
 def listed(node, topic, timestamp, partition=0):

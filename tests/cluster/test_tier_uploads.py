@@ -2,6 +2,7 @@
 """Uploads by real nodes: large segments, Kafka's own tiered partitions, and metadata that is older than the store."""
 import json
 import os
+import shutil
 import struct
 import time
 from pathlib import Path
@@ -20,7 +21,8 @@ KAFKA_STORAGE_ERROR = 56
 
 def settings(store):
     return {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': store, 'log.segment.delete.delay.ms': 0,
-            'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 50, 'kraft.remote.log.sweep.interval.ms': 200}
+            'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 50, 'kraft.remote.log.sweep.interval.ms': 200,
+            'kraft.remote.log.presence.interval.ms': 50}
 
 
 def names(store, pattern='*'):
@@ -215,6 +217,26 @@ def test_a_second_cluster_from_a_backup_cannot_delete_an_idle_tier(cluster, tmp_
         second.stop()
     assert set(names(store, '*.segment')) == theirs
     check_values(first.start(), 't', [value(offset) for offset in range(4)])
+
+
+@pytest.mark.slow
+def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
+    """The presence interval is long, so that a stall of the machine does not look like a stop."""
+    store = tmp_path / 'store'
+    patient = settings(store) | {'kraft.remote.log.presence.interval.ms': 1000, 'kraft.remote.log.sweep.interval.ms': 3600000}
+    first = cluster.single(extra=patient)
+    create(first, 't')
+    fill(first, 't', 0, 4)
+    with kraft.Cluster() as other:
+        clone = other.add(1, extra=patient)
+        clone.write_config()
+        with kraft.frozen(first):
+            shutil.copytree(first.data, clone.data, dirs_exist_ok=True)
+        clone.start()
+        with wire.Client(clone.port) as client:
+            assert client.delete_topics(['t']) == [('t', wire.NONE)]
+        kraft.wait_for('the end of the burial', lambda: 'keeping them' in clone.log_tail(1000))
+    check_values(first, 't', [value(offset) for offset in range(4)])
 
 
 @pytest.mark.slow

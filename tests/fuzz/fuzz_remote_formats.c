@@ -8,6 +8,7 @@
 #include "storage/remote/envelope.h"
 #include "storage/remote/footer.h"
 #include "storage/remote/marker.h"
+#include "storage/remote/presence.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct remote_id id = {1, 1};
@@ -65,17 +66,29 @@ static void marker_and_topic(struct slice fields, struct strbuf *bytes)
     arena_fini(&arena);
 }
 
+static void presence(struct slice fields, struct strbuf *bytes)
+{
+    struct remote_presence p;
+    if (remote_presence_decode(seal(bytes, "KRPR", fields), &p, NULL) != 0)
+        return;
+    remote_presence_encode(&p, bytes);
+    remote_presence_fini(&p);
+    MUST(remote_presence_decode(strbuf_slice(bytes), &p, NULL) == 0);
+    remote_presence_fini(&p);
+}
+
 static void text(struct slice in)
 {
     struct remote_head head;
     struct remote_id found;
     enum remote_kind kind;
     uint64_t branch;
+    struct remote_process process;
     char line[REMOTE_HEAD_TEXT_BYTES], *key = slice_dup_str(in);
     if (remote_head_parse(in, &head))
         MUST(remote_head_parse(remote_head_format(&head, line), &head));
     MUST(remote_object_name_parse(key, &found, &kind) + remote_marker_name_parse(key, &found, &branch) +
-             remote_shared_name_parse(key, &branch) <=
+             remote_shared_name_parse(key, &branch) + remote_presence_name_parse(key, &process) <=
          1);
     mem_free(key);
 }
@@ -96,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 2:
         marker_and_topic(in, &bytes);
+        presence(in, &bytes);
         break;
     default:
         text(in);

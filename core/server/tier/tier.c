@@ -248,8 +248,10 @@ static void follow_config(struct tier *t, const struct image *image, const struc
 {
     struct uuid id;
     partition_id index;
-    if (tier_section_parse(c->type, c->name, &id, &index))
+    if (tier_section_parse(c->type, c->name, &id, &index)) {
+        tier__presence_wake(t->presence, true);
         consider(t, image, id, index, false);
+    }
     const struct image_topic *topic =
         c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
     for (index = 0; topic && index < topic_partition_count(topic); index++)
@@ -269,6 +271,8 @@ void tier_follow(struct tier *t, const struct image_delta *delta)
     if (!t || t->stopped)
         return;
     broker_id self = t->broker->settings.id;
+    if (delta->brokers_count > 0)
+        tier__presence_wake(t->presence, false);
     for (int64_t i = 0; i < delta->configs_count; i++)
         follow_config(t, delta->to, &delta->configs[i]);
     for (const struct delta_partition *p = delta->partitions;
@@ -280,7 +284,8 @@ void tier_follow(struct tier *t, const struct image_delta *delta)
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
-struct tier *tier_create(struct broker *b, struct node_loop *loop, struct controller_channel *channel)
+struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_loop *loop,
+                         struct controller_channel *channel)
 {
     if (!b->store)
         return NULL;
@@ -294,6 +299,7 @@ struct tier *tier_create(struct broker *b, struct node_loop *loop, struct contro
     t->backoff_ms_max = setting(t, NULL, "remote.log.manager.task.retry.backoff.max.ms");
     t->upload_interval_ms = setting(t, NULL, "kraft.remote.log.upload.interval.ms");
     t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
+    t->presence_interval_ms = setting(t, NULL, "kraft.remote.log.presence.interval.ms");
     t->burial_delay_ms = b->settings.file_delete_delay_ms;
     t->first_check = tier_after(t, b->settings.log_retention_check_ms);
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
@@ -302,6 +308,7 @@ struct tier *tier_create(struct broker *b, struct node_loop *loop, struct contro
     list_init(&t->sent);
     mutex_init(&t->lock);
     hmap_init(&t->tasks, HMAP_SLICE);
+    t->presence = tier__presence_create(t, incarnation);
     return t;
 }
 
@@ -311,6 +318,7 @@ void tier_stop(struct tier *t)
         return;
     t->stopped = true;
     node_timer_stop(t->loop, &t->tick);
+    tier__presence_stop(t->presence);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
         atomic_store(&((struct tier_task *)slot->value)->canceled, true);
@@ -324,6 +332,7 @@ void tier_free(struct tier *t)
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
         free_task(slot->value);
     hmap_fini(&t->tasks);
+    tier__presence_free(t->presence);
     mem_free(t->scan);
     mutex_fini(&t->lock);
     mem_free(t);

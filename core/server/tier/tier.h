@@ -14,7 +14,8 @@ struct node_loop;
 struct tier;
 
 // NULL without a store; the other functions accept that. All but tier_free are called on `loop`.
-struct tier *tier_create(struct broker *b, struct node_loop *loop, struct controller_channel *channel);
+struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_loop *loop,
+                         struct controller_channel *channel);
 void tier_follow(struct tier *t, const struct image_delta *delta); // after the partitions have applied it
 void tier_stop(struct tier *t);                                    // before the channel is closed
 void tier_free(struct tier *t);                                    // after the loops and pools have ended

@@ -15,6 +15,7 @@
 
 struct counting {
     const struct remote_head *head;
+    bool is_tombstone; // whose claim differs from it only in the sequence
     struct tier_census *census;
 };
 
@@ -28,9 +29,10 @@ static int count_marker_cb(void *data, const struct store_entry *entry)
     if (!is_note && !remote_marker_name_parse(entry->key, &id, &branch))
         return 0;
     census->highest = id.sequence > census->highest ? id.sequence : census->highest;
+    bool is_own = c->is_tombstone ? id.nonce == c->head->id.nonce : remote_id_equal(id, c->head->id);
     if (branch != c->head->branch)
         census->others++;
-    else if (is_note || (id.sequence >= c->head->id.sequence && !remote_id_equal(id, c->head->id)))
+    else if (is_note || (id.sequence >= c->head->id.sequence && !is_own))
         census->shared = true;
     else if (census->markers && census->markers->count < TIER_GARBAGE_MAX)
         tier_objects_add(census->markers, id, REMOTE_MARKER, 0);
@@ -41,7 +43,8 @@ int tier__census(struct tier_turn *turn, const struct remote_head *head, struct 
 {
     char directory[REMOTE_KEY_BYTES];
     return store_list(turn->store, remote_marker_directory(&turn->place, turn->task->key.index, directory),
-                      STORE_ALL, count_marker_cb, &(struct counting){head, census}, &turn->call, &turn->msg);
+                      STORE_ALL, count_marker_cb, &(struct counting){head, turn->task->key.burial, census},
+                      &turn->call, &turn->msg);
 }
 
 // A restore takes the marker with the highest sequence.
@@ -162,6 +165,15 @@ int tier__claim(struct tier_turn *turn)
     }
     tier__propose(turn, &next);
     return 0;
+}
+
+int tier__claim_tombstone(struct tier_turn *turn, const struct remote_head *last)
+{
+    struct remote_marker marker = {*last, node_wall(turn->tier->broker->node),
+                                   image_next_producer_id(turn->image)};
+    marker.head.id.sequence++;
+    return remote_marker_put(turn->store, &turn->place, turn->task->key.index, &marker, &turn->call,
+                             &turn->msg);
 }
 
 // ---- markers --------------------------------------------------------------------------------------------

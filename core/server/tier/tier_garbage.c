@@ -3,7 +3,7 @@
 //
 // An object that the head does not name, with a sequence at or below the head's, can never be committed. A
 // sweep finds those that a crash, a lost leadership or a late put has left. Nothing is deleted because a read
-// has failed, and nothing outside the head's own branch.
+// has failed, nothing outside the head's own branch, and nothing while the branch is held (tier_presence.c).
 #include "core/server/tier/tier_priv.h"
 
 #include <stdlib.h>
@@ -176,15 +176,26 @@ static int sweep(struct tier_turn *turn)
     return 0;
 }
 
+// A contested branch is checked even without garbage, so that the two copies part while both run.
+static int delete_garbage(struct tier_turn *turn, mono_us now)
+{
+    struct tier_task *task = turn->task;
+    bool is_due = task->garbage.count > 0 && task->garbage.list[0].due <= now;
+    enum tier_hold hold = tier__known_hold(turn);
+    int rc = is_due ? tier__hold(turn, &hold) : 0;
+    bool deletes = is_due && hold == TIER_FREE;
+    if (rc == 0 && (deletes || hold == TIER_CONTESTED))
+        rc = tier__check_branch(turn, NULL);
+    if (rc == 0 && hold != TIER_FREE)
+        task->held_until = tier_after(turn->tier, turn->tier->presence_interval_ms);
+    return rc == 0 && deletes ? delete_due(turn, task->head.branch, &task->garbage) : rc;
+}
+
 int tier__clean(struct tier_turn *turn)
 {
     struct tier_task *task = turn->task;
     mono_us now = tier_now(turn->tier);
-    int rc = 0;
-    if (task->garbage.count > 0 && task->garbage.list[0].due <= now) {
-        rc = tier__check_branch(turn, NULL);
-        rc = rc ? rc : delete_due(turn, task->head.branch, &task->garbage);
-    }
+    int rc = now >= task->held_until ? delete_garbage(turn, now) : 0;
     return rc == 0 && task->sweep_at <= now ? sweep(turn) : rc;
 }
 
@@ -212,14 +223,22 @@ static int collect_cb(void *data, const struct store_entry *entry)
     return found->count >= TIER_DELETES_PER_TURN ? ERR_EXISTS : 0;
 }
 
-// One pass, markers first, so that a restore never finds half a tier. *empty: it found nothing to delete.
+// One pass, markers first, so that a restore never finds half a tier. *empty: there is nothing to delete.
 static int empty_branch(struct tier_turn *turn, const struct remote_head *last, bool *empty)
 {
     struct tier_task *task = turn->task;
     struct tier_objects found = {0};
     struct tier_census census = {.markers = &found};
     char key[REMOTE_KEY_BYTES];
-    int rc = tier__census(turn, last, &census);
+    enum tier_hold hold;
+    int rc = tier__hold(turn, &hold);
+    if (rc == 0 && hold != TIER_UNDECIDED)
+        rc = tier__census(turn, last, &census);
+    if (rc == 0 && hold != TIER_FREE && !census.shared) {
+        tier_objects_clear(&found);
+        task->sweep_at = tier_after(turn->tier, turn->tier->presence_interval_ms);
+        return hold == TIER_CONTESTED ? tier__claim_tombstone(turn, last) : 0;
+    }
     if (rc == 0 && census.shared) {
         tier__log(turn, LOG_LEVEL_WARN,
                   "another copy of this cluster uses the deleted remote records; keeping them");

@@ -90,6 +90,7 @@ struct tier_task {
     struct remote_entry oldest;    // first segment of `head`; `objects` is 0 if it is not known
     struct tier_objects garbage;   // in the order of their deletion
     int64_t delete_delay_ms;       // file.delete.delay.ms
+    mono_us held_until;            // no deletion and no look at a contested branch before then
     mono_us sweep_at;              // next search for orphans; in a burial, the next pass
     int64_t sweep_gap_ms;          // before that; grows
     mono_us copy_at;               // reserved for the next upload under the byte rate; 0 none
@@ -101,14 +102,16 @@ struct tier {
     struct broker *broker;
     struct node_loop *loop;
     struct controller_channel *channel;
+    struct tier_presence *presence;
     char cluster[REMOTE_CLUSTER_BYTES];
-    int64_t interval_ms;        // remote.log.manager.task.interval.ms
-    int64_t backoff_ms;         // remote.log.manager.task.retry.backoff.ms
-    int64_t backoff_ms_max;     // remote.log.manager.task.retry.backoff.max.ms
-    int64_t upload_interval_ms; // kraft.remote.log.upload.interval.ms
-    int64_t sweep_interval_ms;  // kraft.remote.log.sweep.interval.ms
-    int64_t burial_delay_ms;    // log.segment.delete.delay.ms
-    mono_us first_check;        // log.retention.check.interval.ms after the start
+    int64_t interval_ms;          // remote.log.manager.task.interval.ms
+    int64_t backoff_ms;           // remote.log.manager.task.retry.backoff.ms
+    int64_t backoff_ms_max;       // remote.log.manager.task.retry.backoff.max.ms
+    int64_t upload_interval_ms;   // kraft.remote.log.upload.interval.ms
+    int64_t sweep_interval_ms;    // kraft.remote.log.sweep.interval.ms
+    int64_t presence_interval_ms; // kraft.remote.log.presence.interval.ms
+    int64_t burial_delay_ms;      // log.segment.delete.delay.ms
+    mono_us first_check;          // log.retention.check.interval.ms after the start
 
     // The loop's own.
     struct node_pool *pool, *scan_pool; // NULL before the first task
@@ -118,7 +121,7 @@ struct tier {
     struct channel_request request;     // for `sent`
     bool stopped;
 
-    struct mutex lock;    // taken last; guards the next three and what the tasks say
+    struct mutex lock;    // taken last; guards the next three and what the tasks and the presence say
     struct hmap tasks;    // by key; only the loop changes it
     int64_t copy_rate;    // remote.log.manager.copy.max.bytes.per.second
     mono_us copy_free_at; // uploads are reserved up to then
@@ -174,7 +177,24 @@ void tier__settle(struct tier_task *task); // after a turn or an answer: starts 
 // ---- tier_commits.c, on the loop ----
 void tier__commit(struct tier_task *task);
 
+// ---- tier_presence.c ----
+// These are called like tier_create, tier_follow, tier_stop and tier_free.
+struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnation);
+// Brokers or heads have changed. Nothing runs before the first call with `has_section`.
+void tier__presence_wake(struct tier_presence *w, bool has_section);
+void tier__presence_stop(struct tier_presence *w);
+void tier__presence_free(struct tier_presence *w);
+// Whether the turn may delete from its branch.
+enum tier_hold {
+    TIER_FREE,
+    TIER_UNDECIDED, // a process that may belong to another copy has not been watched for long enough
+    TIER_CONTESTED, // such a process runs, and its metadata names the branch
+};
+enum tier_hold tier__known_hold(struct tier_turn *turn);      // as of the last round; makes no request
+int tier__hold(struct tier_turn *turn, enum tier_hold *hold); // as of now; blocks
+
 // ---- tier_turn.c ----
+bool tier__may_warn(struct tier *t); // limits the warnings of an outage; any thread
 // Each may be called by the owner of the task.
 void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error);
 void tier__succeeded(struct tier_task *task, struct tier_retry *retry);
@@ -204,6 +224,8 @@ struct tier_census {
 };
 int tier__census(struct tier_turn *turn, const struct remote_head *head, struct tier_census *census);
 int tier__claim(struct tier_turn *turn);
+// Puts a marker above the tombstone's, as a claim would, so that a copy which uses the branch leaves it.
+int tier__claim_tombstone(struct tier_turn *turn, const struct remote_head *last);
 int tier__publish(struct tier_turn *turn);
 // ERR_FENCED if the branch is shared; a move to a new one has been proposed then.
 int tier__check_branch(struct tier_turn *turn, struct tier_objects *markers);

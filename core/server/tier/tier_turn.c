@@ -48,6 +48,11 @@ static void set_error(struct tier *t, struct tier_retry *retry, const char *erro
     mem_free(old);
 }
 
+bool tier__may_warn(struct tier *t)
+{
+    return log_limit_allow(&t->warnings, tier_now(t), WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL);
+}
+
 void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error)
 {
     struct tier *t = task->tier;
@@ -61,7 +66,7 @@ void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *
     retry->failures++;
     atomic_fetch_add(deleting ? &t->delete_errors : &t->copy_errors, 1);
     set_error(t, retry, error);
-    if (log_limit_allow(&t->warnings, tier_now(t), WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
+    if (tier__may_warn(t))
         log_about(task, LOG_LEVEL_WARN,
                   deleting ? "unused remote objects cannot be deleted; trying again"
                            : "the remote tier cannot be updated; records stay on the local disk",
@@ -295,9 +300,9 @@ static int clean(struct tier_turn *turn)
         else if (rc != ERR_CANCELED && !task->proposal.pending)
             tier__failed(task, &task->cleanup, turn->msg.text);
     }
-    mono_us next = task->sweep_at;
-    if (task->garbage.count > 0 && task->garbage.list[0].due < next)
-        next = task->garbage.list[0].due;
+    mono_us next = task->garbage.count > 0 ? task->garbage.list[0].due : task->sweep_at;
+    next = next > task->held_until ? next : task->held_until;
+    next = next < task->sweep_at ? next : task->sweep_at;
     next = next > task->cleanup.at ? next : task->cleanup.at;
     task->wake_at = next < task->wake_at ? next : task->wake_at;
     return rc == ERR_CANCELED ? rc : 0;

@@ -131,12 +131,28 @@ static bool has_backlog(struct sim *s, const struct image_topic *t, const struct
     return closed_end > log->head.end && closed_end > leader->state.log_start;
 }
 
+// Only a cluster with a tier looks for the presence objects of stopped processes.
+static bool may_be_present(const struct image *img, const char *key)
+{
+    struct remote_process process;
+    if (!remote_presence_name_parse(key, &process))
+        return false;
+    const struct image_broker *b = image_broker(img, process.broker);
+    if (b && uuid_equal(b->incarnation, process.incarnation))
+        return true;
+    for (const struct image_topic *t = NULL; (t = image_topic_next(img, t)) != NULL;)
+        if (tier_topic_has_head(img, t))
+            return false;
+    return true;
+}
+
 // A broker that has not heard of a topic's deletion may write to it after the cleanup has ended.
 static int find_orphan_cb(void *data, const struct store_entry *entry)
 {
     struct census *c = data;
     if (hmap_get_u64(&c->named, hash_bytes_seeded(entry->key, strlen(entry->key), 0)) ||
-        sim_store_was_put_for_nobody(c->sim->store, entry->key))
+        sim_store_was_put_for_nobody(c->sim->store, entry->key) ||
+        may_be_present(committed_image(c->sim), entry->key))
         return 0;
     (void)snprintf(c->why, WHY_BYTES, "the orphan %s stays in the store", entry->key);
     return ERR_EXISTS;

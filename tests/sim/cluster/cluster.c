@@ -80,10 +80,11 @@ static void add_tiering(struct strbuf *b, const struct plan *p)
 {
     strbuf_printf(b, "log.local.retention.ms=%u\n", p->local_ms);
     add_number(b, "kraft.remote.cache.bytes", p->seed % 2 ? 1 << 20 : 0);
-    strbuf_add_str(b, "remote.log.storage.system.enable=true\nrsm.config.storage.root=" SIM_STORE_ROOT "\n"
-                      "remote.log.manager.task.interval.ms=500\nkraft.remote.log.sweep.interval.ms=5000\n"
-                      "remote.log.manager.task.retry.backoff.ms=100\n"
-                      "remote.log.manager.task.retry.backoff.max.ms=1000\nremote.fetch.max.wait.ms=10\n");
+    strbuf_add_str(b,
+                   "remote.log.storage.system.enable=true\nrsm.config.storage.root=" SIM_STORE_ROOT "\n"
+                   "remote.log.manager.task.interval.ms=500\nkraft.remote.log.sweep.interval.ms=5000\n"
+                   "remote.log.manager.task.retry.backoff.ms=100\nkraft.remote.log.presence.interval.ms=500\n"
+                   "remote.log.manager.task.retry.backoff.max.ms=1000\nremote.fetch.max.wait.ms=10\n");
 }
 
 void cluster_write_properties(struct sim_node *n)

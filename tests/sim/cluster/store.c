@@ -64,7 +64,7 @@ static bool topic_is_deleted(struct sim *s, const char *key)
 
 static void note_put(struct sim_store *store, const char *key)
 {
-    if (!topic_is_deleted(store->sim, key))
+    if (strstr(key, "/presence/") || !topic_is_deleted(store->sim, key))
         return;
     store->strays = realloc(store->strays, (store->strays_count + 1) * sizeof *store->strays);
     MUST(store->strays != NULL);

@@ -541,9 +541,9 @@ static void a_tombstone_spares_a_branch_that_a_copy_has_claimed(void **state)
     produce_and_settle(5);
     struct remote_marker theirs = {.head = tier_head()};
     struct remote_place place = tier_place();
-    theirs.head.id.sequence++;
+    theirs.head.id = (struct remote_id){theirs.head.id.sequence + 1, 5};
     assert_int_equal(remote_marker_put(&bucket.store, &place, 0, &theirs, NULL, NULL), 0);
-    unsigned objects = bucket.count;
+    unsigned objects = bucket.count - bucket_count("/presence/");
     tier_delete_topic();
     tier_run(TIER_SETTLE_MS);
     assert_true(bucket.count == objects && tier_head().id.sequence == 0);

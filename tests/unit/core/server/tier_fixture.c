@@ -73,9 +73,11 @@ unsigned bucket_count(const char *part)
     return count;
 }
 
-static int fault(struct errmsg *msg)
+static int fault(const char *key, struct errmsg *msg)
 {
-    return ++bucket.calls == bucket.failing_call || bucket.down
+    bool is_presence = strstr(key, "/presence/") != NULL;
+    bucket.presence_calls += is_presence;
+    return (!is_presence && ++bucket.calls == bucket.failing_call) || bucket.down
                ? err_set(msg, ERR_TIMEOUT, "the bucket is silent")
                : 0;
 }
@@ -83,7 +85,7 @@ static int fault(struct errmsg *msg)
 static int put(struct object_store *s, const char *key, const struct rope *body,
                const struct store_call *call, struct errmsg *msg)
 {
-    int failure = fault(msg);
+    int failure = fault(key, msg);
     uint8_t *bytes = malloc(body->len + 1);
     int rc = store_read_body(body, 0, bytes, body->len);
     if (rc == 0 && (failure == 0 || bucket.failure_lands))
@@ -98,7 +100,7 @@ static int get_range(struct object_store *s, const char *key, uint64_t pos, size
                      const struct store_call *call, struct errmsg *msg)
 {
     const struct bucket_object *o = find(key);
-    int rc = fault(msg);
+    int rc = fault(key, msg);
     if (rc || !o || pos + len > o->bytes.len)
         return rc ? rc : err_set(msg, o ? ERR_RANGE : ERR_NOTFOUND, "no such range");
     memcpy(buf, o->bytes.data + pos, len);
@@ -109,7 +111,7 @@ static int get(struct object_store *s, const char *key, size_t bytes_max, struct
                const struct store_call *call, struct errmsg *msg)
 {
     const struct bucket_object *o = find(key);
-    int rc = fault(msg);
+    int rc = fault(key, msg);
     if (rc || !o)
         return rc ? rc : err_set(msg, ERR_NOTFOUND, "no such object");
     strbuf_clear(out);
@@ -120,7 +122,7 @@ static int get(struct object_store *s, const char *key, size_t bytes_max, struct
 static int remove_object(struct object_store *s, const char *key, const struct store_call *call,
                          struct errmsg *msg)
 {
-    int rc = bucket.refuses_deletes ? err_set(msg, ERR_LOGIN, "deleting is not allowed") : fault(msg);
+    int rc = bucket.refuses_deletes ? err_set(msg, ERR_LOGIN, "deleting is not allowed") : fault(key, msg);
     if (rc == 0 && bucket.on_removal)
         bucket.on_removal(key);
     if (rc == 0 || bucket.failure_lands)
@@ -131,7 +133,7 @@ static int remove_object(struct object_store *s, const char *key, const struct s
 static int list(struct object_store *s, const char *directory, enum store_depth depth, store_entry_cb *each,
                 void *data, const struct store_call *call, struct errmsg *msg)
 {
-    int rc = fault(msg);
+    int rc = fault(directory, msg);
     for (unsigned i = bucket.count; rc == 0 && i-- > 0;) {
         const struct bucket_object *o = &bucket.objects[i];
         if (strncmp(o->key, directory, strlen(directory)) == 0)
@@ -253,8 +255,8 @@ void tier_start(unsigned brokers, const char *properties, const char *configs)
         "remote.log.storage.system.enable=true\nlog.segment.delete.delay.ms=%d\n"
         "remote.log.manager.task.interval.ms=2000\nremote.log.manager.task.retry.backoff.max.ms=2000\n"
         "log.retention.check.interval.ms=1000\nlog.retention.ms=-1\n"
-        "transaction.partition.verification.enable=false\n%s",
-        TIER_DELAY_MS, properties);
+        "transaction.partition.verification.enable=false\nkraft.remote.log.presence.interval.ms=%d\n%s",
+        TIER_DELAY_MS, TIER_PRESENCE_MS, properties);
     nodes_init(&nodes, 1, 1, brokers, brokers == 0, all);
     nodes.store = &bucket.store;
     nodes_start_all(&nodes);
@@ -292,11 +294,15 @@ int16_t tier_configure(const char *text)
 
 void tier_delete_topic(void)
 {
+    tier_delete_topic_at(tier_leader());
+}
+
+void tier_delete_topic_at(struct sim_node *broker)
+{
     struct slice name = SLICE_LIT("t");
     struct kp_delete_topics_request in = {
         .topic_names = &name, .topic_names_count = 1, .timeout_ms = LONG_MS};
-    struct kp_delete_topics_response *out =
-        nodes_ask(&nodes, tier_leader(), KP_API_DELETE_TOPICS, 5, &in, LONG_MS);
+    struct kp_delete_topics_response *out = nodes_ask(&nodes, broker, KP_API_DELETE_TOPICS, 5, &in, LONG_MS);
     assert_int_equal(out->responses[0].error_code, KE_NONE);
 }
 
@@ -447,5 +453,6 @@ void tier_check_exact(void)
     assert_int_equal(remote_marker_load_latest(&bucket.store, &place, 0, &marker, NULL, NULL), 0);
     assert_true(remote_id_equal(marker.head.id, head.id));
     assert_int_equal(bucket_count("/topic"), 1);
-    assert_int_equal(bucket.count, head.objects + pages_seen + (head.objects > 0) + 2);
+    assert_int_equal(bucket.count - bucket_count("/presence/"),
+                     head.objects + pages_seen + (head.objects > 0) + 2);
 }

@@ -9,10 +9,11 @@
 #include "tests/unit/core/server/node_fixture.h"
 
 #define BUCKET_OBJECTS_MAX 4096
-#define TIER_VALUE_BYTES 400 // of a record
-#define TIER_PER_SEGMENT 2   // records
-#define TIER_DELAY_MS 5000   // before anything is deleted
-#define TIER_SETTLE_MS 60000 // enough for uploads, sweeps and deletions
+#define TIER_VALUE_BYTES 400  // of a record
+#define TIER_PER_SEGMENT 2    // records
+#define TIER_DELAY_MS 5000    // before anything is deleted
+#define TIER_PRESENCE_MS 2000 // kraft.remote.log.presence.interval.ms
+#define TIER_SETTLE_MS 60000  // enough for uploads, sweeps and deletions
 
 struct bucket {
     struct object_store store; // first, so that pointers convert
@@ -21,7 +22,8 @@ struct bucket {
         struct slice bytes; // malloc'd
     } objects[BUCKET_OBJECTS_MAX];
     unsigned count;
-    unsigned calls;                      // so far
+    unsigned calls;                      // so far, without the next
+    unsigned presence_calls;             // about presence objects
     unsigned failing_call;               // the call of this number fails; 0 none
     bool failure_lands;                  // but takes effect
     bool down;                           // every call fails
@@ -42,6 +44,7 @@ void tier_start(unsigned brokers, const char *properties, const char *configs);
 int tier_teardown(void **state);
 int16_t tier_configure(const char *configs);
 void tier_delete_topic(void);
+void tier_delete_topic_at(struct sim_node *broker);
 void tier_delete_records(log_offset below);
 void tier_produce(unsigned records);
 void tier_produce_keys(const char *keys); // a record for each character
@@ -59,7 +62,8 @@ struct tier_figures tier_figures(void);
 // All segments of the head, read and checked: they follow each other, and hold every offset once.
 const struct remote_entry *tier_segments(void);
 struct remote_footer tier_footer(const struct remote_entry *segment);
-// The same, and the bucket holds nothing but the head's objects, its marker and the topic object.
+// The same, and the bucket holds nothing but the head's objects, its marker, the topic object and presence
+// objects.
 void tier_check_exact(void);
 
 #endif

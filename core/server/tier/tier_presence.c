@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds back deletions while a process of another copy of the cluster may need the objects.
+//
+// While the image has a head or a tombstone, the broker makes a round at every interval: it puts its presence
+// object, and reads those of strangers. A process is a peer only if each has the other's incarnation in its
+// metadata. A copy's processes are all new, so no broker of the original has them.
+//
+//   - A stranger that is new holds every branch, because its object may be older than the copy.
+//   - A stranger that keeps writing holds the branches that it lists.
+//   - The object of a stranger that has stopped writing is removed, which ends its hold.
+//
+// A broker's earlier process is a stranger too. That only delays deletions: a partition leaves its branch for
+// markers alone (tier_branch.c), and a hold makes it look at them.
+#include "core/server/tier/tier_priv.h"
+
+#include "core/base/mem.h"
+#include "storage/remote/presence.h"
+
+#define SILENT_INTERVALS 5 // after which a process counts as stopped
+#define CHANGES_TO_TRUST 2 // the object after the first change may have been composed before the first look
+
+// Another process that has a presence object.
+struct other {
+    struct remote_process process;
+    struct remote_presence presence; // as last read; zero if unreadable, and for a peer
+    bool knows_us;                   // it has listed our incarnation
+    uint32_t changes;                // of its round, up to CHANGES_TO_TRUST
+    int64_t silent_ms;               // the intervals of our successful rounds in a row that saw no change
+    int64_t listed;                  // our last round that found it
+};
+
+struct tier_presence {
+    struct tier *tier;          // constant
+    struct remote_process self; // constant
+    struct node_job job;        // a round
+    atomic_bool canceled;       // ends the round's calls to the store
+
+    // The loop's own.
+    struct node_pool *pool;  // NULL before the first head; a thread that no upload can occupy
+    struct node_timer timer; // until the next round
+    bool running;            // a round is under way
+    bool woken;              // there is news since it began
+
+    // The round's while it runs.
+    int64_t round; // counts them
+    bool present;  // our object may be in the store
+
+    struct hmap others; // by incarnation. Only a round changes them, under the service's lock
+};
+
+static struct other *find_other(const struct tier_presence *w, const struct remote_process *process)
+{
+    return hmap_get_uuid(&w->others, process->incarnation);
+}
+
+static bool is_registered(const struct image *image, const struct remote_process *process)
+{
+    const struct image_broker *b = image_broker(image, process->broker);
+    return b && uuid_equal(b->incarnation, process->incarnation);
+}
+
+static bool is_peer(const struct image *image, const struct other *o)
+{
+    return o->knows_us && is_registered(image, &o->process);
+}
+
+static bool is_other(const struct tier_presence *w, const struct store_entry *entry,
+                     struct remote_process *process)
+{
+    return remote_presence_name_parse(entry->key, process) &&
+           !uuid_equal(process->incarnation, w->self.incarnation);
+}
+
+// ---- holds ----------------------------------------------------------------------------------------------
+// A leader has to answer the claim of a tombstone, but two tombstones must not wait for each other.
+static bool claims(const struct remote_presence *p, const struct tier_turn *turn)
+{
+    return remote_branches_has(&p->used, turn->place.branch) ||
+           (!turn->task->key.burial && remote_branches_has(&p->buried, turn->place.branch));
+}
+
+enum tier_hold tier__known_hold(struct tier_turn *turn)
+{
+    struct tier *t = turn->tier;
+    enum tier_hold hold = TIER_FREE;
+    size_t at = 0;
+    mutex_lock(&t->lock);
+    for (const struct hmap_slot *slot;
+         hold != TIER_CONTESTED && (slot = hmap_next(&t->presence->others, &at)) != NULL;) {
+        const struct other *o = slot->value;
+        if (is_peer(turn->image, o))
+            continue;
+        if (o->changes < CHANGES_TO_TRUST)
+            hold = TIER_UNDECIDED;
+        else if (claims(&o->presence, turn))
+            hold = TIER_CONTESTED;
+    }
+    mutex_unlock(&t->lock);
+    return hold;
+}
+
+static int find_newcomer_cb(void *data, const struct store_entry *entry)
+{
+    struct tier *t = data;
+    struct remote_process process;
+    mutex_lock(&t->lock);
+    bool is_new = is_other(t->presence, entry, &process) && !find_other(t->presence, &process);
+    mutex_unlock(&t->lock);
+    return is_new ? ERR_EXISTS : 0;
+}
+
+int tier__hold(struct tier_turn *turn, enum tier_hold *hold)
+{
+    char directory[REMOTE_KEY_BYTES];
+    *hold = tier__known_hold(turn);
+    if (*hold != TIER_FREE)
+        return 0;
+    int rc = store_list(turn->store, remote_presence_directory(turn->tier->cluster, directory), STORE_ALL,
+                        find_newcomer_cb, turn->tier, &turn->call, &turn->msg);
+    *hold = rc ? TIER_UNDECIDED : tier__known_hold(turn); // a round may have met a newcomer meanwhile
+    return rc == ERR_EXISTS ? 0 : rc;
+}
+
+// ---- a round --------------------------------------------------------------------------------------------
+struct round {
+    struct tier_presence *watch;
+    struct tier *tier;
+    struct object_store *store;
+    struct store_call call;
+    const struct image *image;  // one reference
+    struct remote_presence own; // to put
+    bool has_tier;              // the image has a head that is not off, or a tombstone
+    struct strbuf bytes;        // of the object at hand
+    struct errmsg msg;          // of the last error
+};
+
+static int add_branches_cb(const struct image_config *section, void *data)
+{
+    struct round *r = data;
+    struct uuid topic;
+    partition_id index;
+    struct remote_head head;
+    if (!tier_section_parse(section->type, section->name, &topic, &index))
+        return 0;
+    if (tier_tombstone_of(r->image, topic, index, &head)) {
+        r->has_tier = true;
+        remote_branches_add(&r->own.buried, head.branch);
+    }
+    if (image_topic(r->image, topic) && tier_head_of(r->image, topic, index, &head) == 0 &&
+        !remote_head_is_off(&head)) {
+        r->has_tier = true;
+        remote_branches_add(&r->own.used, head.branch);
+        remote_branches_add(&r->own.used, head.parent); // which may have no note yet
+    }
+    return 0;
+}
+
+static int put_own(struct round *r, const char *key)
+{
+    struct remote_presence *own = &r->own;
+    own->round = ++r->watch->round;
+    own->interval_ms = r->tier->presence_interval_ms;
+    own->incarnations = mem_calloc((size_t)image_broker_count(r->image), sizeof *own->incarnations);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b)) != NULL;)
+        own->incarnations[own->incarnations_count++] = b->incarnation;
+    remote_presence_encode(own, &r->bytes);
+    r->watch->present = true;
+    return store_put_bytes(r->store, key, strbuf_slice(&r->bytes), &r->call, &r->msg);
+}
+
+// Takes over `now`. An unreadable object is round 0 and lists nothing, so it is never trusted.
+static void note_presence(struct round *r, struct other *o, struct remote_presence now)
+{
+    struct remote_presence before = o->presence;
+    bool changed = before.round != 0 && now.round != 0 && now.round != before.round;
+    if (changed && o->changes == CHANGES_TO_TRUST - 1 && !is_registered(r->image, &o->process))
+        log_write(r->tier->broker->log, LOG_LEVEL_WARN, "tier",
+                  "another copy of this cluster or a replaced broker uses the store; keeping what it needs",
+                  "broker=%d", o->process.broker);
+    mutex_lock(&r->tier->lock);
+    for (uint32_t i = 0; i < now.incarnations_count; i++)
+        o->knows_us = o->knows_us || uuid_equal(now.incarnations[i], r->watch->self.incarnation);
+    o->changes = now.round == 0 ? 0 : o->changes + (changed && o->changes < CHANGES_TO_TRUST);
+    o->presence = now;
+    mutex_unlock(&r->tier->lock);
+    o->silent_ms = now.round == before.round ? o->silent_ms + r->tier->presence_interval_ms : 0;
+    remote_presence_fini(&before);
+}
+
+static int watch_stranger(struct round *r, struct other *o, const char *key)
+{
+    struct remote_presence now = {0};
+    int rc = store_get(r->store, key, REMOTE_PRESENCE_BYTES_MAX, &r->bytes, &r->call, &r->msg);
+    if (rc && rc != ERR_NOTFOUND && rc != ERR_TOO_LARGE)
+        return rc;
+    if (rc == 0)
+        (void)remote_presence_decode(strbuf_slice(&r->bytes), &now, NULL);
+    note_presence(r, o, now);
+    int64_t interval_ms = now.interval_ms > r->own.interval_ms ? now.interval_ms : r->own.interval_ms;
+    if (o->silent_ms < SILENT_INTERVALS * interval_ms)
+        return 0;
+    rc = store_delete(r->store, key, &r->call, &r->msg);
+    o->listed = rc ? o->listed : 0;
+    return rc;
+}
+
+static int visit_cb(void *data, const struct store_entry *entry)
+{
+    struct round *r = data;
+    struct remote_process process;
+    if (!is_other(r->watch, entry, &process))
+        return 0;
+    struct other *o = find_other(r->watch, &process);
+    if (!o) {
+        o = mem_zalloc(sizeof *o);
+        o->process = process;
+        mutex_lock(&r->tier->lock);
+        (void)hmap_put_uuid(&r->watch->others, process.incarnation, o);
+        mutex_unlock(&r->tier->lock);
+    }
+    o->listed = r->watch->round;
+    if (!is_peer(r->image, o))
+        return watch_stranger(r, o, entry->key);
+    note_presence(r, o, (struct remote_presence){0});
+    o->silent_ms = 0;
+    return 0;
+}
+
+// Forgets the processes that have no object any more. After a failure the store may have been down for the
+// others too, so their silence starts again.
+static void conclude(struct tier_presence *w, bool failed)
+{
+    size_t at = 0;
+    mutex_lock(&w->tier->lock);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&w->others, &at)) != NULL;) {
+        struct other *o = slot->value;
+        if (failed) {
+            o->silent_ms = 0;
+        } else if (o->listed != w->round) {
+            (void)hmap_remove_uuid(&w->others, o->process.incarnation);
+            remote_presence_fini(&o->presence);
+            mem_free(o);
+        }
+    }
+    mutex_unlock(&w->tier->lock);
+}
+
+static void forget_all(struct tier_presence *w)
+{
+    w->round++;
+    conclude(w, false);
+}
+
+static int make_round(struct round *r)
+{
+    struct tier_presence *w = r->watch;
+    char key[REMOTE_KEY_BYTES];
+    int rc = 0;
+    (void)remote_presence_key(r->tier->cluster, &w->self, key);
+    if (is_registered(r->image, &w->self))
+        (void)image_config_each(r->image, add_branches_cb, r);
+    if (r->has_tier) {
+        rc = put_own(r, key);
+        rc = rc ? rc
+                : store_list(r->store, remote_presence_directory(r->tier->cluster, key), STORE_ALL, visit_cb,
+                             r, &r->call, &r->msg);
+        conclude(w, rc != 0);
+    } else if (w->present) {
+        forget_all(w);
+        rc = store_delete(r->store, key, &r->call, &r->msg);
+        w->present = rc != 0;
+    }
+    return rc;
+}
+
+static void round_work(struct node_job *j)
+{
+    struct tier_presence *w = LIST_ENTRY(j, struct tier_presence, job);
+    struct tier *t = w->tier;
+    struct round r = {.watch = w,
+                      .tier = t,
+                      .store = t->broker->store,
+                      .call = {.canceled = &w->canceled},
+                      .image = broker_image(t->broker)};
+    strbuf_init(&r.bytes);
+    int rc = make_round(&r);
+    if (rc && rc != ERR_CANCELED && tier__may_warn(t))
+        log_write(t->broker->log, LOG_LEVEL_WARN, "tier",
+                  "cannot look for other copies of this cluster in the store; trying again", "reason=%s",
+                  r.msg.text);
+    strbuf_fini(&r.bytes);
+    remote_presence_fini(&r.own);
+    image_unref(r.image);
+}
+
+// ---- on the loop ----------------------------------------------------------------------------------------
+static void start_round(struct node_timer *timer)
+{
+    struct tier_presence *w = LIST_ENTRY(timer, struct tier_presence, timer);
+    w->running = true;
+    w->woken = false;
+    node_pool_run(w->pool, &w->job);
+}
+
+static void round_done(struct node_job *j)
+{
+    struct tier_presence *w = LIST_ENTRY(j, struct tier_presence, job);
+    struct tier *t = w->tier;
+    w->running = false;
+    if (!t->stopped && (w->present || w->woken))
+        node_timer_start(t->loop, &w->timer, w->present ? (uint64_t)t->presence_interval_ms : 0);
+}
+
+void tier__presence_wake(struct tier_presence *w, bool has_section)
+{
+    if (!w->pool && has_section)
+        w->pool = node_pool_create(w->tier->broker->node, "tier-presence", 1);
+    w->woken = true;
+    if (w->pool && !w->running && !node_timer_running(&w->timer))
+        start_round(&w->timer);
+}
+
+struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnation)
+{
+    struct tier_presence *w = mem_zalloc(sizeof *w);
+    w->tier = t;
+    w->self = (struct remote_process){t->broker->settings.id, incarnation};
+    w->job = (struct node_job){.work = round_work, .done = round_done, .loop = t->loop};
+    w->timer.fire = start_round;
+    hmap_init(&w->others, HMAP_UUID);
+    return w;
+}
+
+void tier__presence_stop(struct tier_presence *w)
+{
+    node_timer_stop(w->tier->loop, &w->timer);
+    atomic_store(&w->canceled, true);
+}
+
+void tier__presence_free(struct tier_presence *w)
+{
+    forget_all(w);
+    hmap_fini(&w->others);
+    mem_free(w);
+}

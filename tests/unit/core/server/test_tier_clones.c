@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+// A cluster and a clone of its disks run side by side on one bucket; and what must not be taken for a clone.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <cmocka.h>
+
+#include "tests/sim/world/world_priv.h"
+#include "tests/unit/core/server/tier_fixture.h"
+
+#define STEP_MS 250
+#define SEGMENTS 4
+#define NO_DELAYS "log.segment.delete.delay.ms=0\n"
+#define TOPIC "file.delete.delay.ms=0 local.retention.bytes=1 remote.log.delete.on.disable=true"
+
+// The fixture's verbs act on `nodes`, so the two clusters take turns there. Each has a world of its own.
+static struct nodes other;
+
+static void switch_clusters(void)
+{
+    struct nodes was = nodes;
+    nodes = other;
+    other = was;
+    mem_set_hooks(nodes.world ? &nodes.world->hooks : NULL);
+}
+
+static void run_both(uint64_t ms)
+{
+    for (uint64_t i = 0; i < 2 * ms / STEP_MS; i++) {
+        tier_run(STEP_MS);
+        switch_clusters();
+    }
+}
+
+// Long enough for the sweeps to have become rare.
+static void start_idle_original(unsigned brokers)
+{
+    tier_start(brokers, NO_DELAYS, TOPIC);
+    tier_produce(SEGMENTS * TIER_PER_SEGMENT + 1);
+    tier_run(7 * TIER_SETTLE_MS);
+    assert_int_equal(tier_head().objects, SEGMENTS);
+}
+
+// Copies the disks of the running cluster, and switches to the clone, which is not started yet.
+static void make_clone(const char *properties)
+{
+    switch_clusters();
+    nodes_init(&nodes, 2, 1, other.count - 1, other.count == 1, "");
+    nodes.store = &bucket.store;
+    for (unsigned i = 0; i < nodes.count; i++) {
+        struct sim_node *s = &nodes.node[i];
+        int len = snprintf(s->properties, sizeof s->properties, "%s%s", other.node[i].properties, properties);
+        assert_true(len < (int)sizeof s->properties);
+        world_disk_copy(other.node[i].host, s->host);
+    }
+}
+
+static void start(struct sim_node *s)
+{
+    node_start(s);
+    for (int i = 0; !s->running && (s->roles & ROLE_BROKER) && i < TIER_SETTLE_MS / STEP_MS; i++)
+        other.world ? run_both(STEP_MS) : tier_run(STEP_MS);
+}
+
+static void start_clone(const char *properties)
+{
+    make_clone(properties);
+    for (unsigned i = 0; i < nodes.count; i++)
+        start(&nodes.node[i]);
+}
+
+static void check_other_is_whole(void)
+{
+    switch_clusters();
+    assert_int_equal(tier_head().objects, SEGMENTS);
+    (void)tier_segments();
+    switch_clusters();
+}
+
+static int teardown(void **state)
+{
+    if (other.world) {
+        nodes_free(&nodes);
+        nodes.world = NULL;
+        switch_clusters();
+    }
+    return tier_teardown(state);
+}
+
+// ---- clones ---------------------------------------------------------------------------------------------
+static void delete_records(void)
+{
+    tier_delete_records(SEGMENTS * TIER_PER_SEGMENT);
+}
+
+static void lower_retention(void)
+{
+    assert_int_equal(tier_configure("retention.bytes=1"), KE_NONE);
+}
+
+static void turn_off(void)
+{
+    assert_int_equal(tier_configure("remote.storage.enable=false"), KE_NONE);
+}
+
+static void (*const removals[])(void) = {delete_records, lower_retention, turn_off, tier_delete_topic};
+
+// The objects stay while both run, and when the one that needs them has stopped.
+static void check_removal_spares_other(void)
+{
+    run_both(TIER_SETTLE_MS);
+    assert_int_equal(tier_head().objects, 0);
+    check_other_is_whole();
+    tier_run(2 * TIER_SETTLE_MS);
+    check_other_is_whole();
+}
+
+static void a_clone_spares_an_idle_original(void **state)
+{
+    for (unsigned i = 0; i < sizeof removals / sizeof *removals; i++) {
+        if (i > 0)
+            (void)teardown(state);
+        start_idle_original(0);
+        start_clone("");
+        removals[i]();
+        check_removal_spares_other();
+    }
+}
+
+static void a_clone_spares_the_original_although_it_never_claimed(void **state)
+{
+    start_idle_original(0);
+    bucket.down = true;
+    start_clone("");
+    tier_delete_topic();
+    bucket.down = false;
+    check_removal_spares_other();
+}
+
+static void a_clone_waits_for_the_interval_of_the_original(void **state)
+{
+    start_idle_original(0);
+    start_clone("kraft.remote.log.presence.interval.ms=50\n");
+    delete_records();
+    check_removal_spares_other();
+}
+
+// The clone's metadata has the original's process of broker 12, and that of broker 11 is gone.
+static void a_clone_of_some_brokers_spares_the_others(void **state)
+{
+    start_idle_original(2);
+    node_crash(nodes_get(&nodes, 11), false);
+    start(nodes_get(&nodes, 11));
+    node_crash(nodes_get(&nodes, 11), false);
+    tier_run(7 * TIER_SETTLE_MS);
+    make_clone("");
+    start(nodes_get(&nodes, 1));
+    start(nodes_get(&nodes, 11));
+    tier_delete_topic_at(nodes_get(&nodes, 11));
+    check_removal_spares_other();
+}
+
+static void the_original_spares_a_clone_whose_partition_has_no_leader(void **state)
+{
+    start_idle_original(2);
+    node_crash(nodes_get(&nodes, 11), false);
+    tier_run(TIER_SETTLE_MS); // leaves broker 12 alone in the ISR
+    make_clone("");
+    start(nodes_get(&nodes, 1));
+    start(nodes_get(&nodes, 11));
+    run_both(STEP_MS);
+    switch_clusters();
+    delete_records();
+    run_both(2 * TIER_SETTLE_MS);
+    assert_int_equal(tier_head().objects, 0);
+    check_other_is_whole();
+}
+
+static void an_outage_does_not_count_as_silence(void **state)
+{
+    start_idle_original(0);
+    start_clone("");
+    delete_records();
+    for (int i = 0; i < 4; i++) { // only the clone gets through now and then
+        bucket.down = true;
+        run_both(TIER_SETTLE_MS / 2);
+        bucket.down = false;
+        tier_run(3 * TIER_PRESENCE_MS);
+    }
+    check_removal_spares_other();
+}
+
+static void a_topic_that_both_copies_delete_at_once_leaves_nothing(void **state)
+{
+    start_idle_original(0);
+    bucket.down = true;
+    start_clone("");
+    tier_delete_topic();
+    switch_clusters();
+    tier_delete_topic();
+    bucket.down = false;
+    run_both(TIER_SETTLE_MS);
+    assert_int_equal(bucket.count, 0);
+}
+
+static void parted_copies_delete_their_own_objects_and_survive_restarts(void **state)
+{
+    start_idle_original(0);
+    start_clone("");
+    run_both(TIER_SETTLE_MS);
+    node_crash(tier_leader(), false);
+    start(nodes_get(&nodes, 1));
+    for (int i = 0; i < 2; i++) {
+        uint64_t branch = tier_head().branch;
+        assert_true(tier_head().parent != 0);
+        tier_produce(2 * TIER_PER_SEGMENT);
+        run_both(TIER_SETTLE_MS);
+        assert_int_equal(bucket_count(".segment"), SEGMENTS + 2);
+        tier_delete_records((SEGMENTS + 2) * TIER_PER_SEGMENT);
+        run_both(TIER_SETTLE_MS);
+        assert_true(bucket_count(".segment") == SEGMENTS && tier_head().branch == branch);
+        switch_clusters();
+    }
+    assert_int_equal(bucket_count("/presence/"), 2);
+}
+
+// ---- no clones ------------------------------------------------------------------------------------------
+static void restarts_leave_nothing_behind(void **state)
+{
+    start_idle_original(3);
+    uint64_t branch = tier_head().branch;
+    for (unsigned i = 0; i < 6; i++) {
+        node_crash(&nodes.node[1 + i % 3], false);
+        start(&nodes.node[1 + i % 3]);
+        tier_run(TIER_PRESENCE_MS);
+    }
+    tier_delete_records(TIER_PER_SEGMENT);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().branch == branch && bucket_count("/presence/") == 3);
+    tier_check_exact();
+}
+
+// The controller and a new process of the broker move elsewhere; the old process runs on without them.
+static void a_replaced_broker_only_delays_deletions(void **state)
+{
+    start_idle_original(1);
+    node_crash(nodes_get(&nodes, 1), false);
+    make_clone("");
+    start(nodes_get(&nodes, 1));
+    start(nodes_get(&nodes, 11));
+    tier_delete_topic();
+    run_both(TIER_SETTLE_MS);
+    assert_int_equal(bucket_count(".segment"), SEGMENTS);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(bucket.count == 0 && tier_head().id.sequence == 0);
+}
+
+static void a_round_costs_two_requests_and_none_without_a_tier(void **state)
+{
+    start_idle_original(3);
+    unsigned calls = bucket.presence_calls;
+    tier_run(30 * TIER_PRESENCE_MS);
+    assert_in_range(bucket.presence_calls - calls, 3 * 2 * 29, 3 * 2 * 30);
+    turn_off();
+    tier_run(TIER_SETTLE_MS);
+    calls = bucket.calls + bucket.presence_calls;
+    node_crash(tier_leader(), false);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(bucket.count == 0 && bucket.calls + bucket.presence_calls == calls);
+}
+
+static void an_unreadable_presence_object_is_removed(void **state)
+{
+    char key[REMOTE_KEY_BYTES];
+    start_idle_original(0);
+    bucket_put(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key),
+               SLICE_LIT("rotten"));
+    delete_records();
+    tier_run(3 * TIER_PRESENCE_MS);
+    assert_int_equal(bucket_count(".segment"), SEGMENTS);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(bucket_count(".segment") == 0 && !bucket_has(key));
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_clone_spares_an_idle_original),
+        TEST(a_clone_spares_the_original_although_it_never_claimed),
+        TEST(a_clone_waits_for_the_interval_of_the_original),
+        TEST(a_clone_of_some_brokers_spares_the_others),
+        TEST(the_original_spares_a_clone_whose_partition_has_no_leader),
+        TEST(an_outage_does_not_count_as_silence),
+        TEST(a_topic_that_both_copies_delete_at_once_leaves_nothing),
+        TEST(parted_copies_delete_their_own_objects_and_survive_restarts),
+        TEST(restarts_leave_nothing_behind),
+        TEST(a_replaced_broker_only_delays_deletions),
+        TEST(a_round_costs_two_requests_and_none_without_a_tier),
+        TEST(an_unreadable_presence_object_is_removed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
