@@ -6,7 +6,9 @@
 
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
+
+#define BATCH_OFFSETS_MAX (1 << 24) // more records than producers put into one batch
 
 // In memory, epochs.dirty says that any part of the prefix differs from the file.
 static struct remote_prefix *prefix_of(struct partition_log *log)
@@ -158,6 +160,77 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     rc = lock ? plog__prefix_write(log, lock, msg) : 0;
     // A full disk must not keep the segments. The old file ends too early then, and counts as none.
     return rc && rc != ERR_NOSPACE ? rc : plog_advance_start(log, offset, msg);
+}
+
+// Puts an empty segment, which is one hole, in front of the log. DeleteRecords may have left `offset` inside
+// a batch, so the segment begins lower. The hole is stored first, or a load would not know of it.
+static int add_front(struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    struct vfs_file *file;
+    plog__place(log, dir, &at);
+    struct segment *s = segment_new(offset > BATCH_OFFSETS_MAX ? offset - BATCH_OFFSETS_MAX : 0);
+    s->created = l->segments[0]->created;
+    (void)plog__hole_add(log, s,
+                         (struct batch_hole){.from = s->base, .to = l->segments[0]->base, .undecided = -1});
+    plog__segment_insert(log, 0, s);
+    int rc = plog__holes_store(log, msg);
+    if (rc == 0)
+        rc = segment_open(s, &at, VFS_CREATE | VFS_TRUNCATE, &file, msg);
+    if (rc) {
+        memmove(l->segments, l->segments + 1, --l->count * sizeof(struct segment *));
+        segment_free(s, at.files);
+        return rc;
+    }
+    vfs_file_unref(file);
+    plog__store(&log->first_base, -1);
+    l->generation++;
+    l->names_changed++;
+    return 0;
+}
+
+int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    int rc = plog_materialize(log, 0, msg);
+    if (rc || offset >= plog_start_offset(log))
+        return rc;
+    struct log_loaded *l = log->loaded;
+    rc = offset < l->segments[0]->base ? add_front(log, offset, msg) : 0;
+    if (rc)
+        return plog__failed(log, rc, msg, "cannot lower the local start");
+    struct epoch_cache epochs;
+    plog_epoch_history(log, INT64_MAX, &epochs);
+    epoch_cache_truncate_start(&epochs, offset);
+    epoch_cache_fini(&l->epochs);
+    l->epochs = epochs;
+    l->epochs.dirty = true;
+    l->compaction_canceled = true;
+    plog__store(&log->start, offset);
+    plog__holes_changed(log);
+    log->changed = true;
+    log_dir__touch(log->dir, false);
+    return 0;
+}
+
+int plog_prefix_settle(struct partition_log *log, log_offset offset, struct mutex *lock, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
+    mutex_unlock(lock);
+    int rc = segment_sync_names(&at, msg);
+    if (rc == 0)
+        rc = log_dir_checkpoint_now(log->dir, msg);
+    mutex_lock(lock);
+    if (rc)
+        return plog__failed(log, rc, msg, "cannot save the local start");
+    struct remote_prefix *prefix = prefix_of(log);
+    prefix->end = offset > prefix->start ? offset : 0;
+    epoch_cache_truncate_end(&prefix->epochs, prefix->end);
+    prefix->epochs.dirty = true;
+    return plog__prefix_write(log, lock, msg);
 }
 
 int plog_prefix_adopt(struct partition_log *log, const struct plog_anchor *anchor, struct mutex *lock,

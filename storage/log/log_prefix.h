@@ -49,6 +49,13 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
 int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
                        struct errmsg *msg);
 
+// Moves the local start down to `offset`, because the store no longer has the records from there on. Those
+// whose segments are gone become a damaged range (log_damage.h), which a patch can fill.
+int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct errmsg *msg);
+// Completes that: saves the new local start, and then ends the prefix at `offset`. Until then a crash may
+// undo the move, but leaves the prefix that calls for it.
+int plog_prefix_settle(struct partition_log *log, log_offset offset, struct mutex *lock, struct errmsg *msg);
+
 // ---- starting in the middle of a partition --------------------------------------------------------------
 // The state of a partition at one offset. The caller owns the memory.
 struct plog_anchor {

@@ -18,20 +18,36 @@ def segments(node):
     return sorted(int(name[:-4]) for name in os.listdir(os.path.join(node.data, 'events-0')) if name.endswith('.log'))
 
 
+def size(node):
+    return sum(os.path.getsize(os.path.join(node.data, 'events-0', f'{base:020}.log')) for base in segments(node))
+
+
 def admin(brokers, command):
     return json.loads(kraft.admin(brokers.bootstrap, *command.split(), '--output', 'json', timeout=120).stdout)
 
 
-def test_a_drain_copies_only_the_tail(cluster):
+def start_and_upload(cluster, configs):
     settings = {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': os.path.join(cluster.root, 'store'),
                 'remote.log.manager.task.interval.ms': 50, 'log.retention.check.interval.ms': 100}
     brokers = replicated.start(cluster, extra=settings)
-    brokers.create_topic('events', [[11, 12]], TIERED)
+    brokers.create_topic('events', [[11, 12]], configs)
     for _ in range(BATCHES):
         brokers.produce('events', BATCH)
-    kraft.wait_for('local retention', lambda: segments(brokers[11]) == segments(brokers[12]) == [8, 10], 30)
     with wire.Client(brokers[11].port) as client:
         kraft.wait_for('the last upload', lambda: remote_wire.list_offset(client, 'events', remote_wire.NEXT_UPLOAD).offset == 10, 30)
+    return brokers
+
+
+def read_everything(node):
+    with wire.Client(node.port) as client:
+        for offset in range(BATCHES):
+            records = kraft.wait_for(f'offset {offset}', lambda at=offset: client.fetch('events', at, max_wait=100)[2][0][3], 30)
+            assert int.from_bytes(records[:8], 'big') == offset
+
+
+def test_a_drain_copies_only_the_tail(cluster):
+    brokers = start_and_upload(cluster, TIERED)
+    kraft.wait_for('local retention', lambda: segments(brokers[11]) == segments(brokers[12]) == [8, 10], 30)
 
     admin(brokers, 'brokers drain --broker 11 --wait')
     assert segments(brokers[13]) == [10]
@@ -41,7 +57,16 @@ def test_a_drain_copies_only_the_tail(cluster):
 
     brokers[12].kill()
     brokers.wait_isr('events', [13])
-    with wire.Client(brokers[13].port) as client:
-        for offset in range(BATCHES):
-            records = kraft.wait_for(f'offset {offset}', lambda at=offset: client.fetch('events', at, max_wait=100)[2][0][3], 30)
-            assert int.from_bytes(records[:8], 'big') == offset
+    read_everything(brokers[13])
+
+
+def test_a_new_replica_copies_the_leaders_older_records_once_tiering_is_off(cluster):
+    brokers = start_and_upload(cluster, {**TIERED, 'local.retention.bytes': '-2'})
+    admin(brokers, 'brokers drain --broker 12 --wait')
+    assert segments(brokers[13]) == [10]
+
+    admin(brokers, 'topics alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true')
+    kraft.wait_for('the copy', lambda: size(brokers[13]) == BATCHES * len(BATCH), 30)
+    brokers[11].kill()
+    brokers.wait_isr('events', [13])
+    read_everything(brokers[13])

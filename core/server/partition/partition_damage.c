@@ -195,6 +195,16 @@ static void set_no_good_copy(struct partition *p, bool value)
     p->damage.no_good_copy = value;
 }
 
+static void begin_repair(struct partition *p)
+{
+    struct damage_tracker *t = p->manager->damage;
+    (void)atomic_fetch_add(&t->damaged_replicas, !p->damage.in_repair);
+    p->damage.in_repair = true;
+    set_no_good_copy(p, false);
+    if (t->listener != NULL)
+        t->listener->found(t->listener, p);
+}
+
 // `fresh`: the range that a check has just discovered; NULL if it is not known which are new.
 static void report(struct partition *p, const struct plog_damage *fresh)
 {
@@ -219,11 +229,7 @@ static void report(struct partition *p, const struct plog_damage *fresh)
     if (!news)
         return;
     (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
-    (void)atomic_fetch_add(&t->damaged_replicas, !p->damage.in_repair);
-    p->damage.in_repair = true;
-    set_no_good_copy(p, false);
-    if (t->listener != NULL)
-        t->listener->found(t->listener, p);
+    begin_repair(p);
 }
 
 void partition_note_damage_locked(struct partition *p)
@@ -233,6 +239,14 @@ void partition_note_damage_locked(struct partition *p)
     if (p->state.role == REPLICA_LEADER && p->state.replicas_count == 1)
         partition_skip_missing_locked(p, partition_source_state_locked(p).first_stored);
     report(p, NULL);
+}
+
+void partition_request_repair_locked(struct partition *p)
+{
+    mem_free(list_damage(p, &p->damage.ranges));
+    if (p->damage.ranges > 0)
+        begin_repair(p);
+    partition_note_damage_locked(p);
 }
 
 bool partition_end_repair_locked(struct partition *p, bool no_good_copy)

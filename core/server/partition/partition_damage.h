@@ -31,6 +31,8 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
 
 // Reports the damage that the log has recorded, if there is any. Cheap, and harmless to repeat.
 void partition_note_damage_locked(struct partition *p);
+// The same for a range that is missing through no fault: it is neither logged nor counted as found.
+void partition_request_repair_locked(struct partition *p);
 
 // Holds back a read until the offsets [from, bound) are verified. True: they are. Otherwise the partition's
 // watches are woken when the check ends.

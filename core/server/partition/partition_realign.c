@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The steps of a realignment:
 //
-//  1. Copy the head. If only the epoch history contradicts it, ask the batches, and believe them.
-//  2. Without the locks, read the manifest and the last footer.
-//  3. If the log does not fit, set aside what the tier does not have, and restart the log at the remote end.
-//  4. As leader, write the markers that were lost with the old end of the log.
+//  1. Have the records repaired that the replica had left to the store, if the store has dropped them.
+//  2. Copy the head. If only the epoch history contradicts it, ask the batches, and believe them.
+//  3. Without the locks, read the manifest and the last footer.
+//  4. If the log does not fit, set aside what the tier does not have, and restart the log at the remote end.
+//  5. As leader, write the markers that were lost with the old end of the log.
 //
 // A crash between any two steps leaves a log that still does not fit, or open transactions, and the next
 // attempt finds either.
@@ -25,8 +26,8 @@
 struct attempt {
     struct partition *p;         // whose
     leader_epoch follow_epoch;   // see partition_realign
-    leader_epoch epoch;          // of the replica at the first step
-    struct remote_head head;     // at the first step
+    leader_epoch epoch;          // of the replica at the second step
+    struct remote_head head;     // at the second step
     struct remote_footer footer; // of its last segment; empty if it has none
     bool restored;               // that segment is another topic's, whose producers mean nothing here
     struct wake_list wl;         // sent at the end
@@ -50,6 +51,29 @@ static int check_locked(const struct attempt *a)
 }
 
 // ---- before the store -----------------------------------------------------------------------------------
+
+// The replica keeps the partition's log start, so an election cannot raise it. It also stays in the ISR.
+static int reclaim_locked(struct attempt *a)
+{
+    struct partition *p = a->p;
+    log_offset start = p->deleted ? -1 : partition_start_to_reclaim_locked(p);
+    if (start < 0)
+        return 0;
+    if (!plog_is_loaded(p->log))
+        return err_set(a->why, ERR_AGAIN, "the replica is not ready");
+    log_offset old_start = plog_start_offset(p->log);
+    int err = plog_prefix_reclaim(p->log, start, a->why);
+    if (err != 0)
+        return err;
+    log_info(p->manager->broker->log, "tier", "copying records that have left the store from another replica",
+             "log=%s-%d first_offset=%lld last_offset=%lld", plog_topic(p->log), p->index, (long long)start,
+             (long long)old_start - 1);
+    if (p->move != NULL)
+        p->move->truncated_to = 0;
+    partition_request_repair_locked(p);
+    partition_wake_watches_locked(p, 0, true, &a->wl);
+    return plog_prefix_settle(p->log, start, &p->lock, a->why);
+}
 
 // Damage or compaction can leave an epoch history that is wrong, and a restart would drop a good log for it.
 static bool batch_contradicts(struct partition *p, const struct remote_head *head)
@@ -297,8 +321,10 @@ static int run_locked(struct attempt *a, int (*step)(struct attempt *a))
 int partition_realign(struct partition *p, leader_epoch follow_epoch, struct errmsg *why)
 {
     struct attempt a = {.p = p, .follow_epoch = follow_epoch, .why = why};
-    (void)partition_load(p); // the first step notices a failure
-    int err = run_locked(&a, begin_locked);
+    (void)partition_load(p); // the first steps notice a failure
+    int err = run_locked(&a, reclaim_locked);
+    if (err == 0)
+        err = run_locked(&a, begin_locked);
     if (err == 0)
         err = read_footer(&a);
     if (err == 0)

@@ -7,7 +7,8 @@
 
 // Restarts the log at the remote end if it does not fit the head and the replica leads, or follows in
 // `follow_epoch` (-1: a follower's log is left alone). Also confirms that this broker's store has the tier,
-// restores lost epochs, and has a leader end the transactions that are open at the remote end.
+// restores lost epochs, starts the repair of records that have left the store, and has a leader end the
+// transactions that are open at the remote end.
 //
 // ERR_AGAIN: the replica or the head has changed, or the follower had no reason to restart. Other errors are
 // the store's and the log's. Blocks, without holding a lock while it waits for the store.

@@ -21,19 +21,44 @@ static log_offset lower(log_offset a, log_offset b)
     return a < b ? a : b;
 }
 
+static bool has_store(const struct partition *p)
+{
+    return p->manager != NULL && p->manager->broker->store != NULL;
+}
+
+static bool is_tiered(const struct partition *p)
+{
+    return p->rules->tier.enabled && has_store(p);
+}
+
 static bool has_objects(const struct partition *p)
 {
     return p->tier != NULL && p->tier->head.objects > 0;
 }
 
-// A prefix beyond the head's end shows that the head is outdated: the metadata was restored from a backup.
+// After a recovery of the metadata, the store may have a newer head until a leader has looked.
+static bool head_is_current(const struct partition *p)
+{
+    return p->manager == NULL || p->tier->head.generation >= atomic_load(&p->manager->generation);
+}
+
+// A prefix may reach beyond the head's end: the head is outdated, or the records are to be copied back.
 bool partition_starts_remotely_locked(const struct partition *p)
 {
-    const struct remote_head *head = partition_head_locked(p);
-    if (p->tier == NULL || p->log == NULL || (head != NULL && remote_head_is_off(head)))
+    if (p->tier == NULL || p->log == NULL)
         return false;
     return (has_objects(p) && p->state.log_start < p->tier->head.end) ||
            (plog_has_prefix(p->log) && p->state.log_start < plog_start_offset(p->log));
+}
+
+log_offset partition_start_to_reclaim_locked(const struct partition *p)
+{
+    const struct remote_head *head = partition_head_locked(p);
+    if (head == NULL || p->log == NULL || !plog_has_prefix(p->log) ||
+        !(remote_head_is_off(head) || head_is_current(p)))
+        return -1;
+    log_offset needed = higher(p->state.log_start, head->end);
+    return needed < plog_start_offset(p->log) ? needed : -1;
 }
 
 static struct local_log describe(const struct partition *p, const struct remote_head *head)
@@ -119,6 +144,8 @@ bool partition_needs_realigner_locked(const struct partition *p)
 {
     if (p->deleted || p->log == NULL || log_dir_is_offline(plog_dir(p->log)))
         return false;
+    if (partition_start_to_reclaim_locked(p) >= 0)
+        return true;
     if (p->realigning || !has_objects(p))
         return p->realigning;
     if (p->state.role != REPLICA_LEADER)
@@ -181,9 +208,11 @@ int partition_save_log_start_locked(struct partition *p)
     if (p->tier == NULL || p->log == NULL || p->deleted)
         return 0;
     const struct remote_head *head = partition_head_locked(p);
-    // Nothing lowers the log start to the head's unless a prefix or an upload may lie in front of it.
-    bool matters = head != NULL && p->state.log_start > head->start &&
-                   (!remote_head_is_off(head) || plog_has_prefix(p->log));
+    // Nothing lowers the log start to the head's unless a prefix or an upload may lie in front of it. The
+    // leader may have committed one that this broker has yet to see.
+    bool has_remote = head != NULL && (!remote_head_is_off(head) || plog_has_prefix(p->log));
+    bool matters =
+        p->state.log_start > p->tier->head.start && (has_remote || (is_tiered(p) && head_is_current(p)));
     struct partition_log *log = p->log;
     log_offset start = p->state.log_start;
     int err = plog_prefix_save_start(log, matters ? start : -1, &p->lock, NULL);
@@ -205,16 +234,6 @@ int partition_save_log_start(struct partition *p)
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     return err;
-}
-
-static bool has_store(const struct partition *p)
-{
-    return p->manager != NULL && p->manager->broker->store != NULL;
-}
-
-static bool is_tiered(const struct partition *p)
-{
-    return p->rules->tier.enabled && has_store(p);
 }
 
 // A power failure can take the end of the log although a log start above it was saved. New records would get
@@ -259,8 +278,8 @@ void partition_set_head(struct partition *p, const struct remote_head *head, str
     mutex_lock(&p->lock);
     if (p->tier == NULL)
         p->tier = mem_zalloc(sizeof *p->tier);
-    // A first head that has objects was found in the store, after the metadata was lost.
-    if (partition_head_locked(p) == NULL && head->objects > 0 && p->log != NULL)
+    // After the metadata was lost, a first head that has objects was found in the store.
+    if (partition_head_locked(p) == NULL && head->objects > 0 && head->generation > 0 && p->log != NULL)
         p->state.log_start = lower(p->state.log_start, higher(head->start, plog_prefix_start(p->log)));
     // A leader proves that it has the same store by reading the last manifest. An empty tier has none.
     p->tier->confirmed &= head->branch == p->tier->head.branch && head->start < p->tier->head.end;

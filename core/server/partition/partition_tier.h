@@ -37,6 +37,9 @@ static inline log_offset partition_local_start_locked(const struct partition *p)
 }
 // Whether the log starts in the store. Removing segments then leaves the log start where it is.
 bool partition_starts_remotely_locked(const struct partition *p);
+// Where the local log must begin because the store has dropped records that this replica had left to it, as
+// when tiering is turned off. -1 if nothing is missing.
+log_offset partition_start_to_reclaim_locked(const struct partition *p);
 // How the log relates to the head. A log that is not loaded is judged by its end alone.
 enum remote_fit partition_fit_locked(const struct partition *p, const struct remote_head *head);
 enum remote_restart partition_restart_locked(const struct partition *p); // as a follower

@@ -57,12 +57,14 @@ static void warn_locked(struct realignment *a, const char *reason)
 {
     struct broker *b = a->realigner->manager->broker;
     struct partition *p = a->partition;
+    const char *message = "cannot read the remote tier, so local segments are kept; retrying";
+    if (partition_start_to_reclaim_locked(p) >= 0)
+        message = "cannot begin to copy the records that have left the store, retrying";
+    else if (p->realigning)
+        message = "the leader's log must restart at the remote end and cannot, retrying";
     if (a->attempts > QUIET_FAILURES &&
         log_limit_allow(&a->realigner->log_limit, node_clock(b->node), LOG_PERIOD_US, LOG_LINES, NULL))
-        log_warn(b->log, "tier",
-                 p->realigning ? "the leader's log must restart at the remote end and cannot, retrying"
-                               : "cannot read the remote tier, so local segments are kept; retrying",
-                 "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
+        log_warn(b->log, "tier", message, "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
 }
 
 static void attempt_work(struct node_job *job)

@@ -92,6 +92,7 @@ struct replica_manager {
     struct removed_replica *removed;        // the latest of them, for the loops' caches; under `lock`
     struct stranded *stranded;              // closed with the manager
     bool seen_image;                        // the first image was applied
+    _Atomic leader_epoch generation;        // of the metadata (core/recovery/generation.h)
     struct doomed *doomed;                  // to be removed later
     bool stopping;                          // no more upkeep
     struct upkeep_job upkeep[UPKEEP_COUNT]; // timers

@@ -3,6 +3,7 @@
 #include "core/config/check.h"
 #include "core/config/server_config.h"
 #include "core/metadata/metadata_version.h"
+#include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
@@ -53,6 +54,7 @@ void replica_read_settings(struct replica_manager *m, const struct image *image)
         throttle_set_rate(&m->throttles[i], config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
     remote_cache_configure(m->remote, &chain);
+    atomic_store(&m->generation, generation_of(image));
     bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
     struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
     for (unsigned i = 0; i < m->dirs_count; i++)

@@ -215,7 +215,8 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
 {
     struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
     v.realigning = p->realigning && p->log != NULL && !p->deleted;
-    v.leads = v.realigning || partition_check_locked(p, -1, true) == KE_NONE;
+    v.leads = (v.realigning || partition_check_locked(p, -1, true) == KE_NONE) &&
+              partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
     if (!v.leads)
         return v;
     const struct log_config *log = p->rules->log;

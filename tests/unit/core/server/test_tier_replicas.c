@@ -12,7 +12,10 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_purge.h"
@@ -24,6 +27,7 @@
 #define KEEP_A_SEGMENT "local.retention.bytes=900"
 #define UNCLEAN "unclean.leader.election.enable=true"
 #define TURN_OFF "remote.storage.enable=false remote.log.delete.on.disable=true"
+#define TURN_ON "remote.storage.enable=true"
 #define NO_WAIT "kraft.election.recovery.wait.ms=0\n"
 #define CONSUMER (-1)
 #define PRODUCER 7
@@ -72,12 +76,10 @@ static void crash(struct sim_node *s, bool machine)
     tier_run(SETTLE_MS);
 }
 
-// `second` may be -1.
-static void reassign(broker_id first, broker_id second)
+static void reassign_to(int32_t *replicas, int32_t count)
 {
-    int32_t replicas[] = {first, second};
-    struct kp_alter_partition_reassignments_request_reassignable_partition p = {
-        .replicas = replicas, .replicas_count = second < 0 ? 1 : 2};
+    struct kp_alter_partition_reassignments_request_reassignable_partition p = {.replicas = replicas,
+                                                                                .replicas_count = count};
     struct kp_alter_partition_reassignments_request_reassignable_topic t = {
         .name = SLICE_LIT("t"), .partitions = &p, .partitions_count = 1};
     struct kp_alter_partition_reassignments_request in;
@@ -88,6 +90,12 @@ static void reassign(broker_id first, broker_id second)
         nodes_ask(&nodes, tier_leader(), KP_API_ALTER_PARTITION_REASSIGNMENTS, 0, &in, TIER_SETTLE_MS);
     assert_int_equal(out->responses[0].partitions[0].error_code, KE_NONE);
     tier_run(SETTLE_MS);
+}
+
+// `second` may be -1.
+static void reassign(broker_id first, broker_id second)
+{
+    reassign_to((int32_t[]){first, second}, second < 0 ? 1 : 2);
 }
 
 static fetched *fetch(struct sim_node *from, broker_id as, log_offset offset)
@@ -237,6 +245,29 @@ static void deleted_remote_records_stay_deleted_before_their_commit(void **state
     assert_true(tier_log_start() == 3 && replica(a_follower())->state.log_start == 3);
 }
 
+// The follower is cut off from the controller while the leader commits its first upload.
+static void a_follower_that_has_seen_no_head_remembers_a_deletion(void **state)
+{
+    tier_start(2, "broker.session.timeout.ms=60000\nkraft.failover.silence.ms=0\n", "");
+    bucket.down = true;
+    produce_and_settle(9);
+    struct sim_node *s = a_follower();
+    world_cut(nodes.world, s->host, nodes_get(&nodes, 1)->host, true);
+    bucket.down = false;
+    tier_run(SETTLE_MS);
+    bucket.down = true;
+    tier_delete_records(3);
+    assert_true(tier_head().end == 8 && partition_head_locked(replica(s)) == NULL);
+    world_heal_links(nodes.world);
+    stop(tier_leader());
+    tier_run(SETTLE_MS);
+    assert_true(tier_leader() == s && tier_head().start == 0);
+    assert_int_equal(tier_log_start(), 3);
+    crash(s, false);
+    start(s);
+    assert_int_equal(tier_log_start(), 3);
+}
+
 // DeleteRecords up to the high watermark, before anything of it is on disk.
 static void delete_all_cb(void *data)
 {
@@ -356,6 +387,7 @@ static void the_only_replica_leaves_a_damaged_segment_to_the_store(void **state)
     check_readable(0, 7);
 }
 
+// ---- turning the tier off -------------------------------------------------------------------------------
 static void every_replica_starts_locally_once_the_tier_is_off(void **state)
 {
     tier_start(2, "", KEEP_A_SEGMENT);
@@ -368,21 +400,226 @@ static void every_replica_starts_locally_once_the_tier_is_off(void **state)
     assert_true(tier_log_start() == 6 && replica(s)->state.log_start == 6 && local_start(s) == 6);
 }
 
-static void a_restarted_follower_copies_what_it_lacks_once_the_tier_is_off(void **state)
+// Broker 11 leads with all its records on disk. The others join now, and so start at the remote end.
+static struct sim_node *add_followers(int32_t brokers)
 {
-    tier_start(2, "", "");
-    reassign(11, -1);
-    produce_and_settle(9);
-    reassign(11, 12);
-    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
     tier_run(SETTLE_MS);
+    reassign_to((int32_t[]){11, 12, 13}, brokers);
     struct sim_node *s = nodes_get(&nodes, 12);
-    assert_true(tier_log_start() == 0 && local_start(s) == 8);
+    assert_true(tier_leader()->id == 11 && tier_head().end > 0 && local_start(s) == tier_head().end);
+    return s;
+}
+
+static struct sim_node *start_with_short_followers(int32_t brokers)
+{
+    tier_start((unsigned)brokers, "", "");
+    reassign(11, -1);
+    tier_produce(9);
+    return add_followers(brokers);
+}
+
+// Returns as soon as the controller has committed it.
+static void turn_off(void)
+{
+    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
+    for (int waited = 0; tier_head().branch != 0 && waited < SETTLE_MS; waited++)
+        tier_run(1);
+    assert_int_equal(tier_head().branch, 0);
+}
+
+static void check_whole(struct sim_node *s, log_offset start)
+{
+    assert_int_equal(replica(s)->state.log_start, start);
+    assert_int_equal(local_start(s), start);
+    assert_false(plog_is_damaged(replica(s)->log));
+    assert_int_equal(find_files(s, "cutoff").count, 0);
+}
+
+static void followers_copy_what_only_the_leader_has_and_stay_in_sync(void **state)
+{
+    struct sim_node *s = start_with_short_followers(3);
+    assert_int_equal(tier_configure("min.insync.replicas=3"), KE_NONE);
+    int32_t partition_epoch = replica(s)->state.partition_epoch;
+    turn_off();
+    produce_and_settle(4);
+    assert_int_equal(replica(s)->state.partition_epoch, partition_epoch);
+    check_whole(s, 0);
+    check_whole(nodes_get(&nodes, 13), 0);
+    assert_int_equal(damage_stats(s->server->broker.replicas).found, 0);
+    crash(tier_leader(), false);
+    check_readable(0, 13);
+}
+
+static void an_election_right_after_the_switch_deletes_nothing(bool on_again)
+{
+    struct sim_node *s = start_with_short_followers(2), *old = tier_leader();
+    turn_off();
+    crash(old, false);
+    if (on_again)
+        assert_int_equal(tier_configure(TURN_ON), KE_NONE);
+    produce_and_settle(2);
+    assert_true(tier_leader() == s && tier_log_start() == 0);
+    assert_int_equal(fetch(s, CONSUMER, 0)->error_code, KE_CORRUPT_MESSAGE);
+    check_readable(8, 11);
+    start(old);
+    tier_run(TIER_SETTLE_MS);
+    check_whole(old, 0);
+    check_whole(s, 0);
+    check_readable(0, 11);
+    assert_true(tier_head().start == 0 && tier_head().end == (on_again ? 10 : 0));
+}
+
+static void an_election_right_after_turning_off_deletes_nothing(void **state)
+{
+    an_election_right_after_the_switch_deletes_nothing(false);
+}
+
+static void an_election_between_off_and_on_deletes_nothing(void **state)
+{
+    an_election_right_after_the_switch_deletes_nothing(true);
+    tier_check_exact();
+}
+
+static void a_trim_gives_up_what_only_a_lost_leader_had(void **state)
+{
+    struct sim_node *s = start_with_short_followers(2), *old = tier_leader();
+    turn_off();
+    crash(old, false);
+    tier_delete_records(8);
+    check_whole(s, 8);
+    check_readable(8, 9);
+}
+
+static void a_follower_that_was_down_copies_what_it_lacks(void **state)
+{
+    struct sim_node *s = start_with_short_followers(2);
     stop(s);
+    turn_off();
     start(s);
-    assert_true(local_start(s) == 0 && replica(s)->state.isr_count == 2);
+    check_whole(s, 0);
     crash(tier_leader(), false);
     check_readable(0, 9);
+}
+
+// It never sees the tier off, only a new one that ends below its local start.
+static void a_follower_that_missed_off_and_on_copies_what_the_store_lacks(void **state)
+{
+    struct sim_node *s = start_with_short_followers(2);
+    crash(s, true);
+    turn_off();
+    assert_int_equal(tier_configure(TURN_ON " remote.copy.lag.ms=1000000 remote.copy.lag.bytes=2000"),
+                     KE_NONE);
+    tier_run(SETTLE_MS);
+    assert_int_equal(tier_head().end, 4);
+    start(s);
+    assert_true(local_start(s) == 4 && replica(s)->state.log_start == 0);
+    crash(tier_leader(), false);
+    assert_int_equal(tier_configure("remote.copy.lag.ms=0"), KE_NONE);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().start == 0 && tier_head().end == 8);
+    (void)tier_segments();
+    check_readable(0, 9);
+}
+
+// The follower then leads alone, so that a log start of its own would become everyone's.
+static bool crash_during_the_copy(uint64_t call, bool machine)
+{
+    tier_start(2, NO_WAIT, UNCLEAN);
+    reassign(11, -1);
+    tier_produce(5);
+    struct sim_node *s = add_followers(2), *old = tier_leader();
+    world_crash_at_call(s->host, call, machine);
+    turn_off();
+    tier_run(1000);
+    bool crashed = world_host_death(s->host) != WORLD_LIVES;
+    node_crash(s, machine);
+    crash(old, false);
+    start(s);
+    assert_true(tier_leader() == s && tier_log_start() == 0);
+    start(old);
+    tier_run(SETTLE_MS);
+    check_whole(s, 0);
+    check_readable(0, 4);
+    return crashed;
+}
+
+static void a_crash_at_any_step_of_the_copy_deletes_nothing(void **state)
+{
+    for (uint64_t n = 2; crash_during_the_copy(n / 2, n % 2); n++)
+        tier_teardown(NULL);
+}
+
+static bool fill_disk_during_the_copy(uint64_t call)
+{
+    struct sim_node *s = start_with_short_followers(2);
+    struct vfs_faulty *disk = world_host_disk(s->host);
+    vfs_faulty_fail_path(disk, DIR);
+    vfs_faulty_fail(disk, VFS_CALL_CREATE, call, ERR_NOSPACE, true, false);
+    turn_off();
+    tier_run(SETTLE_MS);
+    bool failed = vfs_faulty_failed(disk) > 0;
+    vfs_faulty_heal(disk);
+    if (world_host_death(s->host) != WORLD_LIVES) { // a patch that cannot be completed fails the directory
+        crash(s, false);
+        start(s);
+    }
+    tier_run(TIER_SETTLE_MS);
+    check_whole(s, 0);
+    return failed;
+}
+
+static void a_full_disk_only_delays_the_copy(void **state)
+{
+    for (uint64_t call = 1; fill_disk_during_the_copy(call); call++)
+        tier_teardown(NULL);
+}
+
+static void produce_one_batch(unsigned records)
+{
+    struct builder builder;
+    struct kp_produce_request_partition_produce_data p = {0};
+    builder_init(&builder, &BUILDER_OPTIONS_DEFAULT);
+    for (unsigned i = 0; i < records; i++)
+        builder_append(&builder, world_host_wall(nodes.client_host), SLICE_NULL, SLICE_LIT("v"), NULL, 0);
+    assert_int_equal(builder_finish(&builder, &p.records.bytes, NULL), 0);
+    struct kp_produce_request_topic_produce_data t = {
+        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_count = 1};
+    struct kp_produce_request in = {.transactional_id = SLICE_NULL,
+                                    .acks = -1,
+                                    .timeout_ms = SETTLE_MS,
+                                    .topic_data = &t,
+                                    .topic_data_count = 1};
+    struct kp_produce_response *out = nodes_ask(&nodes, tier_leader(), KP_API_PRODUCE, 9, &in, SETTLE_MS);
+    builder_fini(&builder);
+    assert_int_equal(out->responses[0].partition_responses[0].error_code, KE_NONE);
+}
+
+static void the_copy_can_begin_inside_a_batch_and_keeps_aborted_records_hidden(void **state)
+{
+    tier_start(2, "kraft.log.scrub.interval.ms=5000\n", "");
+    reassign(11, -1);
+    tier_produce(3);
+    produce_one_batch(3);
+    tier_produce_in_transaction(PRODUCER, 0);
+    tier_produce(2);
+    tier_end_transaction(PRODUCER, false);
+    tier_produce(5);
+    tier_delete_records(4);
+    struct sim_node *s = add_followers(2);
+    turn_off();
+    tier_run(SETTLE_MS);
+    crash(s, true);
+    start(s);
+    crash(tier_leader(), false);
+    check_whole(s, 4);
+    assert_int_equal(batch_base_offset(fetch(s, CONSUMER, 4)->records.bytes.data), 3);
+    fetched *f = fetch(s, CONSUMER, 6);
+    assert_true(f->aborted_transactions_count == 1 && f->aborted_transactions[0].first_offset == 6);
+    assert_int_equal(tier_configure(TURN_ON), KE_NONE);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().start == 4 && tier_head().end > 10 &&
+                damage_stats(s->server->broker.replicas).found == 0);
+    check_readable(6, 15);
 }
 
 // ---- followers ------------------------------------------------------------------------------------------
@@ -547,6 +784,7 @@ int main(void)
         TEST(nothing_goes_and_a_failover_works_while_the_store_is_down),
         TEST(a_broker_that_cannot_read_the_tier_keeps_its_segments),
         TEST(deleted_remote_records_stay_deleted_before_their_commit),
+        TEST(a_follower_that_has_seen_no_head_remembers_a_deletion),
         TEST(a_saved_log_start_above_the_log_end_deletes_no_later_record),
         TEST(an_interrupted_deletion_above_the_remote_end_leaves_no_gap),
         TEST(a_periodic_checkpoint_during_a_deletion_leaves_no_gap),
@@ -554,7 +792,15 @@ int main(void)
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
-        TEST(a_restarted_follower_copies_what_it_lacks_once_the_tier_is_off),
+        TEST(followers_copy_what_only_the_leader_has_and_stay_in_sync),
+        TEST(an_election_right_after_turning_off_deletes_nothing),
+        TEST(an_election_between_off_and_on_deletes_nothing),
+        TEST(a_trim_gives_up_what_only_a_lost_leader_had),
+        TEST(a_follower_that_was_down_copies_what_it_lacks),
+        TEST(a_follower_that_missed_off_and_on_copies_what_the_store_lacks),
+        TEST(a_crash_at_any_step_of_the_copy_deletes_nothing),
+        TEST(a_full_disk_only_delays_the_copy),
+        TEST(the_copy_can_begin_inside_a_batch_and_keeps_aborted_records_hidden),
         TEST(a_new_replica_copies_only_the_tail_and_knows_the_producers),
         TEST(a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end),
         TEST(a_new_replica_copies_the_leaders_disk_while_the_store_is_down),
