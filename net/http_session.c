@@ -13,7 +13,8 @@
 
 #define POLL_MS 50
 #define PROGRESS_BYTES ((size_t)64 << 10)
-#define BUFFER_BYTES (256L << 10)           // of libcurl, for each direction
+#define BUFFER_BYTES (256L << 10)           // of libcurl, for receiving
+#define SEND_BYTES (64L << 10)              // of one send, which the kernel may not interrupt
 #define ERROR_BODY_BYTES ((size_t)16 << 10) // the rest of an error page is dropped
 #define EXPECT_BYTES ((uint64_t)1 << 20)    // before a larger body, the server gets a chance to refuse it
 #define PACED_WRITES_PER_SECOND 10
@@ -225,7 +226,7 @@ static void set_options(struct transfer *t, struct curl_slist *headers)
         return;
     (void)curl.easy_setopt(easy, CURLOPT_UPLOAD, 1L);
     (void)curl.easy_setopt(easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body_len);
-    (void)curl.easy_setopt(easy, CURLOPT_UPLOAD_BUFFERSIZE, BUFFER_BYTES);
+    (void)curl.easy_setopt(easy, CURLOPT_UPLOAD_BUFFERSIZE, SEND_BYTES);
     (void)curl.easy_setopt(easy, CURLOPT_READFUNCTION, send_cb);
     (void)curl.easy_setopt(easy, CURLOPT_READDATA, t);
     (void)curl.easy_setopt(easy, CURLOPT_SEEKFUNCTION, rewind_cb);

@@ -18,6 +18,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "core/base/assert.h"
+#include "core/base/cpu_yield.h"
 #include "core/base/mem.h"
 #include "storage/vfs.h"
 
@@ -30,6 +31,7 @@ struct posix_file {
     struct vfs_file f;        // first: the vfs hands out &f
     atomic_bool no_cachestat; // the kernel does not have it, or a sandbox refuses it
     bool direct;              // opened with O_DIRECT
+    bool background;          // opened with VFS_BACKGROUND
 };
 
 // Layouts of the kernel's cachestat(2).
@@ -88,7 +90,10 @@ static int posix_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos, 
     if (rc)
         return rc;
     while (done < len && !p->direct) {
-        ssize_t n = pread(f->rope.fd, (char *)buf + done, len - done, (off_t)(pos + done));
+        size_t step = p->background && len - done > CPU_YIELD_BYTES ? CPU_YIELD_BYTES : len - done;
+        if (p->background)
+            cpu_yield();
+        ssize_t n = pread(f->rope.fd, (char *)buf + done, step, (off_t)(pos + done));
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -151,6 +156,7 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
     *out = posix_file_new(fs, fd);
     ((struct posix_file *)*out)->direct = (flags & VFS_DIRECT) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
+    ((struct posix_file *)*out)->background = flags & VFS_BACKGROUND;
     return 0;
 }
 

@@ -6,6 +6,7 @@ base_lib = static_library('base', files(
     'base64.c',
     'budget.c',
     'chunk.c',
+    'cpu_yield.c',
     'err.c',
     'hash.c',
     'hmap.c',

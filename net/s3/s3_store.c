@@ -14,7 +14,7 @@
 #include "net/s3/xml.h"
 #include "net/tls/openssl.h"
 
-#define HASH_STEP_BYTES ((size_t)256 << 10)
+#define HASH_STEP_BYTES ((size_t)32 << 10) // an upload gives way to the data loops between two reads
 #define REPLY_BYTES_MAX ((size_t)64 << 10) // to a put or a delete
 #define PAGE_BYTES_MAX ((size_t)16 << 20)  // of a listing; 1,000 entries need far less
 #define MD5_BYTES 16

@@ -158,10 +158,10 @@ static int open_file(struct partition_log *log, struct segment *s, struct mutex 
     if (!layout_path(path, dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
     mutex_unlock(lock);
-    int rc = fs->ops->open(fs, path, VFS_READ, out, msg);
+    int rc = fs->ops->open(fs, path, VFS_READ | VFS_BACKGROUND, out, msg);
     if (rc == 0 && !fs->ops->cached(*out, 0, size)) {
         vfs_file_unref(*out);
-        rc = fs->ops->open(fs, path, VFS_READ | VFS_DIRECT, out, msg);
+        rc = fs->ops->open(fs, path, VFS_READ | VFS_DIRECT | VFS_BACKGROUND, out, msg);
     }
     mutex_lock(lock);
     return rc == ERR_NOTFOUND ? ERR_CORRUPT : rc;

@@ -2,6 +2,7 @@
 // One walk verifies the batches and cuts them into chunks; the store then reads the chunks again.
 #include "storage/remote/segment_upload.h"
 
+#include "core/base/cpu_yield.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
@@ -18,6 +19,15 @@ struct checked_file {
     bool damaged;                       // a chunk has changed since the walk
 };
 
+static uint32_t extend_crc(uint32_t crc, const uint8_t *bytes, size_t len)
+{
+    for (size_t done = 0; done < len; done += CPU_YIELD_BYTES) {
+        cpu_yield();
+        crc = crc32c_extend(crc, bytes + done, len - done < CPU_YIELD_BYTES ? len - done : CPU_YIELD_BYTES);
+    }
+    return crc;
+}
+
 static int load_chunk_at(struct checked_file *f, uint64_t pos)
 {
     const struct remote_chunk *c = f->loaded && f->loaded->pos <= pos ? f->loaded : f->footer->chunks;
@@ -30,7 +40,7 @@ static int load_chunk_at(struct checked_file *f, uint64_t pos)
     int rc = f->file->fs->ops->pread(f->file, f->buf, c->bytes, f->first_pos + c->pos, &got);
     if (rc)
         return rc;
-    if (got != c->bytes || crc32c(f->buf, got) != c->crc) {
+    if (got != c->bytes || extend_crc(0, f->buf, got) != c->crc) {
         f->damaged = true;
         return ERR_CORRUPT;
     }
@@ -42,6 +52,7 @@ static int read_checked(struct rope_file *rope, void *buf, size_t len, uint64_t 
 {
     struct checked_file *f = (struct checked_file *)rope;
     for (size_t done = 0; done < len;) {
+        cpu_yield(); // the store hashes and sends what it reads
         int rc = load_chunk_at(f, pos + done);
         if (rc)
             return rc;
@@ -69,7 +80,7 @@ static void add_batch(struct remote_footer *f, struct remote_entry *entry, struc
     struct remote_chunk *c = &f->chunks[f->chunks_count - 1];
     time_ms timestamp = batch_max_timestamp(batch.data);
     c->bytes += (uint32_t)batch.len;
-    c->crc = crc32c_extend(c->crc, batch.data, batch.len);
+    c->crc = extend_crc(c->crc, batch.data, batch.len);
     c->end = batch_next_offset(batch.data);
     c->max_timestamp = timestamp > c->max_timestamp ? timestamp : c->max_timestamp;
     entry->max_timestamp = timestamp > entry->max_timestamp ? timestamp : entry->max_timestamp;

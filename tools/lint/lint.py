@@ -59,7 +59,7 @@ EXTRA = {}
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
           'stdbool.h', 'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h', 'strings.h', 'nmmintrin.h', 'immintrin.h',
           'x86intrin.h', 'cpuid.h', 'endian.h', 'sys/types.h', 'sys/uio.h', 'arm_acle.h'}
-SYSTEM_FILES = {'storage/vfs_posix.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c'}
+SYSTEM_FILES = {'storage/vfs_posix.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c', 'core/base/cpu_yield.c'}
 PTHREAD_FILES = {'core/base/mutex.h'}
 
 CALL = r'(?<![\w.>])(%s)\s*\('
@@ -71,7 +71,7 @@ BANNED_IN_ROOMS = re.compile(CALL % (
     'socket|connect|accept|bind|listen|recv|send|sendto|recvfrom|epoll_\\w+|poll|select|sleep|usleep|nanosleep|fork|system|popen|unlink|'
     'rename|mkdir|rmdir|opendir|stat|fstat|lstat|mmap|munmap|exit|_exit|abort|getenv|setenv'))
 MUTABLE_STATIC = re.compile(r'^(static\s+)(?!const\b|inline\b|_Thread_local\s+const)[\w\s\*]*?\b\w+(\[[^\]]*\])*\s*(=|;)')
-ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c'}
+ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c', 'core/base/cpu_yield.c'}
 
 
 def strip(text):

@@ -119,6 +119,28 @@ static void bytes_that_were_written_are_read(void **state)
     }
 }
 
+static void a_background_reader_gets_the_same_bytes(void **state)
+{
+    static char text[300001], read_back[sizeof text];
+    for (size_t i = 0; i + 1 < sizeof text; i++)
+        text[i] = (char)('a' + i % 23);
+    struct world w;
+    ON_BOTH(w)
+    {
+        struct vfs_file *f = must_open(&w, "a", VFS_WRITE | VFS_CREATE);
+        assert_int_equal(put(f, text, 0), 0);
+        vfs_file_unref(f);
+        for (int direct = 0; direct <= VFS_DIRECT; direct += VFS_DIRECT) {
+            size_t got;
+            f = must_open(&w, "a", VFS_READ | VFS_BACKGROUND | direct);
+            assert_int_equal(w.fs->ops->pread(f, read_back, sizeof read_back, 7, &got), 0);
+            assert_int_equal(got, strlen(text) - 7);
+            assert_memory_equal(read_back, text + 7, got);
+            vfs_file_unref(f);
+        }
+    }
+}
+
 static void more_pieces_than_the_kernel_takes_are_written(void **state)
 {
     struct world w;
@@ -411,6 +433,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_that_were_written_are_read),
+        cmocka_unit_test(a_background_reader_gets_the_same_bytes),
         cmocka_unit_test(more_pieces_than_the_kernel_takes_are_written),
         cmocka_unit_test(errors_are_told_apart),
         cmocka_unit_test(names_are_listed_renamed_and_removed),
