@@ -4,14 +4,16 @@
 O1   draining a broker that holds 8 GB, with 95 % of it tiered and with none
 O2   one consumer reads 4 GB of remote records; curl downloads the same objects, one after the other
 O2d  the same with 30 ms added to each request
-O3   p99 of small produce requests while another topic is uploaded without a rate limit, and before
+O3   p99 of small produce requests while another topic is uploaded without a rate limit, and while the store is paused
 O4   the memory that 100,000 remote segments add to a broker, at rest and after a consumer has read them all
 """
 import contextlib
 import fcntl
 import os
 import shutil
+import signal
 import socket
+import statistics
 import subprocess
 import threading
 import time
@@ -208,42 +210,72 @@ def compare_reads(bench: Any, rows: list[str], megabytes: int) -> None:
                                      'download_gb_per_s': download, 'download_ratio': download / read['gb_per_s']})
 
 
-def produce_beside_uploads(bench: Any, node: Any, server: s3_servers.Minio, megabytes: int, seconds: float) -> dict[str, float]:
+@contextlib.contextmanager
+def on_core(core: int) -> Iterator[None]:
+    """Programs that start meanwhile run on that core only."""
+    before = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {core})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, before)
+
+
+@contextlib.contextmanager
+def core_kept_awake() -> Iterator[None]:
+    """A virtual core that halts can take milliseconds to wake, which would inflate the latency without uploads."""
+    with subprocess.Popen(['timeout', '300', 'chrt', '--idle', '0', 'sh', '-c', 'while :; do :; done']) as spinner:
+        try:
+            yield
+        finally:
+            spinner.terminate()
+
+
+def produce_beside_uploads(bench: Any, node: Any, server: s3_servers.Minio, megabytes: int, turns: int) -> dict[str, float]:
     live, backlog = bench.new_topic(), bench.new_topic()
     admin(node, 'topics', 'create', live)
     admin(node, 'topics', 'create', backlog, '-c', f'segment.bytes={UPLOAD_SEGMENT_MB * MB + MB // 2}')
     fill(bench, node, backlog, megabytes)
+    bench.prime(megabytes * MB // 2)
     os.sync()
 
-    def p99(duration: float) -> float:
+    def p99() -> float:
         return float(bench.load(node, 'produce', '--topic', live, '--acks', -1, '--batch-bytes', 1024, '--record-bytes', 1024,
-                                '--window', 64, '--rate', 2000, '--seconds', duration)['us_p99'])
+                                '--window', 64, '--rate', 2000, '--seconds', 1)['us_p99'])
+
+    def p99_with_the_store_paused() -> float:
+        server.process.send_signal(signal.SIGSTOP)
+        try:
+            time.sleep(0.5)  # until the uploader has filled its socket
+            return p99()
+        finally:
+            server.process.send_signal(signal.SIGCONT)
 
     def stored() -> int:
         return UPLOAD_SEGMENT_MB * sum(key.startswith(node.cluster_id) and key.endswith('.segment') for key in server.keys())
-    p99(0.5)
-    idle = p99(seconds)
     with wire.Client(node.port) as client:
         client.alter_config(TOPIC_RESOURCE, backlog, 'remote.storage.enable', 'true')
-    before = kraft.wait_for('first upload', stored, 120, 0.1)
-    begun, uploading = time.monotonic(), p99(seconds)
-    after = stored()
+    kraft.wait_for('first upload', stored, 120, 0.1)
+    with core_kept_awake():
+        before = stored()
+        pairs = [(p99_with_the_store_paused(), p99()) for _ in range(turns)]
+        after = stored()
     if after == before:
         raise SystemExit('O3: nothing was uploaded during the measurement; the machine is too busy')
     if after >= megabytes - UPLOAD_SEGMENT_MB:
         raise SystemExit('O3: the uploads ended before the measurement; it needs more data on this machine')
-    return {'idle_us_p99': idle, 'us_p99': uploading, 'upload_p99_ratio': uploading / idle,
-            'upload_gb_per_s': (after - before) / 1000 / (time.monotonic() - begun)}
+    idle, uploading = (statistics.median(side) for side in zip(*pairs, strict=True))
+    return {'idle_us_p99': idle, 'us_p99': uploading, 'upload_p99_ratio': uploading / idle, 'upload_gb_per_s': (after - before) / 1000 / turns}
 
 
-def compare_latencies(bench: Any, megabytes: int, seconds: float) -> None:
-    with minio(bench) as server:
-        # It stands for another machine. A thread that is merely nice would still finish its time slice in front of the broker.
-        for thread in os.listdir(f'/proc/{server.process.pid}/task'):
-            os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
-        for _ in range(bench.opts.pairs):
-            with single_node(bench, server.settings() | PROMPT) as node:
-                bench.record('O3', node, produce_beside_uploads(bench, node, server, megabytes, seconds))
+def compare_latencies(bench: Any, megabytes: int, turns: int) -> None:
+    """The store's core stands for another machine. The uploads share theirs with the data loop and the producer."""
+    cores = sorted(os.sched_getaffinity(0))
+    if len(cores) < 2:
+        raise SystemExit('O3 needs two cores')
+    for _ in range(bench.opts.pairs):
+        with on_core(cores[1]), minio(bench) as server, on_core(cores[0]), single_node(bench, server.settings() | PROMPT) as node:
+            bench.record('O3', node, produce_beside_uploads(bench, node, server, megabytes, turns))
 
 
 def hold_segments(bench: Any, partitions: int, segments: int) -> None:
@@ -272,4 +304,4 @@ def run(bench: Any, rows: list[str]) -> None:
     if 'O4' in rows:
         hold_segments(bench, 100, 100 if short else 1000)
     if 'O3' in rows:
-        compare_latencies(bench, 1200 if short else 3000, 2 if short else 4)
+        compare_latencies(bench, 2000 if short else 4000, 3 if short else 9)
