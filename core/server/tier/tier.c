@@ -271,8 +271,7 @@ void tier_follow(struct tier *t, const struct image_delta *delta)
     if (!t || t->stopped)
         return;
     broker_id self = t->broker->settings.id;
-    if (delta->brokers_count > 0)
-        tier__presence_wake(t->presence, false);
+    tier__presence_follow(t->presence, delta);
     for (int64_t i = 0; i < delta->configs_count; i++)
         follow_config(t, delta->to, &delta->configs[i]);
     for (const struct delta_partition *p = delta->partitions;

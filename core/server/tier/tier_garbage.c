@@ -186,6 +186,7 @@ static int delete_garbage(struct tier_turn *turn, mono_us now)
     bool deletes = is_due && hold == TIER_FREE;
     if (rc == 0 && (deletes || hold == TIER_CONTESTED))
         rc = tier__check_branch(turn, NULL);
+    rc = rc ? rc : tier__note_hold(turn, is_due && !deletes);
     if (rc == 0 && hold != TIER_FREE)
         task->held_until = tier_after(turn->tier, turn->tier->presence_interval_ms);
     return rc == 0 && deletes ? delete_due(turn, task->head.branch, &task->garbage) : rc;
@@ -237,8 +238,10 @@ static int empty_branch(struct tier_turn *turn, const struct remote_head *last, 
     if (rc == 0 && hold != TIER_FREE && !census.shared) {
         tier_objects_clear(&found);
         task->sweep_at = tier_after(turn->tier, turn->tier->presence_interval_ms);
-        return hold == TIER_CONTESTED ? tier__claim_tombstone(turn, last) : 0;
+        rc = hold == TIER_CONTESTED ? tier__claim_tombstone(turn, last) : 0;
+        return rc ? rc : tier__note_hold(turn, true);
     }
+    rc = rc ? rc : tier__note_hold(turn, false);
     if (rc == 0 && census.shared) {
         tier__log(turn, LOG_LEVEL_WARN,
                   "another copy of this cluster uses the deleted remote records; keeping them");

@@ -9,21 +9,30 @@
 //   - A stranger that keeps writing holds the branches that it lists.
 //   - The object of a stranger that has stopped writing is removed, which ends its hold.
 //
-// A broker's earlier process is a stranger too. That only delays deletions: a partition leaves its branch for
-// markers alone (tier_branch.c), and a hold makes it look at them.
+// A former peer, or a process that registered here after this one, is known to be no copy's. It holds nothing
+// unless it keeps writing after it was replaced, so the restarts of other brokers delay nothing.
+//
+// This broker's own earlier process is a stranger. That only delays deletions: a partition leaves its branch
+// for markers alone (tier_branch.c), and a hold makes it look at them.
 #include "core/server/tier/tier_priv.h"
 
+#include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "storage/remote/presence.h"
 
-#define SILENT_INTERVALS 5 // after which a process counts as stopped
-#define CHANGES_TO_TRUST 2 // the object after the first change may have been composed before the first look
+#define SILENT_INTERVALS 5   // after which a process counts as stopped
+#define CHANGES_TO_TRUST 2   // the object after the first change may have been composed before the first look
+#define JUNIORS_MAX 256      // registrations between two rounds; further ones may pass for new strangers
+#define LASTING_INTERVALS 10 // longer than a restart explains
+#define LASTING_MS_MIN 60000
 
 // Another process that has a presence object.
 struct other {
     struct remote_process process;
     struct remote_presence presence; // as last read; zero if unreadable, and for a peer
+    uint64_t hash;                   // of the bytes last read; 0 none
     bool knows_us;                   // it has listed our incarnation
+    bool is_kin;                     // it has been a peer, or is a junior
     uint32_t changes;                // of its round, up to CHANGES_TO_TRUST
     int64_t silent_ms;               // the intervals of our successful rounds in a row that saw no change
     int64_t listed;                  // our last round that found it
@@ -46,6 +55,10 @@ struct tier_presence {
     bool present;  // our object may be in the store
 
     struct hmap others; // by incarnation. Only a round changes them, under the service's lock
+
+    // The latest processes that registered after this one, in a ring. Under the service's lock.
+    struct uuid juniors[JUNIORS_MAX];
+    uint64_t juniors_count; // so far
 };
 
 static struct other *find_other(const struct tier_presence *w, const struct remote_process *process)
@@ -61,7 +74,15 @@ static bool is_registered(const struct image *image, const struct remote_process
 
 static bool is_peer(const struct image *image, const struct other *o)
 {
-    return o->knows_us && is_registered(image, &o->process);
+    return (o->knows_us || o->is_kin) && is_registered(image, &o->process);
+}
+
+static bool is_junior_locked(const struct tier_presence *w, const struct remote_process *process)
+{
+    for (uint64_t i = 0; i < w->juniors_count && i < JUNIORS_MAX; i++)
+        if (uuid_equal(w->juniors[i], process->incarnation))
+            return true;
+    return false;
 }
 
 static bool is_other(const struct tier_presence *w, const struct store_entry *entry,
@@ -88,12 +109,11 @@ enum tier_hold tier__known_hold(struct tier_turn *turn)
     for (const struct hmap_slot *slot;
          hold != TIER_CONTESTED && (slot = hmap_next(&t->presence->others, &at)) != NULL;) {
         const struct other *o = slot->value;
-        if (is_peer(turn->image, o))
+        bool is_trusted = o->changes == CHANGES_TO_TRUST;
+        if (is_peer(turn->image, o) || (is_trusted ? !claims(&o->presence, turn) : o->is_kin))
             continue;
-        if (o->changes < CHANGES_TO_TRUST)
-            hold = TIER_UNDECIDED;
-        else if (claims(&o->presence, turn))
-            hold = TIER_CONTESTED;
+        hold = is_trusted ? TIER_CONTESTED : TIER_UNDECIDED;
+        turn->holder = o->process;
     }
     mutex_unlock(&t->lock);
     return hold;
@@ -101,11 +121,12 @@ enum tier_hold tier__known_hold(struct tier_turn *turn)
 
 static int find_newcomer_cb(void *data, const struct store_entry *entry)
 {
-    struct tier *t = data;
-    struct remote_process process;
-    mutex_lock(&t->lock);
-    bool is_new = is_other(t->presence, entry, &process) && !find_other(t->presence, &process);
-    mutex_unlock(&t->lock);
+    struct tier_turn *turn = data;
+    const struct tier_presence *w = turn->tier->presence;
+    mutex_lock(&turn->tier->lock);
+    bool is_new = is_other(w, entry, &turn->holder) && !find_other(w, &turn->holder) &&
+                  !is_junior_locked(w, &turn->holder);
+    mutex_unlock(&turn->tier->lock);
     return is_new ? ERR_EXISTS : 0;
 }
 
@@ -116,9 +137,27 @@ int tier__hold(struct tier_turn *turn, enum tier_hold *hold)
     if (*hold != TIER_FREE)
         return 0;
     int rc = store_list(turn->store, remote_presence_directory(turn->tier->cluster, directory), STORE_ALL,
-                        find_newcomer_cb, turn->tier, &turn->call, &turn->msg);
+                        find_newcomer_cb, turn, &turn->call, &turn->msg);
     *hold = rc ? TIER_UNDECIDED : tier__known_hold(turn); // a round may have met a newcomer meanwhile
     return rc == ERR_EXISTS ? 0 : rc;
+}
+
+int tier__note_hold(struct tier_turn *turn, bool held)
+{
+    struct tier_task *task = turn->task;
+    char key[REMOTE_KEY_BYTES];
+    int64_t patience_ms = LASTING_INTERVALS * turn->tier->presence_interval_ms;
+    if (!held)
+        task->hold_lasts_at = 0;
+    else if (task->hold_lasts_at == 0)
+        task->hold_lasts_at =
+            tier_after(turn->tier, patience_ms > LASTING_MS_MIN ? patience_ms : LASTING_MS_MIN);
+    if (!held || tier_now(turn->tier) < task->hold_lasts_at)
+        return 0;
+    return err_set(&turn->msg, ERR_AGAIN,
+                   "deletions wait for broker %d, which may be cut off from the controllers or belong to a "
+                   "copy of this cluster (%s)",
+                   turn->holder.broker, remote_presence_key(turn->tier->cluster, &turn->holder, key));
 }
 
 // ---- a round --------------------------------------------------------------------------------------------
@@ -181,9 +220,9 @@ static void note_presence(struct round *r, struct other *o, struct remote_presen
     for (uint32_t i = 0; i < now.incarnations_count; i++)
         o->knows_us = o->knows_us || uuid_equal(now.incarnations[i], r->watch->self.incarnation);
     o->changes = now.round == 0 ? 0 : o->changes + (changed && o->changes < CHANGES_TO_TRUST);
+    o->is_kin = o->is_kin || is_peer(r->image, o);
     o->presence = now;
     mutex_unlock(&r->tier->lock);
-    o->silent_ms = now.round == before.round ? o->silent_ms + r->tier->presence_interval_ms : 0;
     remote_presence_fini(&before);
 }
 
@@ -196,6 +235,9 @@ static int watch_stranger(struct round *r, struct other *o, const char *key)
     if (rc == 0)
         (void)remote_presence_decode(strbuf_slice(&r->bytes), &now, NULL);
     note_presence(r, o, now);
+    uint64_t hash = rc == 0 ? hash_bytes(r->bytes.data, r->bytes.len) : 0; // an unreadable one may change too
+    o->silent_ms = hash == o->hash ? o->silent_ms + r->tier->presence_interval_ms : 0;
+    o->hash = hash;
     int64_t interval_ms = now.interval_ms > r->own.interval_ms ? now.interval_ms : r->own.interval_ms;
     if (o->silent_ms < SILENT_INTERVALS * interval_ms)
         return 0;
@@ -210,18 +252,20 @@ static int visit_cb(void *data, const struct store_entry *entry)
     struct remote_process process;
     if (!is_other(r->watch, entry, &process))
         return 0;
+    mutex_lock(&r->tier->lock);
     struct other *o = find_other(r->watch, &process);
     if (!o) {
         o = mem_zalloc(sizeof *o);
         o->process = process;
-        mutex_lock(&r->tier->lock);
         (void)hmap_put_uuid(&r->watch->others, process.incarnation, o);
-        mutex_unlock(&r->tier->lock);
     }
+    o->is_kin = o->is_kin || is_junior_locked(r->watch, &process);
+    mutex_unlock(&r->tier->lock);
     o->listed = r->watch->round;
     if (!is_peer(r->image, o))
         return watch_stranger(r, o, entry->key);
     note_presence(r, o, (struct remote_presence){0});
+    o->hash = 0;
     o->silent_ms = 0;
     return 0;
 }
@@ -318,6 +362,21 @@ void tier__presence_wake(struct tier_presence *w, bool has_section)
     w->woken = true;
     if (w->pool && !w->running && !node_timer_running(&w->timer))
         start_round(&w->timer);
+}
+
+void tier__presence_follow(struct tier_presence *w, const struct image_delta *delta)
+{
+    if (delta->brokers_count == 0)
+        return;
+    bool is_senior = is_registered(delta->from, &w->self) && is_registered(delta->to, &w->self);
+    mutex_lock(&w->tier->lock);
+    for (int64_t i = 0; is_senior && i < delta->brokers_count; i++) {
+        const struct delta_broker *b = &delta->brokers[i];
+        if (b->after && !(b->before && uuid_equal(b->before->incarnation, b->after->incarnation)))
+            w->juniors[w->juniors_count++ % JUNIORS_MAX] = b->after->incarnation;
+    }
+    mutex_unlock(&w->tier->lock);
+    tier__presence_wake(w, false);
 }
 
 struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnation)

@@ -91,6 +91,7 @@ struct tier_task {
     struct tier_objects garbage;   // in the order of their deletion
     int64_t delete_delay_ms;       // file.delete.delay.ms
     mono_us held_until;            // no deletion and no look at a contested branch before then
+    mono_us hold_lasts_at;         // from then on the present hold is reported; 0 none
     mono_us sweep_at;              // next search for orphans; in a burial, the next pass
     int64_t sweep_gap_ms;          // before that; grows
     mono_us copy_at;               // reserved for the next upload under the byte rate; 0 none
@@ -157,12 +158,13 @@ struct tier_turn {
     struct tier *tier;
     struct object_store *store;
     struct store_call call;
-    const struct image *image; // one reference
-    struct partition *p;       // one reference; NULL in a burial
-    bool has_claim;            // the image, and so the partition, has seen the task's claim
-    struct tier_view view;     // of `p` when the turn began
-    struct remote_place place; // the branch of the task's head
-    struct errmsg msg;         // of the last error
+    const struct image *image;    // one reference
+    struct partition *p;          // one reference; NULL in a burial
+    bool has_claim;               // the image, and so the partition, has seen the task's claim
+    struct tier_view view;        // of `p` when the turn began
+    struct remote_place place;    // the branch of the task's head
+    struct remote_process holder; // the cause of the hold last found
+    struct errmsg msg;            // of the last error
 };
 
 static inline mono_us tier_now(const struct tier *t)
@@ -180,6 +182,7 @@ void tier__commit(struct tier_task *task);
 // ---- tier_presence.c ----
 // These are called like tier_create, tier_follow, tier_stop and tier_free.
 struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnation);
+void tier__presence_follow(struct tier_presence *w, const struct image_delta *delta); // its brokers
 // Brokers or heads have changed. Nothing runs before the first call with `has_section`.
 void tier__presence_wake(struct tier_presence *w, bool has_section);
 void tier__presence_stop(struct tier_presence *w);
@@ -192,6 +195,8 @@ enum tier_hold {
 };
 enum tier_hold tier__known_hold(struct tier_turn *turn);      // as of the last round; makes no request
 int tier__hold(struct tier_turn *turn, enum tier_hold *hold); // as of now; blocks
+// `held`: a deletion is due and must wait. ERR_AGAIN once that has lasted for longer than a restart explains.
+int tier__note_hold(struct tier_turn *turn, bool held);
 
 // ---- tier_turn.c ----
 bool tier__may_warn(struct tier *t); // limits the warnings of an outage; any thread

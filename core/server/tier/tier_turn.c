@@ -87,6 +87,7 @@ void tier__forget_head(struct tier_task *task)
     task->head = (struct remote_head){0};
     task->claimed = task->published = task->announced = false;
     task->oldest.objects = 0;
+    task->hold_lasts_at = 0;
     tier_objects_clear(&task->garbage);
 }
 

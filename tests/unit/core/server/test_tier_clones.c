@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "storage/remote/presence.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
@@ -242,6 +243,24 @@ static void restarts_leave_nothing_behind(void **state)
     tier_check_exact();
 }
 
+// Most of its processes live for less than a round of the others.
+static void a_broker_that_keeps_crashing_holds_no_deletions(void **state)
+{
+    tier_start(2, NO_DELAYS "kraft.remote.log.presence.interval.ms=30000\n", TOPIC);
+    tier_produce(SEGMENTS * TIER_PER_SEGMENT + 1);
+    tier_run(7 * TIER_SETTLE_MS);
+    struct sim_node *follower = nodes_get(&nodes, tier_leader() == nodes_get(&nodes, 11) ? 12 : 11);
+    for (int i = 0; i < 60; i++) {
+        node_crash(follower, false);
+        start(follower);
+        tier_run(5000);
+        assert_in_range(bucket_count("/presence/"), 2, 50);
+        if (i == 50)
+            delete_records();
+    }
+    assert_int_equal(bucket_count(".segment"), 0);
+}
+
 // The controller and a new process of the broker move elsewhere; the old process runs on without them.
 static void a_replaced_broker_only_delays_deletions(void **state)
 {
@@ -284,6 +303,91 @@ static void an_unreadable_presence_object_is_removed(void **state)
     assert_true(bucket_count(".segment") == 0 && !bucket_has(key));
 }
 
+// ---- lasting holds --------------------------------------------------------------------------------------
+static uint64_t held_branch;
+
+// Runs beside a process that keeps writing this object.
+static void run_beside(const char *key, bool readable, uint64_t ms)
+{
+    static int64_t round;
+    struct remote_presence p = {.interval_ms = TIER_PRESENCE_MS};
+    struct strbuf bytes = {0};
+    remote_branches_add(&p.used, held_branch);
+    for (uint64_t i = 0; i < ms / TIER_PRESENCE_MS; i++) {
+        p.round = ++round;
+        strbuf_clear(&bytes);
+        remote_presence_encode(&p, &bytes);
+        bytes.data[0] = readable ? bytes.data[0] : '?';
+        bucket_put(key, strbuf_slice(&bytes));
+        tier_run(TIER_PRESENCE_MS);
+    }
+    strbuf_fini(&bytes);
+    remote_presence_fini(&p);
+}
+
+static void check_lasting_hold(bool readable)
+{
+    char key[REMOTE_KEY_BYTES];
+    start_idle_original(0);
+    held_branch = tier_head().branch;
+    run_beside(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), readable,
+               TIER_PRESENCE_MS);
+    delete_records();
+    run_beside(key, readable, TIER_SETTLE_MS / 2);
+    assert_string_equal(tier_figures().error, "");
+    run_beside(key, readable, TIER_SETTLE_MS);
+    assert_int_equal(bucket_count(".segment"), SEGMENTS);
+    assert_non_null(strstr(tier_figures().error, key));
+    tier_produce(TIER_PER_SEGMENT);
+    run_beside(key, readable, TIER_SETTLE_MS / 2);
+    assert_int_equal(bucket_count(".segment"), SEGMENTS + 1);
+    tier_run(TIER_SETTLE_MS);
+    assert_string_equal(tier_figures().error, "");
+    tier_check_exact();
+}
+
+static void a_lasting_hold_is_reported_and_uploads_go_on(void **state)
+{
+    check_lasting_hold(true);
+}
+
+// A later release may have written it.
+static void an_unreadable_presence_object_holds_while_it_changes(void **state)
+{
+    check_lasting_hold(false);
+}
+
+static void a_former_peer_that_keeps_writing_holds_its_branches(void **state)
+{
+    char key[REMOTE_KEY_BYTES];
+    start_idle_original(2);
+    held_branch = tier_head().branch;
+    struct sim_node *follower = nodes_get(&nodes, tier_leader() == nodes_get(&nodes, 11) ? 12 : 11);
+    struct remote_process old = {follower->server->broker.settings.id, follower->server->incarnation};
+    node_crash(follower, false);
+    start(follower);
+    run_beside(remote_presence_key(tier_place().cluster, &old, key), true, 4 * TIER_PRESENCE_MS);
+    delete_records();
+    run_beside(key, true, TIER_SETTLE_MS);
+    assert_int_equal(bucket_count(".segment"), SEGMENTS);
+}
+
+static void a_lasting_hold_of_a_tombstone_is_reported(void **state)
+{
+    char key[REMOTE_KEY_BYTES];
+    struct tier_counters counters;
+    start_idle_original(0);
+    held_branch = tier_head().branch;
+    run_beside(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), true,
+               TIER_PRESENCE_MS);
+    tier_delete_topic();
+    run_beside(key, true, 2 * TIER_SETTLE_MS);
+    tier_counters_of(&nodes_get(&nodes, 1)->server->broker, &counters);
+    assert_true(counters.delete_errors > 0 && bucket_count(".segment") == SEGMENTS);
+    tier_run(TIER_SETTLE_MS);
+    assert_int_equal(bucket.count, 0);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -298,9 +402,14 @@ int main(void)
         TEST(a_topic_that_both_copies_delete_at_once_leaves_nothing),
         TEST(parted_copies_delete_their_own_objects_and_survive_restarts),
         TEST(restarts_leave_nothing_behind),
+        TEST(a_broker_that_keeps_crashing_holds_no_deletions),
         TEST(a_replaced_broker_only_delays_deletions),
         TEST(a_round_costs_two_requests_and_none_without_a_tier),
         TEST(an_unreadable_presence_object_is_removed),
+        TEST(a_lasting_hold_is_reported_and_uploads_go_on),
+        TEST(an_unreadable_presence_object_holds_while_it_changes),
+        TEST(a_former_peer_that_keeps_writing_holds_its_branches),
+        TEST(a_lasting_hold_of_a_tombstone_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
