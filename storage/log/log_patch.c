@@ -7,8 +7,11 @@
 //   4. rename the file over the old one, and exchange the segment in memory
 //   5. sync the indexes and the directory, and store the holes again
 //
-// A failure before step 4 leaves the log as it was; a later one takes the directory offline.
+// A failure before step 4 leaves the log as it was; a later one takes the directory offline. A full disk does
+// not: indexes that cannot be written are rebuilt when they are needed, and the holes of step 3 stay stored.
 #include "storage/log/log_patch.h"
+
+#include <stdio.h>
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -439,13 +442,43 @@ static void mark_unindexed(const struct plog_patch *p, struct batch_hole *hole)
         (void)plog__hole_passed(hole, NULL, p->sparse);
 }
 
-static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i,
+// On a full disk the old files must go, because they describe the damaged segment.
+static int write_indexes(struct partition_log *log, struct segment *s, const struct segment_place *at,
+                         struct errmsg *msg)
+{
+    int rc = segment_write_indexes(s, at, msg);
+    if (rc != ERR_NOSPACE)
+        return rc;
+    rc = 0;
+    for (int kind = LAYOUT_INDEX; kind <= LAYOUT_TIMEINDEX && rc == 0; kind++) {
+        char name[LAYOUT_PATH_BYTES];
+        (void)snprintf(name, sizeof name, "%020lld%s", (long long)s->base, layout_suffix[kind]);
+        rc = plog__remove_file(log, name, msg);
+    }
+    return rc;
+}
+
+// *postponed: the disk is full, so the transaction indexes are left to the first read that needs them.
+static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i, bool *postponed,
                          struct errmsg *msg)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
-    if (hole->skipped && p->has_producers)
-        return plog__rebuild_transactions(log, i, msg);
-    return hole->undecided >= 0 && p->has_transactions ? plog__rebuild_aborted(log, i, msg) : 0;
+    const struct log_loaded *l = log->loaded;
+    bool all = hole->skipped && p->has_producers;
+    if (!all && (hole->undecided < 0 || !p->has_transactions))
+        return 0;
+    int rc = all ? plog__rebuild_transactions(log, i, msg) : plog__rebuild_aborted(log, i, msg);
+    *postponed = rc == ERR_NOSPACE;
+    if (!*postponed)
+        return rc;
+    for (unsigned k = i; k < (all ? l->count - 1 : i + 1); k++) {
+        l->segments[k]->has_aborted = true;
+        segment_set_checksum(l->segments[k], LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
+    }
+    if (!all)
+        return 0;
+    plog__snapshots_distrust_above(log, p->base);
+    return plog__rebuild_transactions(log, l->count - 1, msg); // the active segment's index is in memory
 }
 
 static int sync_side_files(struct plog_patch *p, const struct segment_place *at, struct errmsg *msg)
@@ -463,7 +496,7 @@ static int sync_side_files(struct plog_patch *p, const struct segment_place *at,
         if (rc && rc != ERR_NOTFOUND)
             return err_set(msg, rc, "cannot sync %s: %s", path, err_text(rc));
     }
-    return segment_sync_names(at, msg);
+    return plog__checksums_sync(at, msg);
 }
 
 // Takes *fresh once the file has its name.
@@ -482,9 +515,10 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     struct segment *s = *fresh;
     *fresh = NULL;
     unsigned i = exchange(p, log, s);
-    rc = segment_write_indexes(s, &at, msg);
+    bool postponed = false;
+    rc = write_indexes(log, s, &at, msg);
     if (rc == 0)
-        rc = rebuild_state(p, log, i, msg);
+        rc = rebuild_state(p, log, i, &postponed, msg);
     if (rc == 0)
         rc = plog__checksums_write(log, msg);
     mutex_unlock(p->owner.lock);
@@ -498,7 +532,7 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
         rc = plog_flush_all(log, NULL);
         mutex_unlock(p->owner.lock);
     }
-    if (rc == 0)
+    if (rc == 0 && !postponed)
         (void)plog__holes_store_owned(&p->owner, NULL);
     return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
 }

@@ -10,6 +10,8 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_check.h"
+#include "storage/log/log_prefix.h"
+#include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"
 
 // ---- patches ----------------------------------------------------------------------------------------------
@@ -321,6 +323,70 @@ static void aborted_records_from_a_less_compacted_source_stay_hidden(void **stat
     }
 }
 
+enum lost_marker { FLIPPED, REMOVED, NEVER_STORED, LOST_MARKERS };
+
+// Leaves the log with the offsets from `offset` on only, as local retention does.
+static void keep_from(struct replica *r, log_offset offset)
+{
+    struct plog_doomed doomed;
+    assert_int_equal(plog_prefix_extend(r->locks.log, 0, offset, NULL, NULL), 0);
+    assert_int_equal(plog_drop_below_start(r->locks.log, &doomed, NULL), 0);
+    plog_doomed_remove(&doomed);
+}
+
+static void reclaim(struct replica *r, log_offset offset)
+{
+    mutex_lock(&r->locks.lock);
+    assert_int_equal(plog_prefix_reclaim(r->locks.log, offset, NULL), 0);
+    assert_int_equal(plog_prefix_settle(r->locks.log, offset, &r->locks.lock, NULL), 0);
+    mutex_unlock(&r->locks.lock);
+}
+
+static bool fill_disk_during_a_patch(enum lost_marker how, enum vfs_call kind, uint64_t n,
+                                     enum restart restart)
+{
+    struct replica r;
+    init_with_abort(&r, how != FLIPPED);
+    if (how == NEVER_STORED) {
+        keep_from(&r, 47);
+        reclaim(&r, 0);
+    } else {
+        go_down(&r, KILLED);
+        how == FLIPPED ? flip(&r, 17, 65, 1) : remove_segment(&r, 32);
+        come_up(&r, KILLED);
+    }
+    vfs_faulty_write_back(r.store.disk);
+    vfs_faulty_fail(r.store.disk, kind, n, ERR_NOSPACE, true, true);
+    (void)try_patch(&r, only_damage(&r).from, 100);
+    bool failed = vfs_faulty_failed(r.store.disk) > 0;
+    assert_false(log_dir_is_offline(r.store.dir));
+    log_offset next;
+    assert_true(read_at(&r, 28, &next) == ERR_CORRUPT || aborted_in(&r, 28, 32) != 0);
+    assert_true(plog_is_damaged(r.locks.log) || plog_first_unstable(r.locks.log, END) == -1);
+    vfs_faulty_heal(r.store.disk);
+    go_down(&r, restart);
+    if (restart == KILLED)
+        vfs_faulty_crash(r.store.disk, n);
+    come_up(&r, restart);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    patch_all(&r);
+    assert_int_equal(aborted_in(&r, 28, 32), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    assert_whole(&r);
+    replica_fini(&r);
+    return failed;
+}
+
+static void a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online(void **state)
+{
+    static const enum vfs_call kinds[] = {VFS_CALL_CREATE, VFS_CALL_WRITE};
+    for (enum lost_marker how = 0; how < LOST_MARKERS; how++)
+        for (enum restart restart = 0; restart < RESTARTS; restart++)
+            for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++)
+                for (uint64_t n = 1; fill_disk_during_a_patch(how, kinds[k], n, restart);)
+                    n++;
+}
+
 // Without that file, every later load would read the whole active segment.
 static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
 {
@@ -349,6 +415,7 @@ int main(void)
         cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
         cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
+        cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

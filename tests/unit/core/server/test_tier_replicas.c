@@ -559,10 +559,7 @@ static bool fill_disk_during_the_copy(uint64_t call)
     tier_run(SETTLE_MS);
     bool failed = vfs_faulty_failed(disk) > 0;
     vfs_faulty_heal(disk);
-    if (world_host_death(s->host) != WORLD_LIVES) { // a patch that cannot be completed fails the directory
-        crash(s, false);
-        start(s);
-    }
+    assert_int_equal(world_host_death(s->host), WORLD_LIVES);
     tier_run(TIER_SETTLE_MS);
     check_whole(s, 0);
     return failed;
