@@ -122,6 +122,17 @@ void plog__hole_remove(struct partition_log *log, struct segment *s, const struc
     plog__holes_changed(log);
 }
 
+void plog__hole_patched(struct partition_log *log, const struct batch_hole *hole)
+{
+    struct batch_hole *patched = &log->loaded->patched;
+    if (hole->undecided < 0)
+        return;
+    if (patched->to > 0)
+        widen(patched, hole);
+    else
+        *patched = *hole;
+}
+
 uint64_t plog__holes_cut(struct segment *s, uint64_t pos)
 {
     s->patch = NULL;

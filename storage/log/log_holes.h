@@ -13,6 +13,9 @@ struct batch_hole *plog__hole_from(const struct segment *s, log_offset offset);
 // Adds a hole, merging it with those it overlaps. False: it was known.
 bool plog__hole_add(struct partition_log *log, struct segment *s, struct batch_hole hole);
 void plog__hole_remove(struct partition_log *log, struct segment *s, const struct batch_hole *hole);
+// Keeps the range of a hole that was just filled among the stored holes, so that a load rebuilds what the
+// side files lack of it.
+void plog__hole_patched(struct partition_log *log, const struct batch_hole *hole);
 // Before a segment is cut at `pos`: forgets the holes from there on. Returns where to cut instead, because a
 // log cannot end in a hole.
 uint64_t plog__holes_cut(struct segment *s, uint64_t pos);

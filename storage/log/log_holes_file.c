@@ -11,14 +11,21 @@
 #include "storage/log/log_holes.h"
 
 // ---- writing ----------------------------------------------------------------------------------------------
+static void format_hole(const struct batch_hole *h, struct strbuf *text)
+{
+    strbuf_printf(text, "%lld %lld %lld %d\n", (long long)h->from, (long long)h->to, (long long)h->undecided,
+                  h->skipped);
+}
+
 static void format_holes(const struct partition_log *log, struct strbuf *text)
 {
     strbuf_init(text);
+    if (log->loaded->patched.to > 0)
+        format_hole(&log->loaded->patched, text);
     for (unsigned i = 0; i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
         for (unsigned k = 0; k < s->holes_count; k++)
-            strbuf_printf(text, "%lld %lld %lld %d\n", (long long)s->holes[k].from, (long long)s->holes[k].to,
-                          (long long)s->holes[k].undecided, s->holes[k].skipped);
+            format_hole(&s->holes[k], text);
     }
 }
 
@@ -168,7 +175,8 @@ static log_offset restore_undecided(struct slice text, struct partition_log *log
             found->undecided = h.undecided < found->from ? h.undecided : found->from;
             found->skipped = h.skipped;
         }
-        if (outdated < 0 && (!remains || found->from > h.from))
+        bool patched = !remains || found->from > h.from || found->to < h.to;
+        if (patched && (outdated < 0 || h.from < outdated))
             outdated = h.from;
     }
     return outdated;

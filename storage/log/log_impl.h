@@ -56,6 +56,7 @@ struct log_loaded {
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
+    struct batch_hole patched;                     // stays stored until the side files have its batches
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned

@@ -8,7 +8,7 @@
 //   5. sync the indexes and the directory, and store the holes again
 //
 // A failure before step 4 leaves the log as it was; a later one takes the directory offline. A full disk does
-// not: indexes that cannot be written are rebuilt when they are needed, and the holes of step 3 stay stored.
+// not: indexes that cannot be written are rebuilt when they are needed, and the range stays stored as a hole.
 #include "storage/log/log_patch.h"
 
 #include <stdio.h>
@@ -40,6 +40,7 @@ struct plog_patch {
     struct vfs_file *file;        // the new one
     log_offset base;              // of the new segment
     uint64_t start, written;      // position of the fetched batches in it; their bytes
+    bool at_limit;                // the next batch would take it past 2 GiB or 2^31 offsets
     uint64_t unsynced;            // bytes
     log_offset next;              // behind the last fetched batch
     leader_epoch epoch, epoch_to; // of that batch; of the first one behind the hole
@@ -188,7 +189,7 @@ static bool is_complete(const struct plog_patch *p)
 log_offset plog_patch_next(const struct plog_patch *p)
 {
     // Missing segments come back one at a time, each of the usual size.
-    bool full = p->holes[p->hole].end == p->size && p->written >= (uint64_t)p->segment_bytes;
+    bool full = p->holes[p->hole].end == p->size && (p->at_limit || p->written >= (uint64_t)p->segment_bytes);
     return is_complete(p) || full ? -1 : p->next;
 }
 
@@ -211,6 +212,15 @@ static bool begins_hole(const struct plog_patch *p, const uint8_t *b)
     return p->bad_header_bytes >= BATCH_CRC_START && differing_bits <= 1;
 }
 
+// The log start may lie far inside missing segments. The first batch then begins a segment of its own, and
+// what lies in front of it stays a hole, in case the start is lowered again.
+static bool begins_segment(const struct plog_patch *p, const uint8_t *b)
+{
+    const struct batch_hole *hole = &p->holes[p->hole];
+    log_offset base = batch_base_offset(b);
+    return p->written == 0 && hole->pos == p->size && base > hole->from && base <= p->next;
+}
+
 static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errmsg *msg)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
@@ -230,8 +240,8 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld has leader epoch %d, which does not fit",
                        (long long)base, epoch);
     uint64_t kept = p->separate ? 0 : p->size - (hole->end - hole->pos);
-    if (base < hole->to &&
-        (kept + p->written + batch_size(b) > INT32_MAX || batch_last_offset(b) - p->base > INT32_MAX))
+    log_offset span = batch_last_offset(b) - (begins_segment(p, b) ? base : p->base);
+    if (base < hole->to && (kept + p->written + batch_size(b) > INT32_MAX || span > INT32_MAX))
         return err_set(msg, ERR_TOO_LARGE, "%s would exceed 2 GiB or 2^31 offsets", p->path);
     return 0;
 }
@@ -246,6 +256,10 @@ static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
 
 static void accept_batch(struct plog_patch *p, const uint8_t *b)
 {
+    if (begins_segment(p, b)) {
+        p->separate = true;
+        p->base = batch_base_offset(b);
+    }
     p->next = is_whole_hole(p, b) ? p->holes[p->hole].to : batch_next_offset(b);
     p->written += batch_size(b);
     p->has_producers = p->has_producers || batch_has_producer(b);
@@ -269,6 +283,9 @@ int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *ms
         else if (rc == 0)
             accept_batch(p, it.batch);
     }
+    p->at_limit |= rc == ERR_TOO_LARGE && p->written > 0;
+    if (rc == ERR_TOO_LARGE && plog_patch_next(p) < 0)
+        rc = 0;
     if (rc == 0 && it.err != 0 && it.err != ERR_AGAIN)
         rc =
             err_set(msg, ERR_MALFORMED, "the batch at offset %lld has an invalid header", (long long)p->next);
@@ -276,7 +293,7 @@ int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *ms
         p->written > before ? write_at(p, batches.data, p->written - before, p->start + before, msg) : 0;
     if (write_rc || rc)
         return write_rc ? write_rc : rc;
-    return p->next > asked ? 0 : err_set(msg, ERR_AGAIN, "the response has no complete batch");
+    return p->next > asked || p->at_limit ? 0 : err_set(msg, ERR_AGAIN, "the response has no complete batch");
 }
 
 // ---- the rest of the segment ------------------------------------------------------------------------------
@@ -414,7 +431,11 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     fresh->max_timestamp = fresh->index->max_timestamp;
     log->size += fresh->size;
     if (p->separate) {
+        struct batch_hole front = old->holes[p->hole];
         plog__hole_remove(log, old, &old->holes[p->hole]);
+        front.to = p->base;
+        if (front.from < front.to)
+            (void)plog__hole_add(log, old, front);
         plog__segment_insert(log, ++i, fresh);
     } else {
         fresh->has_aborted = old->has_aborted;
@@ -424,6 +445,7 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
         segment_free(old, log_dir__files(log->dir));
         l->segments[i] = fresh;
     }
+    plog__hole_patched(log, &p->holes[p->hole]);
     correct_epochs(p, &l->epochs);
     plog__hints_clear(log);
     plog__holes_changed(log);
@@ -499,6 +521,15 @@ static int sync_side_files(struct plog_patch *p, const struct segment_place *at,
     return plog__checksums_sync(at, msg);
 }
 
+static int rename_file(const struct plog_patch *p, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs *fs = p->file->fs;
+    int rc = layout_path(path, p->dir, p->base, LAYOUT_LOG, LAYOUT_PLAIN) ? fs->ops->rename(fs, p->path, path)
+                                                                          : ERR_TOO_LARGE;
+    return rc ? err_set(msg, rc, "cannot rename %s: %s", p->path, err_text(rc)) : 0;
+}
+
 // Takes *fresh once the file has its name.
 static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
 {
@@ -506,8 +537,7 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
     mutex_lock(p->owner.lock);
     const struct segment *old = find_segment(p);
-    int rc = old ? segment_rename_file(p->base, &at, LAYOUT_LOG, LAYOUT_TMP, LAYOUT_PLAIN, msg)
-                 : err_set(msg, ERR_CANCELED, "the log has changed");
+    int rc = old ? rename_file(p, msg) : err_set(msg, ERR_CANCELED, "the log has changed");
     if (!old || rc) {
         mutex_unlock(p->owner.lock);
         return rc;
@@ -526,14 +556,13 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
         rc = sync_side_files(p, &at, msg);
     if (rc)
         return plog__failed(log, ERR_IO, msg, "cannot complete a repair");
-    // Until a flush, the stored holes must go on saying that the producer state on disk is outdated.
-    if (p->holes[p->hole].skipped) {
-        mutex_lock(p->owner.lock);
+    mutex_lock(p->owner.lock);
+    if (p->holes[p->hole].skipped) // the producer state on disk is outdated until then
         rc = plog_flush_all(log, NULL);
-        mutex_unlock(p->owner.lock);
-    }
-    if (rc == 0 && !postponed)
-        (void)plog__holes_store_owned(&p->owner, NULL);
+    if (rc == 0 && !postponed && log->loaded->checksums.written != CHECKSUM_UNKNOWN)
+        log->loaded->patched = (struct batch_hole){0};
+    mutex_unlock(p->owner.lock);
+    (void)plog__holes_store_owned(&p->owner, NULL);
     return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
 }
 

@@ -323,15 +323,34 @@ static void aborted_records_from_a_less_compacted_source_stay_hidden(void **stat
     }
 }
 
+// Without that file, every later load would read the whole active segment.
+static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, true);
+    go_down(&r, STOPPED);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/producer-batches", SLICE_NULL);
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_true(vfs_faulty_exists(r.store.disk, "/data/t-0/producer-batches"));
+    replica_fini(&r);
+}
+
 enum lost_marker { FLIPPED, REMOVED, NEVER_STORED, LOST_MARKERS };
+
+static void drop_below_start(struct replica *r)
+{
+    struct plog_doomed doomed;
+    assert_int_equal(plog_drop_below_start(r->locks.log, &doomed, NULL), 0);
+    plog_doomed_remove(&doomed);
+}
 
 // Leaves the log with the offsets from `offset` on only, as local retention does.
 static void keep_from(struct replica *r, log_offset offset)
 {
-    struct plog_doomed doomed;
     assert_int_equal(plog_prefix_extend(r->locks.log, 0, offset, NULL, NULL), 0);
-    assert_int_equal(plog_drop_below_start(r->locks.log, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    drop_below_start(r);
 }
 
 static void reclaim(struct replica *r, log_offset offset)
@@ -387,17 +406,82 @@ static void a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online(void 
                     n++;
 }
 
-// Without that file, every later load would read the whole active segment.
-static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
+// ---- records that have left the store ---------------------------------------------------------------------
+// Tiering is turned off, on and off again, and the first copy began at the remote end.
+static void a_second_reclaim_finds_what_the_first_one_left_out(void **state)
 {
+    for (int dropped = 0; dropped < 2; dropped++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        keep_from(&r, 48);
+        reclaim(&r, 21);
+        patch_all(&r);
+        if (dropped)
+            drop_below_start(&r);
+        reclaim(&r, 0);
+        assert_int_equal(only_damage(&r).to, 20);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
+static void a_power_failure_during_the_first_patch_of_a_reclaim_exposes_no_aborted_record(void **state)
+{
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        for (uint64_t seed = 0; seed < 4; seed++) {
+            struct replica r;
+            init_with_abort(&r, true);
+            keep_from(&r, 47);
+            reclaim(&r, 21);
+            vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+            (void)try_patch(&r, 21, 100);
+            failed = vfs_faulty_failed(r.store.disk) > 0;
+            vfs_faulty_heal(r.store.disk);
+            go_down(&r, KILLED);
+            if (seed > 0)
+                vfs_faulty_crash(r.store.disk, seed + n);
+            come_up(&r, KILLED);
+            patch_all(&r);
+            assert_int_equal(plog_start_offset(r.locks.log), 21);
+            assert_int_equal(aborted_in(&r, 28, 32), 1);
+            assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+            replica_fini(&r);
+        }
+    }
+}
+
+// Adds one batch that takes up the offsets [base, base + offsets).
+static int add_wide_batch(struct plog_patch *patch, log_offset base, int32_t offsets)
+{
+    struct slice batch = batch_make(&(struct batch_spec){.base = base, .epoch = 5});
+    uint8_t *b = (uint8_t *)(uintptr_t)batch.data;
+    batch_set_last_offset_delta(b, offsets - 1);
+    batch_seal(b);
+    int rc = plog_patch_add(patch, batch, NULL);
+    batch_free(batch);
+    return rc;
+}
+
+// The log start also moves further into the range than one segment can reach.
+static void a_missing_range_can_be_wider_than_a_segment(void **state)
+{
+    const int32_t step = 1 << 30;
     struct replica r;
-    init_with_abort(&r, true);
-    go_down(&r, STOPPED);
-    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
-    vfs_faulty_replace(r.store.disk, "/data/t-0/producer-batches", SLICE_NULL);
-    come_up(&r, STOPPED);
-    assert_int_equal(plog_load(r.locks.log, NULL), 0);
-    assert_true(vfs_faulty_exists(r.store.disk, "/data/t-0/producer-batches"));
+    replica_init(&r, NULL, true);
+    assert_int_equal(plog_truncate_fully(r.locks.log, 8LL * step, NULL), 0);
+    reclaim(&r, 0);
+    assert_int_equal(plog_advance_start(r.locks.log, 3LL * step, NULL), 0);
+    for (log_offset at = 3LL * step; at < 8LL * step; at += 2LL * step) {
+        struct plog_patch *patch;
+        assert_int_equal(plog_patch_begin(&r.owner, at, 0, &patch, NULL), 0);
+        while (plog_patch_next(patch) >= 0)
+            assert_int_equal(add_wide_batch(patch, plog_patch_next(patch), step), 0);
+        assert_int_equal(plog_patch_commit(patch, NULL), 0);
+        assert_true(vfs_faulty_exists(r.store.disk, segment_path(at, ".log")));
+    }
+    assert_false(plog_is_damaged(r.locks.log));
     replica_fini(&r);
 }
 
@@ -415,8 +499,11 @@ int main(void)
         cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
         cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
-        cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
+        cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
+        cmocka_unit_test(a_second_reclaim_finds_what_the_first_one_left_out),
+        cmocka_unit_test(a_power_failure_during_the_first_patch_of_a_reclaim_exposes_no_aborted_record),
+        cmocka_unit_test(a_missing_range_can_be_wider_than_a_segment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -603,6 +603,7 @@ static void the_copy_can_begin_inside_a_batch_and_keeps_aborted_records_hidden(v
     tier_produce(5);
     tier_delete_records(4);
     struct sim_node *s = add_followers(2);
+    vfs_faulty_write_back(world_host_disk(s->host)); // a torn end of its log would leave a cutoff file
     turn_off();
     tier_run(SETTLE_MS);
     crash(s, true);
