@@ -45,6 +45,8 @@ struct repair_attempt {
     struct repair_range range;      // the same, for the rules; during the survey, the leader's log
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it, or surveyed
+    bool diverged;                  // a source lacks the epoch in which the range ends
+    bool unsafe;                    // a source's batches for it could revive records
     bool wants_whole_copy;          // some range could not be patched safely
     bool surveying;                 // the ranges are done, and the leader's log is being read
     bool postponed;                 // something is about to change that may make the repair possible
@@ -265,6 +267,7 @@ static bool open_range(struct repair_attempt *a)
     struct plog_owner owner = partition_log_owner(a->partition);
     a->asked = 0;
     a->bytes = 0;
+    a->diverged = a->unsafe = false;
     if (a->history->failures > 0) {
         struct plog_check_args args = {
             .from = a->range.from, .bound = a->range.to, .max_bytes = RECHECK_BYTES};
@@ -286,14 +289,23 @@ static bool open_range(struct repair_attempt *a)
     return err != ERR_NOTFOUND && err != ERR_CANCELED; // a leader that cannot patch may still hand over
 }
 
-// No source had the start of the range. They are asked again if this log had compacted that part away.
+// The epoch history of a damaged range cannot be checked against its batches, and may name an epoch that
+// never wrote one. A source that has the epoch behind the range agrees with this log up to there too.
+static bool use_next_epoch(struct repair_attempt *a)
+{
+    if (!a->diverged || a->range.next_epoch <= a->range.last_epoch)
+        return false;
+    a->range.last_epoch = a->range.next_epoch;
+    return true;
+}
+
+// No source had the start of the range. That does not matter if this log had compacted it away.
 static bool skip_gap(struct repair_attempt *a)
 {
-    log_offset first = a->patch != NULL && a->bytes == 0 ? plog_patch_skip_gap(a->patch) : -1;
+    log_offset first = a->bytes == 0 ? plog_patch_skip_gap(a->patch) : -1;
     if (first < 0)
         return false;
     a->range.next = first;
-    a->asked = 0;
     return true;
 }
 
@@ -310,9 +322,12 @@ static struct repair_command proceed(struct repair_attempt *a)
                                            .offset = a->range.next,
                                            .last_epoch = a->range.last_epoch,
                                            .max_bytes = repair_fetch_bytes(&a->range, a->bytes)};
-        if (skip_gap(a))
-            continue;
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
+        if (a->patch != NULL && !complete && (use_next_epoch(a) || skip_gap(a))) {
+            a->asked = 0;
+            continue;
+        }
+        a->wants_whole_copy |= a->unsafe && !complete;
         log_offset end = close_patch(a) && complete ? a->range.from : a->range.to;
         // A range that spans several segments goes on at a higher offset; any other is not tried twice.
         log_offset tried = a->range.from;
@@ -400,7 +415,8 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     if (!is_committed(a) && healthy && may_cut_uncommitted(a, source->id, r))
         return cut(a,
                    (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
-    a->wants_whole_copy |= d.verdict == REPAIR_UNSAFE;
+    a->diverged |= r->diverged;
+    a->unsafe |= d.verdict == REPAIR_UNSAFE;
     if (d.verdict != REPAIR_TAKE && is_committed(a))
         (void)err_set(&a->why, ERR_AGAIN, "broker %d: %s", source->id, why.text);
     if (d.verdict == REPAIR_TAKE && a->patch != NULL)

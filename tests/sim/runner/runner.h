@@ -11,7 +11,7 @@
 #define RUN_NODES_MAX 64      // the plan's and restored ones
 #define RUN_VOTERS_MAX 32     // controllers, and disks of before
 #define RUN_TRACE_LINES 256   // that are kept for the report of a failure
-#define RUN_TRACE_BYTES 240   // of a line
+#define RUN_TRACE_BYTES 480   // of a line
 #define RUN_REASON_BYTES 2048 // of a failure's reason
 #define RUN_MARK_STEPS 16     // steps from one mark to the next
 #define RUN_MARKS 65536       // that are kept: of the first million steps

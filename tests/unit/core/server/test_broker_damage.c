@@ -341,6 +341,24 @@ static void a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it
     assert_int_equal(proposals, 0);
 }
 
+static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behind_it(void **state)
+{
+    fixture_change(&f, compact); // there, a divergence alone calls for a whole copy
+    fixture_change(&f, lead_again);
+    produce();
+    fixture_change(&f, follow);
+    damage(BATCHES - 1);
+    struct repair_response diverged = {.diverged = true, .high_watermark = BATCHES};
+    assert_int_equal(begin_attempt().last_epoch, 0);
+    struct repair_command c = answer(diverged);
+    assert_true(c.kind == REPAIR_FETCH && c.offset == BATCHES - 1 && c.last_epoch == 1);
+    assert_int_equal(answer(diverged).offset, 0); // the survey
+    (void)begin_attempt();
+    (void)answer(diverged);
+    history.survey_after = 0;
+    assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
+}
+
 static void readers_get_corrupt_message_once_an_attempt_has_failed(void **state)
 {
     damage(1);
@@ -392,7 +410,6 @@ static void a_leader_hands_over_damage_that_stays_uncommitted(void **state)
     assert_int_equal(proposals, 1);
 }
 
-// Its predecessor may have committed the range, and this log may have the only good copy of later records.
 static int16_t delete_records(log_offset before)
 {
     struct kp_delete_records_request_delete_records_partition p = {.offset = before};
@@ -420,6 +437,7 @@ static void a_lost_range_above_the_high_watermark_can_be_given_up(void **state)
     assert_false(plog_is_damaged(partition()->log));
 }
 
+// Its predecessor may have committed the range, and this log may have the only good copy of later records.
 static void a_follower_does_not_cut_an_older_epoch_on_the_word_of_a_new_leader(void **state)
 {
     produce();
@@ -498,6 +516,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_leader_hands_over_once_and_patches_every_range, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behind_it, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_get_corrupt_message_once_an_attempt_has_failed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat, setup,
