@@ -225,7 +225,9 @@ static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
     for (unsigned i = plog__segment_index(r->log, r->from);
          rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
         rc = replay_segment(r, i, msg);
-        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, -1)) {
+        // A replay up to an offset may belong to a load, which leaves a bad last batch to recovery.
+        log_offset active_end = r->upto == INT64_MAX ? plog_end_offset(r->log) : -1;
+        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, active_end)) {
             r->holes_changed = true;
             return ERR_AGAIN;
         }

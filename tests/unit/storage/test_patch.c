@@ -251,6 +251,25 @@ static void damage_that_a_replay_meets_is_recorded_and_patched_too(void **state)
     replica_fini(&r);
 }
 
+static void a_patch_that_meets_a_damaged_last_batch_keeps_the_directory_online(void **state)
+{
+    struct replica r;
+    init_with_abort(&r, false);
+    go_down(&r, KILLED);
+    flip(&r, 17, 65, 1);
+    come_up(&r, KILLED);
+    const char *active = segment_path(plog_active_base(r.locks.log), ".log");
+    size_t size = vfs_faulty_peek(r.store.disk, active, false).len;
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, active, size - 3, 1), 0); // the commit marker
+    assert_int_equal(try_patch(&r, 34, 100), 0);
+    assert_false(log_dir_is_offline(r.store.dir));
+    assert_int_equal(only_damage(&r).from, plog_end_offset(r.locks.log) - 1);
+    patch_all(&r);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
 // The index is rebuilt while the first batch of the transaction is unreadable, before or during the patch.
 static void a_patch_restores_the_beginning_of_an_aborted_transaction(void **state)
 {
@@ -497,6 +516,7 @@ int main(void)
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
         cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
         cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
+        cmocka_unit_test(a_patch_that_meets_a_damaged_last_batch_keeps_the_directory_online),
         cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
