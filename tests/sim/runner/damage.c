@@ -290,6 +290,16 @@ void run_damage_before_start(struct run *r, struct sim_node *n)
 }
 
 // ---- afterwards -------------------------------------------------------------------------------------------
+// Also finds a batch behind damage that stays, because it lies below the log start.
+static struct slice intact_batch(const struct run_damage *d, log_offset offset)
+{
+    char dir[PATH_BYTES];
+    struct slice batch = batch_on(d->node, d->partition, offset, false);
+    return slice_is_null(batch) && disk_log_dir(d->node, d->partition, dir, sizeof dir)
+               ? disk_log_search(world_host_disk(d->node->host), dir, offset, &(struct disk_log_cursor){0})
+               : batch;
+}
+
 // The first damaged offset that the replica still lacks; -1 if there is none.
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
 {
@@ -299,7 +309,7 @@ static log_offset first_unhealed(struct run *r, const struct run_damage *d)
     const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;
     while (at <= d->last) {
-        struct slice batch = batch_on(d->node, d->partition, at, false);
+        struct slice batch = intact_batch(d, at);
         if (slice_is_null(batch))
             return at;
         at = batch_next_offset(batch.data);
