@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "core/server/partition/replica_internal.h"
+#include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/format.h"
@@ -111,25 +112,32 @@ static int note_segment(void *data, const char *name, bool is_dir)
     return 0;
 }
 
-// A voter that was away gets everything it missed at once, and then takes one snapshot for all of it.
-static unsigned segments_between_snapshots(const struct sim_node *n)
+// A voter that was away gets everything it missed at once, and then takes one snapshot for all of it. And a
+// burst of changes can fill many segments that are still within their retention at the last snapshot.
+static unsigned segments_needed(struct sim_node *n)
 {
     struct vfs *fs = vfs_faulty_fs(world_host_disk(n->host));
     struct metadata_files files = {0};
     (void)fs->ops->list(fs, METADATA_DIR, note_snapshot, &files);
     (void)fs->ops->list(fs, METADATA_DIR, note_segment, &files);
-    return files.between;
+    const struct quorum *q = sim_node_quorum(n);
+    unsigned young = 0;
+    for (uint32_t i = 0; q && q->log_store && i < q->log_store->segments_count; i++) {
+        const struct mlog_segment *s = q->log_store->segments[i];
+        young += s->base < files.older && s->max_timestamp >= q->current.written - q->opts.retention_ms;
+    }
+    return files.between + young;
 }
 
-static const char *unpruned(const struct sim_node *n)
+static const char *unpruned(struct sim_node *n)
 {
     if (!n->sim->plan->snapshot_bytes || clocks_jump(n->sim->plan))
         return NULL;
     unsigned snapshots = count_files(n, METADATA_DIR, ".checkpoint"),
-             logs = count_files(n, METADATA_DIR, ".log") - segments_between_snapshots(n);
-    return snapshots > SNAPSHOTS_MAX           ? "old snapshots of the metadata stay on the disk"
-           : logs > segments_max(n->sim->plan) ? "the metadata log is not cut"
-                                               : NULL;
+             logs = count_files(n, METADATA_DIR, ".log");
+    return snapshots > SNAPSHOTS_MAX ? "old snapshots of the metadata stay on the disk"
+           : logs > segments_needed(n) + segments_max(n->sim->plan) ? "the metadata log is not cut"
+                                                                    : NULL;
 }
 
 const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms)
