@@ -254,6 +254,11 @@ static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
     return p->sparse && begins_hole(p, b) && batch_size(b) == hole->end - hole->pos && hole->end < p->size;
 }
 
+bool plog_patch_is_original(const struct plog_patch *p, const uint8_t *batch)
+{
+    return p->written == 0 && is_whole_hole(p, batch);
+}
+
 static void accept_batch(struct plog_patch *p, const uint8_t *b)
 {
     if (begins_segment(p, b)) {

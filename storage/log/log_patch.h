@@ -27,6 +27,8 @@ log_offset plog_patch_next(const struct plog_patch *patch);
 // damaged. This moves an empty patch on to the offset in that batch's header and returns it; -1 if there is
 // no gap to skip. The patch then accepts only a first batch with the same header. No lock.
 log_offset plog_patch_skip_gap(struct plog_patch *patch);
+// Whether the range of a compacted log is a single batch, and `batch` has its size and header. No lock.
+bool plog_patch_is_original(const struct plog_patch *patch, const uint8_t *batch);
 // Adds the source's response to a fetch at plog_patch_next. Batches behind the range and a partial last batch
 // are ignored.
 //   ERR_MALFORMED  a batch fails its checksum or does not fit this log's offsets or leader epochs. The

@@ -11,6 +11,7 @@
 #include "core/server/replication/repair_attempt.h"
 
 #include "core/base/mem.h"
+#include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
@@ -394,6 +395,22 @@ static void add_to_patch(struct repair_attempt *a, const struct repair_decision 
         a->asked++;
 }
 
+// Whatever compaction has purged, putting back the very batch that was damaged revives nothing.
+static struct repair_decision judge(const struct repair_attempt *a, const struct repair_response *r,
+                                    struct errmsg *why)
+{
+    struct repair_decision d = repair_judge(&a->range, r, why);
+    struct batch_iter first = batch_iter_of(r->records);
+    if (d.verdict != REPAIR_UNSAFE || a->patch == NULL || !batch_iter_next(&first) ||
+        !plog_patch_is_original(a->patch, first.batch))
+        return d;
+    struct repair_range range = a->range;
+    struct repair_response original = *r;
+    original.records = slice_of(first.batch, first.size);
+    range.purged_below = original.state.purged_below = 0;
+    return repair_judge(&range, &original, why);
+}
+
 static struct repair_command take_response(struct repair_attempt *a, const struct repair_response *r)
 {
     struct other_replica *source = &a->sources[a->asked];
@@ -408,7 +425,7 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     a->range.in_sync = partition_state_in_isr(s, source->id) && partition_state_in_isr(s, s->self);
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
-    struct repair_decision d = repair_judge(&a->range, r, &why);
+    struct repair_decision d = judge(a, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
     if (is_committed(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
         hand_over(a, source->id);
