@@ -49,6 +49,7 @@ struct repair_attempt {
     bool diverged;                  // a source lacks the epoch in which the range ends
     bool unsafe;                    // a source's batches for it could revive records
     bool wants_whole_copy;          // some range could not be patched safely
+    bool patched;                   // some range has shrunk or gone
     bool surveying;                 // the ranges are done, and the leader's log is being read
     bool postponed;                 // something is about to change that may make the repair possible
     struct errmsg why;              // the last reason for not patching
@@ -116,7 +117,7 @@ static struct repair_command finish(struct repair_attempt *a)
     partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
     wake_list_send(&wl);
-    a->history->failures = whole ? 0 : a->history->failures + 1;
+    a->history->failures = whole ? 0 : a->patched ? 1 : a->history->failures + 1;
     return (struct repair_command){.kind = whole ? REPAIR_DONE : REPAIR_WAIT};
 }
 
@@ -227,6 +228,7 @@ static bool close_patch(struct repair_attempt *a)
     a->postponed |= err == ERR_CANCELED;
     if (err != 0)
         return false;
+    a->patched = true;
     damage_count_repair(p->manager);
     mutex_lock(&p->lock);
     log_patch_locked(a);

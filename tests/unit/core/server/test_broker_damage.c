@@ -359,6 +359,17 @@ static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behi
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
 }
 
+static void an_attempt_that_patches_something_is_repeated_soon(void **state)
+{
+    damage(1);
+    damage(4);
+    history.failures = 9;
+    (void)begin_attempt();
+    (void)answer(batches(1, 2));
+    assert_int_equal(answer(batches(0, 0)).kind, REPAIR_WAIT);
+    assert_int_equal(history.failures, 1);
+}
+
 static void readers_get_corrupt_message_once_an_attempt_has_failed(void **state)
 {
     damage(1);
@@ -518,6 +529,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behind_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_attempt_that_patches_something_is_repeated_soon, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_get_corrupt_message_once_an_attempt_has_failed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat, setup,
