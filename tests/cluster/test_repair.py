@@ -234,25 +234,35 @@ def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(broker
     assert b'behind' in fetch(node, 'trimmed', 2)[1]
 
 
-def test_a_compacted_log_that_has_dropped_a_tombstone_is_copied_whole(brokers):
+@pytest.mark.parametrize('header', ['intact', 'unrecognizable'])
+def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_batch_or_is_copied_whole(brokers, header):
+    topic = f'keyed-{header}'
+    cure, other = ('repaired a damaged range', 'copying the log again')[::1 if header == 'intact' else -1]
+
     def write(key, value):
         body = b'\0\0\0' + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'
-        return brokers.produce('keyed', wire.batch(records=wire.varint(len(body)) + body))
+        return brokers.produce(topic, wire.batch(records=wire.varint(len(body)) + body))
 
     def purged():
         write(b'filler', b'v')
-        return all(b'deleted' not in replicated.log_bytes(n.data, 'keyed') for n in brokers.nodes)
-    brokers.create_topic('keyed', [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0})
-    brokers.wait_isr('keyed', ALL)
-    write(b'kept', b'v' * 100), write(b'deleted', b'v'), write(b'deleted', None)
+        return all(b'deleted' not in replicated.log_bytes(n.data, topic) for n in brokers.nodes)
+
+    def at_rest():  # one compacted segment and the active one; a pass would replace the file that is about to be damaged
+        names = os.listdir(os.path.join(brokers[11].data, f'{topic}-0'))
+        return sum('.log' in name and not name.endswith('.deleted') for name in names) == sum(name.endswith('.log') for name in names) == 2
+    brokers.create_topic(topic, [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0})
+    brokers.wait_isr(topic, ALL)
+    write(b'kept', b'v' * 100), write(b'next', b'v'), write(b'deleted', b'v'), write(b'deleted', None)
     kraft.wait_for('removal of the tombstone', purged, 30, 0.2)
-    good = fetch(brokers[12], 'keyed', 0)[1][:100]
-    flip(brokers[11], 'keyed', 0)
-    read_until('new copy', brokers[11], 'keyed', 0, lambda: logged(brokers[11], 'copying the log again', 'keyed'))
-    kraft.wait_for('good first batch', lambda: replicated.log_bytes(brokers[11].data, 'keyed').startswith(good))
-    brokers.wait_isr('keyed', ALL)
-    assert not logged(brokers[11], 'repaired a damaged range', 'keyed')
-    assert b'deleted' not in replicated.log_bytes(brokers[11].data, 'keyed')
+    kraft.wait_for('end of the compaction', at_rest)
+    good = fetch(brokers[12], topic, 0)[1][:100]
+    for byte in [FIELDS['records']] if header == 'intact' else [18, 19]:
+        flip(brokers[11], topic, 0, byte)
+    read_until('repair', brokers[11], topic, 0, lambda: logged(brokers[11], cure, topic))
+    kraft.wait_for('good first batch', lambda: replicated.log_bytes(brokers[11].data, topic).startswith(good))
+    brokers.wait_isr(topic, ALL)
+    assert not logged(brokers[11], other, topic)
+    assert b'deleted' not in replicated.log_bytes(brokers[11].data, topic)
 
 
 def test_a_leader_hands_over_damage_that_no_follower_has_copied(brokers):
