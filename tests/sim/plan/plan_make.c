@@ -61,6 +61,10 @@ static void draw_sizes(struct plan *p, struct plan_random *r)
         p->snapshot_ms = (uint32_t)plan_scaled(r, 1000, 20000);
     if (plan_chance(r, 70))
         p->segment_bytes = (uint32_t)plan_scaled(r, 2 * 1024, 128 * 1024);
+    // A fetch returns one segment at most, so on a slow network a follower could never catch up with tiny
+    // ones.
+    if (p->segment_bytes > 0 && p->segment_bytes < p->net_us_max)
+        p->segment_bytes = p->net_us_max;
     if (plan_chance(r, 70))
         p->metadata_segment_bytes = (uint32_t)plan_scaled(r, 4 * 1024, 64 * 1024);
 }
