@@ -49,6 +49,7 @@ struct server {
     uint32_t endpoints_more;   // that it was given by cluster_update, as last asked for
     uint64_t memory_left;      // bytes of the node after an orderly stop
     const char *cluster_id;    // NULL: the cluster's
+    bool saw_upgrade;          // it has had a dynamic snapshot
     bool disk_replaced;        // of its options
     bool unlisted;             // it starts without controller.quorum.voters, and is formatted as dynamic
     uint16_t port;             // of its listener; 0: CLUSTER_PORT

@@ -316,6 +316,17 @@ static void finish_upgrade(struct cluster *c)
     }
 }
 
+// An import forgets the static ids, by which a voter that has missed the upgrade is recognized.
+static bool all_saw_upgrade(struct cluster *c)
+{
+    bool all = true;
+    for (struct server *s = c->servers; s < c->servers + c->count; s++) {
+        s->saw_upgrade |= s->q && s->q->current_set && voter_set_is_dynamic(s->q->current_set);
+        all = all && (s->saw_upgrade || s->unlisted);
+    }
+    return all;
+}
+
 // The member's next start imports its directory, and may crash in the midst of that. `upgraded`: only if its
 // snapshot is dynamic.
 static void stay_with_kafka(struct cluster *c, bool upgraded)
@@ -398,7 +409,7 @@ static void one_run(const struct mode *m, uint64_t seed)
             upgrade_under_fire(c);
         if (m->kafka && world_between(c->w, 0, 40) == 0)
             stay_with_kafka(c, false);
-        if (m->upgrade && seed % 2 != 0 && world_between(c->w, 0, 20) == 0)
+        if (m->upgrade && seed % 2 != 0 && world_between(c->w, 0, 20) == 0 && all_saw_upgrade(c))
             stay_with_kafka(c, true);
         if (m->kafka && o.dynamic && world_between(c->w, 0, 20) == 0)
             (world_between(c->w, 0, 2) ? cluster_add
