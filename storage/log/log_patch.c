@@ -230,6 +230,9 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
     if (p->gap_skipped && p->written == 0 && (base != p->next || !begins_hole(p, b)))
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld is not the damaged one",
                        (long long)base);
+    if (base >= hole->to && base == batch_base_offset(p->bad_header) && begins_hole(p, b))
+        return err_set(msg, ERR_MALFORMED, "the damaged bytes hold offset %lld, which lies behind the range",
+                       (long long)base);
     bool overlaps = base < (p->written ? p->next : hole->from);
     if (overlaps || (base > p->next && !p->sparse) ||
         (base < hole->to && (batch_next_offset(b) > hole->to || batch_next_offset(b) <= p->next)))
@@ -251,12 +254,13 @@ static int check_batch(const struct plog_patch *p, const uint8_t *b, struct errm
 static bool is_whole_hole(const struct plog_patch *p, const uint8_t *b)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
-    return p->sparse && begins_hole(p, b) && batch_size(b) == hole->end - hole->pos && hole->end < p->size;
+    return p->sparse && begins_hole(p, b) && batch_size(b) == hole->end - hole->pos &&
+           (hole->end < p->size || batch_next_offset(b) == hole->to);
 }
 
 bool plog_patch_is_original(const struct plog_patch *p, const uint8_t *batch)
 {
-    return p->written == 0 && is_whole_hole(p, batch);
+    return p->written == 0 && batch_base_offset(batch) < p->holes[p->hole].to && is_whole_hole(p, batch);
 }
 
 static void accept_batch(struct plog_patch *p, const uint8_t *b)
@@ -320,6 +324,15 @@ static int copy_range(struct plog_patch *p, uint64_t from, uint64_t to, uint64_t
     return rc;
 }
 
+// The header of a batch that was patched would overlap the new copy, and a check would blame that too.
+static int blank_header(struct plog_patch *p, uint64_t pos, uint64_t len, struct errmsg *msg)
+{
+    static const uint8_t zeros[BATCH_HEADER_BYTES];
+    if (len == 0 || p->bad_header_bytes < BATCH_CRC_START || batch_base_offset(p->bad_header) >= p->next)
+        return 0;
+    return write_at(p, zeros, len < sizeof zeros ? (size_t)len : sizeof zeros, pos, msg);
+}
+
 // Completes the file, and gives `fresh` its size and holes. What is left of a hole in the middle keeps its
 // bad bytes, so that a load finds it.
 static int copy_around(struct plog_patch *p, struct segment *fresh, struct errmsg *msg)
@@ -338,6 +351,8 @@ static int copy_around(struct plog_patch *p, struct segment *fresh, struct errms
             h.end = h.pos;
         if (rc == 0)
             rc = copy_range(p, h.pos, h.end, fresh->size, true, msg);
+        if (rc == 0 && k == p->hole)
+            rc = blank_header(p, fresh->size, h.end - h.pos, msg);
         h.end = fresh->size + (h.end - h.pos);
         h.pos = fresh->size;
         h.from = k == p->hole ? p->next : h.from;

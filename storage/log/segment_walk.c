@@ -64,7 +64,8 @@ static bool offsets_fit(struct segment_walk *w, const uint8_t *b, const uint8_t 
         return w->end >= 0 || !w->dense || w->sparse || after_hole || !is_flip(batch_base_offset(b), w->next);
     if (batch_base_offset(following) >= batch_next_offset(b))
         return true;
-    if (batch_base_offset(following) != w->next + batch_last_offset_delta(b) + 1)
+    // Where gaps are possible, the following batch may as well have been lowered.
+    if (!w->dense || w->sparse || batch_base_offset(following) != w->next + batch_last_offset_delta(b) + 1)
         w->doubtful_end = w->scan.pos + batch_size(b);
     return false;
 }

@@ -140,6 +140,99 @@ static void the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch
     replica_fini(&r);
 }
 
+#define RUN_BEHIND_A_GAP 0x1d // END, END + 2, END + 3 and END + 4
+
+// Adds a segment with a batch of one record at END + i for each bit i. Returns the size of a batch.
+static size_t init_with_offsets(struct replica *r, unsigned bits)
+{
+    size_t size = 0;
+    replica_init(r, NULL, true);
+    r->store.config.cleanup_compact = true;
+    go_down(r, STOPPED);
+    come_up(r, STOPPED);
+    assert_int_equal(plog_roll(r->locks.log, r->store.now, NULL), 0);
+    for (; bits != 0; bits &= bits - 1) {
+        log_offset base = END + __builtin_ctz(bits);
+        struct slice batch = batch_make(&(struct batch_spec){.base = base, .epoch = 5});
+        assert_int_equal(plog_append_copied(r->locks.log, batch, r->store.now, NULL), 0);
+        size = batch.len;
+        batch_free(batch);
+    }
+    mem_free((void *)(uintptr_t)r->source.data);
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    return size;
+}
+
+static void flip_in_run(struct replica *r, size_t pos)
+{
+    assert_int_equal(vfs_faulty_corrupt(r->store.disk, segment_path((log_offset)END, ".log"), pos, 1), 0);
+}
+
+// END + 3 becomes END + 2, which looks as if the batch in front of it had been raised from END + 1.
+static void a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it(void **state)
+{
+    struct replica r;
+    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
+    flip_in_run(&r, 2 * size + 7);
+    (void)check_all(&r, UINT64_MAX);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+// Every pattern of gaps among seven offsets. A flip that stays inside a gap cannot be noticed.
+static void no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch(void **state)
+{
+    for (unsigned pattern = 1; pattern < 128; pattern++) {
+        for (int flip = 0; flip < 4 * __builtin_popcount(pattern); flip++) {
+            struct replica r;
+            size_t size = init_with_offsets(&r, pattern | 3U << 7);
+            size_t pos = (size_t)(flip / 4) * size + 7;
+            assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), pos,
+                                                (uint8_t)(1U << flip % 4)),
+                             0);
+            (void)check_all(&r, UINT64_MAX);
+            if (plog_is_damaged(r.locks.log)) {
+                patch_all(&r);
+                assert_whole(&r);
+            }
+            replica_fini(&r);
+        }
+    }
+}
+
+static void what_a_partial_patch_leaves_does_not_cast_doubt_on_the_patch(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
+    flip_in_run(&r, size + 70);
+    flip_in_run(&r, 2 * size + 70);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, END + 1, 0, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, fetch(&r, END + 1, 1), NULL), 0);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).from, END + 3);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void the_last_batch_of_a_segment_is_recognized_as_the_original(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
+    flip_in_run(&r, 3 * size + 70);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, END + 4, 0, &patch, NULL), 0);
+    assert_false(plog_patch_is_original(patch, fetch(&r, END + 3, 1).data));
+    assert_true(plog_patch_is_original(patch, fetch(&r, END + 4, 1).data));
+    plog_patch_abort(patch);
+    replica_fini(&r);
+}
+
 static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
 {
     bool failed = true;
@@ -512,6 +605,10 @@ int main(void)
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
         cmocka_unit_test(the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch),
+        cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
+        cmocka_unit_test(what_a_partial_patch_leaves_does_not_cast_doubt_on_the_patch),
+        cmocka_unit_test(the_last_batch_of_a_segment_is_recognized_as_the_original),
+        cmocka_unit_test(no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
         cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
