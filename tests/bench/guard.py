@@ -25,6 +25,9 @@ import brokers  # noqa: E402
 
 # A turn of the loop makes four calls (poll, receive, write, send) for all requests that it finds.
 CALLS_MAX = {5: 0.81, 64: 0.08}
+# Calls between threads have their own limit, because their number depends on the disk and the scheduler. The loop wakes the
+# write-behind thread at most every 256 requests, with up to three calls, and not at all while that thread is busy.
+THREAD_CALLS, THREAD_CALLS_MAX = ('futex', 'sched_yield'), 0.05
 INSTRUCTIONS, INSTRUCTIONS_COMPILER = 4650, 'gcc 12'
 INSTRUCTIONS_MARGIN = 1.10
 FAULTS_MAX = 80  # the index in memory grows by a page every 0.8 MB of such requests
@@ -59,7 +62,7 @@ def load(opts, peer, depth, requests):
 
 
 def calls(opts, peer, depth, requests, work):
-    """System calls a request of the thread that serves clients, and the most frequent ones."""
+    """System calls a request of the thread that serves clients: those between threads, all others, and the most frequent."""
     path = os.path.join(work, 'strace')
     trace = subprocess.Popen(['strace', '-c', '-o', path, '-p', str(peer.thread('data-0'))], stderr=subprocess.DEVNULL)
     status = f'/proc/{peer.process.pid}/task/{peer.thread("data-0")}/status'
@@ -78,7 +81,8 @@ def calls(opts, peer, depth, requests, work):
             if m and m[2] != 'total':
                 counts[m[2]] = int(m[1])
     most = ', '.join(f'{n} {c / requests:.3f}' for n, c in sorted(counts.items(), key=lambda x: -x[1])[:4])
-    return sum(counts.values()) / requests, most
+    between = sum(counts.pop(name, 0) for name in THREAD_CALLS)
+    return between / requests, sum(counts.values()) / requests, most
 
 
 def instructions(opts, work, requests):
@@ -122,8 +126,9 @@ def main():
             try:
                 for depth, limit in CALLS_MAX.items():
                     load(opts, peer, depth, 2000)
-                    value, most = calls(opts, peer, depth, 20000, work)
+                    between, value, most = calls(opts, peer, depth, 20000, work)
                     judge(f'system calls a request, {depth} in flight', value, limit, most)
+                    judge(f'calls between threads a request, {depth} in flight', between, THREAD_CALLS_MAX)
                 before = peer.faults()
                 load(opts, peer, 64, 100000)
                 judge('page faults in 100,000 requests', peer.faults() - before, FAULTS_MAX, form='d')
