@@ -146,8 +146,8 @@ def test_a_command_that_fails_or_restarts_nothing_ends_the_restart(shared_node):
 
 
 def test_a_closed_connection_is_not_taken_for_a_restart(cluster):
-    node = cluster.single(extra={'connections.max.idle.ms': 300})
-    done = kraft.admin(node.address, 'brokers', 'rolling-restart', '--step-timeout', '2', '--exec', 'sleep 1', '-o', 'json', check=False)
+    node = cluster.single(extra={'connections.max.idle.ms': 2000})
+    done = kraft.admin(node.address, 'brokers', 'rolling-restart', '--step-timeout', '2', '--exec', 'sleep 4', '-o', 'json', check=False)
     assert done.returncode in (1, 3)  # the last poll may find its own connection closed too
     assert 'restarting node 1' in done.stderr
     assert json.loads(done.stdout)[0]['state'] == 'left'

@@ -148,13 +148,13 @@ def test_a_raised_lag_limit_turns_the_quick_removal_off(cluster):
 
 @pytest.mark.slow
 def test_a_paused_leader_accuses_nobody(cluster):
-    brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'kraft.failover.silence.ms': 1000})
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING | {'kraft.failover.silence.ms': 3000})
     with wire.Client(brokers[11].port) as client:
         with kraft.frozen(brokers[13]):
-            client.send_produce('t', wire.batch())
-            time.sleep(0.3)  # a probe is on its way
+            client.send_produce('t', wire.batch(), timeout=30_000)
+            time.sleep(0.7)  # a probe is on its way
             with kraft.frozen(brokers[11], brokers[12], *brokers.controllers):
-                time.sleep(2)
+                time.sleep(4)
         assert client.produced()[0] == wire.NONE
     assert not logged(brokers[11], 'a broker does not respond') and not logged(brokers[11], 'no follower responds')
     assert not logged(brokers[11], 'shrank the ISR')
