@@ -4,8 +4,8 @@
 //   1. quorum-state: term and vote; a file that cannot be read is never taken for a fresh node. Before it an
 //   interrupted recovery is completed, and after it a directory that Kafka wrote last is imported
 //   2. leftovers of a crash (`.part`, `.tmp`, `.deleted`) are removed
-//   3. the newest snapshot that is complete; a damaged one is set aside and reported if an older one and the
-//   log cover it
+//   3. the newest snapshot that is complete; a damaged one is reported, and set aside once the start has
+//   succeeded without it
 //   4. the log from there on: every entry goes to libraft (it never applies past a gap), with a block of its
 //   own each (rule 17)
 //   5. a sole voter starts with term + 1 and its own vote (rule 18)
@@ -25,7 +25,8 @@ struct found {
     struct quorum *q;
     struct manifest *names; // snapshots by name, any order
     uint32_t count, cap;
-    char **stale; // names to remove
+    uint32_t damaged; // how many of `names` could not be read; they are moved to its front
+    char **stale;     // names to remove
     uint32_t stale_count, stale_cap;
 };
 
@@ -79,13 +80,14 @@ static void remove_stale(struct found *f)
 
 // ---- snapshots
 // -------------------------------------------------------------------------------------------------
-static void set_aside(struct quorum *q, const struct manifest *m, const char *why)
+// Only after a successful start: the read error may be transient, and the file the only copy.
+static void set_aside(struct quorum *q, const struct manifest *m)
 {
     char from[CHECKPOINT_NAME_BYTES], to[CHECKPOINT_NAME_BYTES];
     checkpoint_name(m->end_offset, m->epoch, "", from);
     checkpoint_name(m->end_offset, m->epoch, ".damaged", to);
     char *a = path_join(q->dir, from), *b = path_join(q->dir, to);
-    log_error(q->log, "raft", "set a damaged snapshot aside", "file=%s reason=\"%s\"", b, why);
+    log_error(q->log, "raft", "set a damaged snapshot aside", "file=%s", b);
     (void)q->opts.fs->ops->rename(q->opts.fs, a, b);
     mem_free(a);
     mem_free(b);
@@ -139,8 +141,10 @@ static int load_snapshots(struct quorum *q, struct found *f, struct errmsg *msg)
         mem_free(path);
         if (err && err != ERR_CORRUPT && err != ERR_MALFORMED)
             return err_set(msg, err, "%s", why.text);
-        if (err)
-            set_aside(q, &f->names[i], why.text);
+        if (err) {
+            log_error(q->log, "raft", "a snapshot is damaged", "reason=\"%s\"", why.text);
+            f->names[f->damaged++] = f->names[i];
+        }
     }
     return 0;
 }
@@ -167,13 +171,15 @@ static int check_state_is_dynamic(struct quorum *q, struct errmsg *msg)
     return err;
 }
 
-static int load_bootstrap(struct quorum *q, struct errmsg *msg)
+static int load_bootstrap(struct quorum *q, const struct found *f, struct errmsg *msg)
 {
+    const struct manifest *oldest = f->damaged ? &f->names[f->damaged - 1] : NULL;
+    bool damaged = oldest && oldest->end_offset == 0 && oldest->epoch == 0;
     char name[CHECKPOINT_NAME_BYTES];
     struct checkpoint_info info;
     checkpoint_name(0, 0, "", name);
     char *path = path_join(q->dir, name);
-    int err = checkpoint_read(q->opts.fs, path, &info, keep_bootstrap, q, msg);
+    int err = damaged ? ERR_NOTFOUND : checkpoint_read(q->opts.fs, path, &info, keep_bootstrap, q, msg);
     mem_free(path);
     if (!err)
         voter_set_unref(info.voters);
@@ -182,6 +188,9 @@ static int load_bootstrap(struct quorum *q, struct errmsg *msg)
     q->dynamic = q->current_set ? voter_set_is_dynamic(q->current_set) : formatted_dynamic;
     if (err && err != ERR_NOTFOUND)
         return err;
+    if (damaged && !listed)
+        return err_set(msg, ERR_CORRUPT, "%s/%s is damaged, and no other snapshot is intact. " ADVICE_REPLACE,
+                       q->dir, name);
     if (err && !listed && q->current.index == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
@@ -436,17 +445,19 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
         remove_stale(&f);
         err = load_snapshots(q, &f, msg);
     }
-    mem_free(f.names);
     if (!err && !had_state && q->current.manifest.end_offset > 0) // before a log is judged by its indexes
         err = lost_vote(q, msg);
     if (!err)
-        err = load_bootstrap(q, msg);
+        err = load_bootstrap(q, &f, msg);
     if (!err && !q->dynamic)
         err = static_base(q, msg);
     if (!err)
         err = load_log(q, msg);
     if (!err)
         err = settle_term(q, had_state, msg);
+    for (uint32_t i = 0; !err && i < f.damaged; i++)
+        set_aside(q, &f.names[i]);
+    mem_free(f.names);
     // A majority of voters like this one begins a new log, whatever there was before.
     if (!err && q->log_store->end == 0)
         log_info(q->log, "raft",

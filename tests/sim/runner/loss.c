@@ -137,7 +137,7 @@ static bool tells_of_loss(struct run *r, const struct sim_note *n)
     static const char *const lines[] = {"the metadata log is empty",
                                         "truncated a torn write at the end of the metadata log",
                                         "removed a segment after a torn write",
-                                        "set a damaged snapshot aside",
+                                        "a snapshot is damaged",
                                         "metadata on disk is damaged",
                                         NULL};
     static const char *const met[] = {"the quorum lost committed records",

@@ -226,6 +226,32 @@ static void a_damaged_snapshot_is_set_aside_and_an_older_one_is_used(void **stat
     cluster_free(c);
 }
 
+static int flip_snapshot(void *data, const char *name, bool is_dir)
+{
+    char path[160];
+    (void)snprintf(path, sizeof path, "data/__cluster_metadata-0/%s", name);
+    return !is_dir && strstr(name, ".checkpoint") ? vfs_faulty_corrupt(data, path, 70, 1) : 0;
+}
+
+static void starts_once_snapshots_read_well(struct cluster *c)
+{
+    struct vfs *fs = vfs_faulty_fs(disk_of(c));
+    assert_int_equal(fs->ops->list(fs, "data/__cluster_metadata-0", flip_snapshot, disk_of(c)), 0);
+    cluster_start(c, 0);
+    assert_int_equal(c->servers[0].create_err, ERR_CORRUPT);
+    assert_non_null(strstr(c->servers[0].why.text, ".checkpoint is damaged"));
+    cluster_crash(c, 0, false);
+    assert_int_equal(fs->ops->list(fs, "data/__cluster_metadata-0", flip_snapshot, disk_of(c)), 0);
+    starts_with_everything(c);
+}
+
+static void a_failed_start_leaves_damaged_snapshots_in_place(void **state)
+{
+    (void)state;
+    starts_once_snapshots_read_well(one_with_log(230, 0, 10));
+    starts_once_snapshots_read_well(one_with_log(231, 1500, 60));
+}
+
 // The byte that tells the format of a batch is outside of its checksum.
 static void a_snapshot_whose_format_is_damaged_is_set_aside(void **state)
 {
@@ -539,6 +565,7 @@ int main(void)
         cmocka_unit_test(a_lost_sidecar_is_counted_again),
         cmocka_unit_test(a_damaged_sidecar_is_counted_again),
         cmocka_unit_test(a_damaged_snapshot_is_set_aside_and_an_older_one_is_used),
+        cmocka_unit_test(a_failed_start_leaves_damaged_snapshots_in_place),
         cmocka_unit_test(a_snapshot_whose_format_is_damaged_is_set_aside),
         cmocka_unit_test(a_snapshot_without_its_footer_is_damaged),
         cmocka_unit_test(a_snapshot_that_ends_between_batches_is_damaged),
