@@ -106,6 +106,15 @@ def test_a_stop_does_not_wait_for_the_store(cluster, s3):
     node.stop()
 
 
+def test_turning_off_does_not_wait_for_the_store(cluster, s3):
+    upload = s3.hold(method='PUT', pattern=r'\.segment')
+    node = start(cluster, s3.settings() | {'kraft.store.timeout.ms': 3600000})
+    write(node, 2)
+    until('an upload', lambda: upload.hits)
+    kraft.admin(node.address, 'topics', 'alter', 'orders', '-c', 'remote.storage.enable=false', '-c', 'remote.log.delete.on.disable=true')
+    until('the switch', lambda: 'tiering was turned off' in node.log_tail(1000))
+
+
 @pytest.mark.parametrize('settings', [{}, {'rsm.config.storage.root': '/unused', 'rsm.config.storage.s3.bucket.name': 'b'}], ids=['none', 'invalid'])
 def test_a_broker_without_a_store_says_so(cluster, settings):
     node = start(cluster, {'remote.log.storage.system.enable': 'true', **settings})

@@ -67,6 +67,9 @@ static void start_if_due(struct tier_task *task)
     mono_us now = tier_now(t);
     if (t->stopped || is_busy(task))
         return;
+    if (task->reconfigured)
+        task->work.at = 0;
+    task->reconfigured = false;
     if (task->proposal.pending) {
         if (now >= task->work.at)
             tier__commit(task);
@@ -244,6 +247,19 @@ static void consider(struct tier *t, const struct image *image, struct uuid id, 
                has_section && tier_tombstone_of(image, id, index, &last));
 }
 
+// Turning off needs no store, so it waits neither for a call to it nor for the pause after a failure.
+static void reconfigure(struct tier *t, const struct image *image, const struct image_topic *topic,
+                        partition_id index)
+{
+    struct tier_task *task = hmap_get(&t->tasks, key_bytes(&(struct tier_key){topic_id(topic), index, 0}));
+    if (task) {
+        task->reconfigured = true;
+        if (!asks_for_tiering(image, topic))
+            atomic_store(&task->canceled, true);
+    }
+    consider(t, image, topic_id(topic), index, false);
+}
+
 static void follow_config(struct tier *t, const struct image *image, const struct delta_config *c)
 {
     struct uuid id;
@@ -255,7 +271,7 @@ static void follow_config(struct tier *t, const struct image *image, const struc
     const struct image_topic *topic =
         c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
     for (index = 0; topic && index < topic_partition_count(topic); index++)
-        consider(t, image, topic_id(topic), index, false);
+        reconfigure(t, image, topic, index);
     if (c->type == CONFIG_RESOURCE_BROKER) {
         int64_t rate = setting(t, image, "remote.log.manager.copy.max.bytes.per.second");
         mutex_lock(&t->lock);

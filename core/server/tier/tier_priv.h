@@ -69,6 +69,7 @@ struct tier_task {
     // The loop's own.
     bool running;                // a turn is under way
     bool woken;                  // there is news since the last turn began
+    bool reconfigured;           // the topic's configs are among that news
     bool leads;                  // as of the newest image
     log_offset upload_from;      // copy of head.end, for the scan
     log_offset start;            // copy of head.start; INT64_MAX without objects

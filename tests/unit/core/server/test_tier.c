@@ -476,15 +476,17 @@ static void the_store_is_confirmed_again_after_the_tier_was_empty(void **state)
 static void turning_off_and_on_gets_past_a_lost_manifest(void **state)
 {
     char key[REMOTE_KEY_BYTES];
-    tier_start(0, "", "local.retention.bytes=1 remote.log.delete.on.disable=true");
+    tier_start(0, "remote.log.manager.task.retry.backoff.max.ms=3600000\n",
+               "local.retention.bytes=1 remote.log.delete.on.disable=true");
     produce_and_settle(5);
     struct remote_head head = tier_head();
     assert_int_equal(
         store_delete(&bucket.store, remote_key(&head.manifest, 0, REMOTE_MANIFEST, key), NULL, NULL), 0);
     produce_and_settle(4);
     assert_true(tier_head().end == 4 && tier_local_start() == 4 && bucket_count(".segment") == 2);
+    tier_run(HOUR_MS / 12); // the pauses between attempts grow
     configure("remote.storage.enable=false");
-    tier_run(TIER_SETTLE_MS);
+    tier_run(1000);
     configure("remote.storage.enable=true");
     tier_run(TIER_SETTLE_MS);
     assert_true(tier_head().start == 4 && tier_head().end == 8);
