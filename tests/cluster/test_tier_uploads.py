@@ -157,6 +157,7 @@ def test_a_restore_adopts_the_heads_that_its_backup_lacks(cluster, tmp_path):
     for topic in 'old', 'young':
         kraft.wait_for('adoption', lambda topic=topic: listed(node, topic, remote_wire.EARLIEST) == 0)
         check_values(node, topic, [value(offset) for offset in range(10)])
+    kraft.wait_for('a status without the topic keys', lambda: 'frozen' in kraft.admin(node.address, 'tier', 'status', 'young', check=False).stdout)
     replicated.Brokers([node]).produce('old', batch_of([value(10)]))
     kraft.wait_for('upload', lambda: listed(node, 'old', remote_wire.NEXT_UPLOAD) == 10)  # retention comes before it
     assert listed(node, 'old', remote_wire.EARLIEST) == 0

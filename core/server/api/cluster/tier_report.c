@@ -3,6 +3,7 @@
 #include "core/server/api/cluster/tier_report.h"
 
 #include "core/metadata/image.h"
+#include "core/metadata/tier_heads.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_manager.h"
@@ -81,11 +82,13 @@ static tier_topic_report describe_topic(struct collector *c, const struct image_
     return t;
 }
 
-static bool wants_tiering(const struct broker *b, const struct image *image, const struct image_topic *t)
+// A head outlasts the key while the tier is turned off, and after a restore of the metadata.
+static bool is_tiered(const struct broker *b, const struct image *image, const struct image_topic *t)
 {
     struct config_chain chain =
         image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_TOPIC, topic_name(t));
-    return config_resolve_bool(&chain, CONFIG_KIND_TOPIC, "remote.storage.enable");
+    return config_resolve_bool(&chain, CONFIG_KIND_TOPIC, "remote.storage.enable") ||
+           (b->store && tier_topic_has_head(image, t));
 }
 
 static void describe_store(struct broker *b, struct arena *arena, tier_report *out)
@@ -109,7 +112,7 @@ tier_report tier_report_make(struct broker *b, const struct image *image, struct
     size_t led = (size_t)image_set_count(image, IMAGE_SET_LEADER, b->settings.id);
     tier_partition_report *room = NULL;
     for (const struct image_topic *t = NULL; led > 0 && (t = image_topic_next(image, t));) {
-        if ((!slice_is_null(topic) && !slice_equal(topic, topic_name(t))) || !wants_tiering(b, image, t))
+        if ((!slice_is_null(topic) && !slice_equal(topic, topic_name(t))) || !is_tiered(b, image, t))
             continue;
         if (!room) {
             room = arena_alloc(arena, led * sizeof *room);
