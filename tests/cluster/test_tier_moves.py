@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replicas of a tiered topic move between real brokers without the remote records."""
+import contextlib
 import json
 import os
 
@@ -19,11 +20,20 @@ def segments(node):
 
 
 def size(node):
-    return sum(os.path.getsize(os.path.join(node.data, 'events-0', f'{base:020}.log')) for base in segments(node))
+    """None if a repair has just renamed a segment."""
+    with contextlib.suppress(FileNotFoundError):
+        return sum(os.path.getsize(os.path.join(node.data, 'events-0', f'{base:020}.log')) for base in segments(node))
+    return None
 
 
 def admin(brokers, command):
     return json.loads(kraft.admin(brokers.bootstrap, *command.split(), '--output', 'json', timeout=120).stdout)
+
+
+def drain(brokers, broker):
+    """Returns once every broker has seen the move, because the next command may ask any of them."""
+    admin(brokers, f'brokers drain --broker {broker} --wait')
+    kraft.wait_for('the new replicas', lambda: all(broker not in replicated.partitions(n, 'events')[0].replicas for n in brokers.nodes))
 
 
 def start_and_upload(cluster, configs):
@@ -49,10 +59,15 @@ def test_a_drain_copies_only_the_tail(cluster):
     brokers = start_and_upload(cluster, TIERED)
     kraft.wait_for('local retention', lambda: segments(brokers[11]) == segments(brokers[12]) == [8, 10], 30)
 
-    admin(brokers, 'brokers drain --broker 11 --wait')
+    drain(brokers, 11)
     assert segments(brokers[13]) == [10]
     assert admin(brokers, 'rebalance --status')['bytes'] == 3 * len(BATCH)
-    verified = admin(brokers, 'partitions verify events')['partitions'][0]
+
+    def verify():
+        """It ends at the lowest high watermark, and a follower's lags by one fetch."""
+        found = admin(brokers, 'partitions verify events')['partitions'][0]
+        return found['end_offset'] == BATCHES and found
+    verified = kraft.wait_for('a check of every record', verify, 30, 0.1)
     assert (verified['state'], verified['start_offset'], verified['end_offset']) == ('intact', 10, BATCHES)
 
     brokers[12].kill()
@@ -62,7 +77,7 @@ def test_a_drain_copies_only_the_tail(cluster):
 
 def test_a_new_replica_copies_the_leaders_older_records_once_tiering_is_off(cluster):
     brokers = start_and_upload(cluster, {**TIERED, 'local.retention.bytes': '-2'})
-    admin(brokers, 'brokers drain --broker 12 --wait')
+    drain(brokers, 12)
     assert segments(brokers[13]) == [10]
 
     admin(brokers, 'topics alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true')

@@ -236,7 +236,12 @@ def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
         clone.start()
         with wire.Client(clone.port) as client:
             assert client.delete_topics(['t']) == [('t', wire.NONE)]
-        kraft.wait_for('the end of the burial', lambda: 'keeping them' in clone.log_tail(1000))
+
+        def is_buried():
+            """A clone that has moved to its own branch before the deletion removes that, and then its presence object."""
+            log = clone.log_tail(1000)
+            return 'keeping them' in log or ('are never deleted' in log and len(names(store / cluster.cluster_id / 'presence')) == 1)
+        kraft.wait_for('the end of the burial', is_buried, 60)
     check_values(first, 't', [value(offset) for offset in range(4)])
 
 
