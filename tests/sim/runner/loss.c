@@ -24,14 +24,16 @@ static void metadata_dir(char out[300])
     (void)snprintf(out, 300, "%s/__cluster_metadata-0", format_dir_path(0));
 }
 
-// Neither the metadata nor what the directory says of itself has bytes that nobody wrote, and it will stay.
+// The files that a start needs have no bytes that nobody wrote, and it will stay so.
 static bool reads_well(struct run *r, const struct sim_node *n)
 {
     const struct vfs_faulty *disk = world_host_disk(n->host);
     char dir[300];
     metadata_dir(dir);
-    return !run_node_of(r, n)->rots && !run_node_of(r, n)->replace && !disk_dir_is_rotten(disk, dir) &&
-           !disk_dir_is_rotten(disk, format_dir_path(0));
+    for (unsigned i = 0; i < n->dirs_count; i++)
+        if (disk_dir_is_rotten(disk, format_dir_path(i)))
+            return false;
+    return !run_node_of(r, n)->rots && !run_node_of(r, n)->replace && !disk_dir_is_rotten(disk, dir);
 }
 
 static const struct reference_batch *last_committed(struct run *r)
@@ -41,15 +43,16 @@ static const struct reference_batch *last_committed(struct run *r)
     return count ? sim_reference_batch(ref, count - 1) : NULL;
 }
 
-// Does its disk hold the newest committed batch, and so all before it?
+// Does its disk hold the newest committed batch, and so all before it? False while nothing is committed.
 static bool has_all(struct run *r, const struct sim_node *n)
 {
     const struct reference_batch *last = last_committed(r);
     struct disk_log_cursor from = {0};
     char dir[300];
     metadata_dir(dir);
-    return reads_well(r, n) && (!last || disk_log_holds(world_host_disk(n->host), dir, last->base,
-                                                        slice_of(last->bytes, last->size), &from));
+    return last && reads_well(r, n) &&
+           disk_log_holds(world_host_disk(n->host), dir, last->base, slice_of(last->bytes, last->size),
+                          &from);
 }
 
 // ---- voters ---------------------------------------------------------------------------------------------
@@ -144,7 +147,7 @@ static bool tells_of_loss(struct run *r, const struct sim_note *n)
                                       "the controllers belong to another cluster",
                                       "has a different directory id than in the voter set", NULL};
     static const char *const ends[] = {"format a fresh directory", "has forgotten its vote",
-                                       "meta.properties", NULL};
+                                       "meta.properties", "If it is damaged instead", NULL};
     if (!n->node || !n->text)
         return false;
     if ((n->kind == NOTE_NODE_DOWN || n->kind == NOTE_LOG) && has_any(n->text, met))
@@ -192,7 +195,7 @@ void run_loss_tick(struct run *r)
         r->reports = 0;
 }
 
-bool run_loss_explains(struct run *r, const char *checker)
+bool run_loss_explains(struct run *r, const char *checker, const char *reason)
 {
     // What cannot hold when a majority has forgotten what it promised.
     static const char *const promises[] = {"image-equality",       "one-leader-per-term",
@@ -204,5 +207,6 @@ bool run_loss_explains(struct run *r, const char *checker)
         return false;
     if (has_any(checker, service))
         return r->promises_lost || !majority(r, was_not_hit);
-    return r->promises_lost && has_any(checker, promises);
+    bool two_histories = strcmp(checker, "committed-prefix") == 0 && strstr(reason, "of the metadata log");
+    return r->promises_lost && (two_histories || has_any(checker, promises));
 }

@@ -156,7 +156,7 @@ void run_recovery_free(struct run *r);
 // loss.c: PLAN_BREAK: what the quorum has lost.
 void run_loss_note(struct run *r, const struct sim_note *n); // of every note
 void run_loss_tick(struct run *r);                           // now and then: what was lost may be whole again
-bool run_loss_explains(struct run *r, const char *checker);  // why it fails now
+bool run_loss_explains(struct run *r, const char *checker, const char *reason); // why it fails now
 // Would a majority of the voters' disks, as they are now, bring back all that was promised?
 bool run_promises_kept(struct run *r);
 

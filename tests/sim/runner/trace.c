@@ -50,7 +50,7 @@ void sim_fail(struct sim *s, const char *checker, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(reason, sizeof reason, fmt, args);
     va_end(args);
-    if (run_loss_explains(r, checker)) {
+    if (run_loss_explains(r, checker, reason)) {
         if (r->reports > 0)
             run_end_as_reported(r, checker, reason);
         checker = "loss-is-reported";
