@@ -193,6 +193,11 @@ log_offset plog_patch_next(const struct plog_patch *p)
     return is_complete(p) || full ? -1 : p->next;
 }
 
+log_offset plog_patch_end(const struct plog_patch *p)
+{
+    return p->next;
+}
+
 log_offset plog_patch_skip_gap(struct plog_patch *p)
 {
     log_offset base = batch_base_offset(p->bad_header);
@@ -203,9 +208,15 @@ log_offset plog_patch_skip_gap(struct plog_patch *p)
     return p->next = base;
 }
 
-// Whether `b` is the batch that the hole begins with, going by what is left of its header.
+// Whether `b` is the batch that the hole begins with, going by what is left of its header. A base offset that
+// fits the hole is not the damage, so equal bytes at another offset are a different batch.
 static bool begins_hole(const struct plog_patch *p, const uint8_t *b)
 {
+    const struct batch_hole *hole = &p->holes[p->hole];
+    log_offset stored = batch_base_offset(p->bad_header);
+    if (stored != batch_base_offset(b) && stored >= hole->from &&
+        stored < hole->to - batch_last_offset_delta(b))
+        return false;
     int differing_bits = 0;
     for (size_t i = 0; i < p->bad_header_bytes; i++)
         differing_bits += __builtin_popcount(b[i] ^ p->bad_header[i]);

@@ -23,6 +23,8 @@ int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms 
                      struct errmsg *msg);
 // The offset to fetch next; -1 once the patch is complete. No lock.
 log_offset plog_patch_next(const struct plog_patch *patch);
+// The offset behind the part of the range that the patch covers so far. No lock.
+log_offset plog_patch_end(const struct plog_patch *patch);
 // In a compacted log the range includes the gap in front of its first batch, where every source may be
 // damaged. This moves an empty patch on to the offset in that batch's header and returns it; -1 if there is
 // no gap to skip. The patch then accepts only a first batch with the same header. No lock.

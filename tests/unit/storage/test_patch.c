@@ -140,6 +140,36 @@ static void the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch
     replica_fini(&r);
 }
 
+// A retry without idempotence stores the same bytes twice, and the source has not compacted them yet.
+static void a_twin_at_another_offset_is_not_taken_for_the_damaged_batch(void **state)
+{
+    struct replica r;
+    struct slice batch = init_with_gaps(&r);
+    struct slice twin = batch_make(&(struct batch_spec){.base = LONE, .epoch = 5});
+    batch_set_base_offset((uint8_t *)(uintptr_t)twin.data, LONE ^ 2);
+    struct plog_patch *patch = damage_lone_batch(&r, 70);
+    assert_false(plog_patch_is_original(patch, twin.data));
+    assert_int_equal(plog_patch_add(patch, twin, NULL), 0);
+    assert_int_equal(plog_patch_next(patch), END + 1);
+    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_int_equal(store_verify(r.locks.log), BATCHES + 3);
+    batch_free(twin);
+    batch_free(batch);
+    replica_fini(&r);
+}
+
+static void a_batch_whose_base_offset_has_left_the_range_is_still_the_original(void **state)
+{
+    struct replica r;
+    struct slice batch = init_with_gaps(&r);
+    struct plog_patch *patch = damage_lone_batch(&r, 6);
+    assert_true(plog_patch_is_original(patch, batch.data));
+    plog_patch_abort(patch);
+    batch_free(batch);
+    replica_fini(&r);
+}
+
 #define RUN_BEHIND_A_GAP 0x1d // END, END + 2, END + 3 and END + 4
 
 // Adds a segment with a batch of one record at END + i for each bit i. Returns the size of a batch.
@@ -605,6 +635,8 @@ int main(void)
         cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
         cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
         cmocka_unit_test(the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch),
+        cmocka_unit_test(a_twin_at_another_offset_is_not_taken_for_the_damaged_batch),
+        cmocka_unit_test(a_batch_whose_base_offset_has_left_the_range_is_still_the_original),
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
         cmocka_unit_test(what_a_partial_patch_leaves_does_not_cast_doubt_on_the_patch),
         cmocka_unit_test(the_last_batch_of_a_segment_is_recognized_as_the_original),
