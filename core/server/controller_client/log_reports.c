@@ -20,10 +20,10 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/link/partition_key.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/stall_guard.h"
-#include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 
 #define PAUSE_MS_MIN 10    // after a round without progress; it doubles
@@ -198,10 +198,7 @@ static void describe_locked(struct partition *p, log_description *out)
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
-    struct plog_damage damage[PLOG_DAMAGE_MAX];
-    unsigned ranges = plog_is_damaged(p->log) ? plog_damage_list(p->log, damage, PLOG_DAMAGE_MAX) : 0;
-    for (unsigned i = 0; i < ranges && i < PLOG_DAMAGE_MAX; i++)
-        out->damaged_offsets += damage[i].to > damage[i].from ? damage[i].to - damage[i].from : 1;
+    out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;
          end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
         leader_epoch epoch = plog_epoch_of(p->log, end - 1);

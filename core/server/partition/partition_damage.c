@@ -113,6 +113,20 @@ bool partition_next_damage_locked(const struct partition *p, log_offset offset, 
     return i < count;
 }
 
+int64_t partition_damaged_offsets_locked(const struct partition *p)
+{
+    unsigned count;
+    struct plog_damage *ranges = list_damage(p, &count);
+    int64_t offsets = 0;
+    for (unsigned i = 0; i < count; i++) {
+        log_offset start = partition_local_start_locked(p);
+        log_offset from = ranges[i].from > start ? ranges[i].from : start;
+        offsets += ranges[i].to > from ? ranges[i].to - from : 1;
+    }
+    mem_free(ranges);
+    return offsets;
+}
+
 struct repair_source_state partition_source_state_locked(const struct partition *p)
 {
     struct plog_damage first;
