@@ -17,14 +17,15 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_internal.h"
-#include "storage/compaction/compaction.h"
 #include "storage/log/log_patch.h"
+#include "storage/log/log_visit.h"
 #include "storage/layout.h"
 
 #define UNCOMMITTED_FAILURES 2           // about 1.5 s for the high watermark to pass a range
 #define HAND_OVER_PAUSE_US 10000000      // after a handover that the controller refused or reversed
 #define SURVEY_PAUSE_US_PER_FETCH 250000 // after a survey: about 4 MiB/s on average if they keep failing
 #define RECHECK_BYTES (4U << 20)         // of a range that is read again, in case the error was transient
+#define SOURCE_WAIT_US 30000000          // for a source to restart or catch up, before that is an error
 #define ERROR_PERIOD_US 600000000
 
 struct other_replica {
@@ -44,12 +45,14 @@ struct repair_attempt {
     log_offset cursor;              // the ranges that end at or below it have been tried
     struct plog_damage damage;      // the current range
     struct repair_range range;      // the same, for the rules; during the survey, the leader's log
+    leader_epoch last_epoch;        // of that range by this log; range.last_epoch is the one asked for
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it, or surveyed
     bool diverged;                  // a source lacks the epoch in which the range ends
     bool unsafe;                    // a source's batches for it could revive records
     bool wants_whole_copy;          // some range could not be patched safely
     bool patched;                   // some range has shrunk or gone
+    bool awaits_source;             // a source was not ready, and may have a good copy
     bool surveying;                 // the ranges are done, and the leader's log is being read
     bool postponed;                 // something is about to change that may make the repair possible
     struct errmsg why;              // the last reason for not patching
@@ -92,6 +95,20 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
               p->damage.ranges, a->why.text);
 }
 
+static void log_failure_locked(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    mono_us *until = &a->history->wait_until;
+    if (a->awaits_source && *until == 0) {
+        *until = now_of(a) + SOURCE_WAIT_US;
+        if (damage_may_log(p->manager))
+            log_warn(broker_of(a)->log, "repair", "waiting for another replica to repair the log",
+                     "log=%s-%d reason=%s", plog_topic(p->log), p->index, a->why.text);
+    }
+    if (!a->awaits_source || now_of(a) >= *until)
+        log_no_good_copy_locked(a);
+}
+
 static void skip_missing_locked(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
@@ -112,8 +129,10 @@ static struct repair_command finish(struct repair_attempt *a)
     skip_missing_locked(a);
     bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
     bool whole = partition_end_repair_locked(p, failed);
-    if (failed && !whole)
-        log_no_good_copy_locked(a);
+    if (whole || a->patched)
+        a->history->wait_until = 0;
+    else if (failed)
+        log_failure_locked(a);
     partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
     wake_list_send(&wl);
@@ -202,10 +221,9 @@ static struct repair_command survey(struct repair_attempt *a, const struct repai
 
 // ---- patches --------------------------------------------------------------------------------------------
 
-static void log_patch_locked(struct repair_attempt *a)
+static void log_patch_locked(struct repair_attempt *a, log_offset end)
 {
     struct partition *p = a->partition;
-    log_offset end = a->range.next < a->range.to ? a->range.next : a->range.to;
     if (p->log != NULL && damage_may_log(p->manager))
         log_info(broker_of(a)->log, "repair", "repaired a damaged range from another replica",
                  "log=%s-%d first_offset=%lld last_offset=%lld bytes=%llu", plog_topic(p->log), p->index,
@@ -224,6 +242,7 @@ static bool close_patch(struct repair_attempt *a)
         plog_patch_abort(patch);
         return false;
     }
+    log_offset end = plog_patch_end(patch);
     int err = plog_patch_commit(patch, &a->why);
     a->postponed |= err == ERR_CANCELED;
     if (err != 0)
@@ -231,29 +250,31 @@ static bool close_patch(struct repair_attempt *a)
     a->patched = true;
     damage_count_repair(p->manager);
     mutex_lock(&p->lock);
-    log_patch_locked(a);
+    log_patch_locked(a, end);
     partition_note_damage_locked(p);
     mutex_unlock(&p->lock);
     return true;
 }
 
-static bool find_range(struct repair_attempt *a)
+// Makes the first range that ends above `offset` the current one. False: there is none.
+static bool find_range(struct repair_attempt *a, log_offset offset)
 {
     struct partition *p = a->partition;
     struct plog_damage *d = &a->damage;
     mutex_lock(&p->lock);
-    bool found = partition_next_damage_locked(p, a->cursor, d);
+    bool found = partition_next_damage_locked(p, offset, d);
     if (found) {
         log_offset start = partition_local_start_locked(p), from = d->from > start ? d->from : start;
-        a->range = (struct repair_range){
-            .from = from,
-            .next = from,
-            .to = d->to,
-            .high_watermark = p->state.high_watermark,
-            .last_epoch = plog_epoch_of(p->log, d->to - 1),
-            .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
-            .compacted = p->rules->log->cleanup_compact || compaction_clean_offset(p->log) > from,
-            .purged_below = partition_source_state_locked(p).purged_below};
+        a->range =
+            (struct repair_range){.from = from,
+                                  .next = from,
+                                  .to = d->to,
+                                  .high_watermark = p->state.high_watermark,
+                                  .last_epoch = plog_epoch_of(p->log, d->to - 1),
+                                  .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
+                                  .compacted = plog_may_be_compacted(p->log),
+                                  .purged_below = partition_source_state_locked(p).purged_below};
+        a->last_epoch = a->range.last_epoch;
     }
     mutex_unlock(&p->lock);
     return found;
@@ -288,6 +309,10 @@ static bool open_range(struct repair_attempt *a)
     if (err != 0) {
         a->patch = NULL;
         a->postponed |= err == ERR_BUSY;
+    } else {
+        // The range may have grown since it was found, and the patch would take the part that is not fetched
+        // for a compaction gap. From here on, a change of the range cancels the patch.
+        (void)find_range(a, a->range.from);
     }
     return err != ERR_NOTFOUND && err != ERR_CANCELED; // a leader that cannot patch may still hand over
 }
@@ -309,6 +334,8 @@ static bool skip_gap(struct repair_attempt *a)
     if (first < 0)
         return false;
     a->range.next = first;
+    a->range.last_epoch = a->last_epoch;
+    a->diverged = false;
     return true;
 }
 
@@ -335,10 +362,10 @@ static struct repair_command proceed(struct repair_attempt *a)
         // A range that spans several segments goes on at a higher offset; any other is not tried twice.
         log_offset tried = a->range.from;
         a->cursor = end > a->cursor ? end : a->cursor;
-        bool found = find_range(a);
+        bool found = find_range(a, a->cursor);
         if (found && a->range.from <= tried) {
             a->cursor = a->range.to;
-            found = find_range(a);
+            found = find_range(a, a->cursor);
         }
         if (!found)
             return begin_survey(a);
@@ -413,12 +440,20 @@ static struct repair_decision judge(const struct repair_attempt *a, const struct
     return repair_judge(&range, &original, why);
 }
 
+// Whether a source that gave nothing is starting up or catching up, so that it may soon have the range.
+static bool is_not_ready(const struct repair_attempt *a, const struct repair_response *r)
+{
+    if (r->state.damaged || r->error == KE_CORRUPT_MESSAGE || r->error == KE_TOPIC_AUTHORIZATION_FAILED)
+        return false;
+    return r->state.first_stored <= a->range.next && (r->error != KE_NONE || r->high_watermark < a->range.to);
+}
+
 static struct repair_command take_response(struct repair_attempt *a, const struct repair_response *r)
 {
     struct other_replica *source = &a->sources[a->asked];
     if (r == NULL) {
         (void)err_set(&a->why, ERR_AGAIN, "broker %d is not reachable", source->id);
-        source->unreachable = true;
+        source->unreachable = a->awaits_source = true;
         return proceed(a);
     }
     source->first_stored = r->state.first_stored;
@@ -436,8 +471,10 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
                    (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
     a->diverged |= r->diverged;
     a->unsafe |= d.verdict == REPAIR_UNSAFE;
-    if (d.verdict != REPAIR_TAKE && is_committed(a))
+    if (d.verdict != REPAIR_TAKE && is_committed(a)) {
         (void)err_set(&a->why, ERR_AGAIN, "broker %d: %s", source->id, why.text);
+        a->awaits_source |= is_not_ready(a, r);
+    }
     if (d.verdict == REPAIR_TAKE && a->patch != NULL)
         add_to_patch(a, &d);
     else

@@ -37,6 +37,8 @@ static size_t batch_bytes;
 static struct repair_history history;
 static struct repair_attempt *attempt;
 static unsigned proposals;
+static unsigned waits, errors;              // lines of the repairer
+static char patch_fields[LOG_FIELDS_BYTES]; // of its last line about a patch
 
 static void add_topic(struct record_list *l)
 {
@@ -72,13 +74,23 @@ static void follow(struct record_list *l)
     elect(l, OTHER);
 }
 
-static void compact(struct record_list *l)
+static void configure(struct record_list *l, const char *name, const char *value)
 {
     struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
     c->resource_type = CONFIG_RESOURCE_TOPIC;
     c->resource_name = SLICE_LIT(TOPIC);
-    c->name = SLICE_LIT("cleanup.policy");
-    c->value = SLICE_LIT("compact");
+    c->name = slice_str(name);
+    c->value = slice_str(value);
+}
+
+static void compact(struct record_list *l)
+{
+    configure(l, "cleanup.policy", "compact");
+}
+
+static void shrink_segments(struct record_list *l)
+{
+    configure(l, "internal.segment.bytes", "100"); // the second batch fills one
 }
 
 static void remove_topic(struct record_list *l)
@@ -190,9 +202,34 @@ static void count_proposal(struct broker *b, struct partition *p)
     proposals++;
 }
 
+static void note_line(struct log_sink *sink, const struct log_line *line)
+{
+    waits += strstr(line->message, "waiting for another replica") != NULL;
+    errors += strstr(line->message, "cannot repair the log") != NULL;
+    if (strstr(line->message, "repaired a damaged range") != NULL)
+        (void)snprintf(patch_fields, sizeof patch_fields, "%s", line->fields);
+}
+
+// Appends a committed batch as the follower in epoch 1. Returns what an intact replica answers for it.
+static struct repair_response copy_batch(log_offset base, leader_epoch epoch)
+{
+    uint8_t *batch = arena_dup(&f.arena, good.data, batch_bytes);
+    batch_set_base_offset(batch, base);
+    batch_set_leader_epoch(batch, epoch);
+    struct follower_position at = {.epoch = 1, .log_end = partition()->state.log_end};
+    struct follower_action append = {
+        .step = FOLLOWER_APPEND, .records = slice_of(batch, batch_bytes), .high_watermark = base + 1};
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_follow_blocking(partition(), &at, &append, 0, &wl, NULL), FOLLOW_READY);
+    wake_list_send(&wl);
+    return (struct repair_response){.high_watermark = base + 1, .records = append.records};
+}
+
 static int setup(void **state)
 {
+    static struct log_sink sink = {.write = note_line, .level = LOG_LEVEL_INFO};
     fixture_start_with(&f, 1, 2);
+    f.broker.log = &sink;
     f.ops.propose_isr = count_proposal;
     fixture_change(&f, add_topic);
     client = fixture_connect(&f, 0);
@@ -202,7 +239,7 @@ static int setup(void **state)
     good = fetch(CONSUMER, 0)->records.bytes;
     batch_bytes = good.len / BATCHES;
     history = (struct repair_history){0};
-    proposals = 0;
+    proposals = waits = errors = 0;
     return 0;
 }
 
@@ -359,6 +396,94 @@ static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behi
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
 }
 
+// A repeated attempt reads the range again. The patch must not take the new part for a compaction gap.
+static void a_range_that_grows_before_its_patch_begins_is_fetched_from_its_new_start(void **state)
+{
+    fixture_change(&f, compact);
+    damage(2);
+    flip(1, IN_RECORDS, 0);
+    history.failures = 1;
+    struct repair_command c = begin_attempt();
+    while (c.kind == REPAIR_FETCH)
+        c = answer(batches(c.offset, c.offset + 1));
+    assert_int_equal(c.kind, REPAIR_DONE);
+    assert_true(slice_equal(fetch(CONSUMER, 0)->records.bytes, good));
+}
+
+static void a_log_with_gaps_is_patched_although_its_topic_is_no_longer_compacted(void **state)
+{
+    fixture_change(&f, follow);
+    struct repair_response original = copy_batch(BATCHES + 1, 1);
+    damage(BATCHES);
+    assert_int_equal(begin_attempt().offset, BATCHES);
+    assert_int_equal(answer(original).kind, REPAIR_DONE);
+}
+
+static void behind_a_gap_the_sources_are_asked_for_both_epochs_again(void **state)
+{
+    fixture_change(&f, compact);
+    fixture_change(&f, follow);
+    struct repair_response original = copy_batch(BATCHES + 1, 0), diverged = {.diverged = true};
+    (void)copy_batch(BATCHES + 2, 1);
+    damage(BATCHES);
+    (void)begin_attempt();
+    assert_int_equal(answer(diverged).last_epoch, 1);
+    struct repair_command c = answer(diverged);
+    assert_true(c.offset == BATCHES + 1 && c.last_epoch == 0);
+    c = answer(diverged);
+    assert_true(c.offset == BATCHES + 1 && c.last_epoch == 1);
+    assert_int_equal(answer(original).kind, REPAIR_DONE);
+}
+
+static void the_line_about_a_patch_names_only_the_offsets_that_it_took(void **state)
+{
+    for (log_offset offset = BATCHES - 3; offset < BATCHES; offset++)
+        flip(offset, IN_RECORDS, 0);
+    partition_suspect(partition(), 0, BATCHES);
+    world_run(f.world, 2000);
+    fixture_change(&f, shrink_segments);
+    (void)begin_attempt();
+    assert_int_equal(answer(batches(BATCHES - 3, BATCHES)).offset, BATCHES - 1);
+    assert_non_null(strstr(patch_fields, "first_offset=3 last_offset=4 "));
+}
+
+static void a_source_that_is_restarting_is_an_error_only_after_half_a_minute(void **state)
+{
+    damage(1);
+    (void)begin_attempt();
+    (void)repair_attempt_step(attempt, NULL);
+    world_run(f.world, 10000);
+    (void)begin_attempt();
+    (void)answer((struct repair_response){.error = KE_NOT_LEADER_OR_FOLLOWER, .high_watermark = -1});
+    world_run(f.world, 10000);
+    (void)begin_attempt();
+    (void)answer((struct repair_response){.high_watermark = 1});
+    assert_true(waits == 1 && errors == 0);
+    world_run(f.world, 10000);
+    (void)begin_attempt();
+    (void)repair_attempt_step(attempt, NULL);
+    assert_true(waits == 1 && errors == 1);
+}
+
+static void a_source_without_a_good_copy_is_an_error_at_once(void **state)
+{
+    const struct repair_response lacking[] = {
+        {.error = KE_KAFKA_STORAGE_ERROR, .high_watermark = -1, .state.damaged = true},
+        {.error = KE_CORRUPT_MESSAGE, .high_watermark = -1},
+        {.error = KE_TOPIC_AUTHORIZATION_FAILED, .high_watermark = -1},
+        {.error = KE_OFFSET_OUT_OF_RANGE, .high_watermark = -1, .state.first_stored = 2},
+        {.diverged = true, .high_watermark = BATCHES},
+        {.high_watermark = BATCHES}};
+    fixture_change(&f, follow);
+    damage(1);
+    for (unsigned i = 0; i < sizeof lacking / sizeof *lacking; i++) {
+        history = (struct repair_history){0};
+        (void)begin_attempt();
+        (void)answer(lacking[i]);
+        assert_true(waits == 0 && errors == i + 1);
+    }
+}
+
 static void an_attempt_that_patches_something_is_repeated_soon(void **state)
 {
     damage(1);
@@ -429,6 +554,16 @@ static int16_t delete_records(log_offset before)
     struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = 10};
     struct kp_delete_records_response *out = client_call(client, KP_API_DELETE_RECORDS, 2, &in);
     return out->topics[0].partitions[0].error_code;
+}
+
+static void offsets_below_the_log_start_do_not_count_as_damaged(void **state)
+{
+    damage(1);
+    damage(2);
+    damage(4);
+    assert_int_equal(partition_damaged_offsets_locked(partition()), 3);
+    (void)delete_records(2);
+    assert_int_equal(partition_damaged_offsets_locked(partition()), 2);
 }
 
 static void a_lost_range_above_the_high_watermark_can_be_given_up(void **state)
@@ -546,6 +681,18 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_compacted_log_is_kept_if_the_leaders_is_damaged_too, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            a_range_that_grows_before_its_patch_begins_is_fetched_from_its_new_start, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_log_with_gaps_is_patched_although_its_topic_is_no_longer_compacted,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(behind_a_gap_the_sources_are_asked_for_both_epochs_again, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_line_about_a_patch_names_only_the_offsets_that_it_took, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_source_that_is_restarting_is_an_error_only_after_half_a_minute,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_source_without_a_good_copy_is_an_error_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(offsets_below_the_log_start_do_not_count_as_damaged, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
