@@ -192,6 +192,16 @@ static int keep_aborted(struct partition_log *log, unsigned i, struct txn_index 
     return 0;
 }
 
+// A load replays the log again from a patched range that is still stored. So from there on, a full disk need
+// not stop a replay.
+static int store_holes(struct replay *r, unsigned i, struct errmsg *msg)
+{
+    const struct batch_hole *patched = &r->log->loaded->patched;
+    int rc = plog__holes_store(r->log, msg);
+    r->holes_changed = rc != 0;
+    return rc == ERR_NOSPACE && patched->to > 0 && patched->from < plog__segment_end(r->log, i) ? 0 : rc;
+}
+
 static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
 {
     struct partition_log *log = r->log;
@@ -200,8 +210,7 @@ static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
     struct txn_index aborted = {0};
     int rc = feed_segment(r, i, renew ? &aborted : NULL, msg);
     if (rc == 0 && r->holes_changed) // before any file that lacks their batches
-        rc = plog__holes_store(log, msg);
-    r->holes_changed = r->holes_changed && rc != 0;
+        rc = store_holes(r, i, msg);
     if (rc == 0 && renew)
         rc = keep_aborted(log, i, &aborted, msg);
     txn_index_fini(&aborted);

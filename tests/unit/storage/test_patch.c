@@ -504,7 +504,7 @@ static void reclaim(struct replica *r, log_offset offset)
 }
 
 static bool fill_disk_during_a_patch(enum lost_marker how, enum vfs_call kind, uint64_t n,
-                                     enum restart restart)
+                                     enum restart restart, bool more_damage)
 {
     struct replica r;
     init_with_abort(&r, how != FLIPPED);
@@ -516,9 +516,15 @@ static bool fill_disk_during_a_patch(enum lost_marker how, enum vfs_call kind, u
         how == FLIPPED ? flip(&r, 17, 65, 1) : remove_segment(&r, 32);
         come_up(&r, KILLED);
     }
+    log_offset from = only_damage(&r).from;
+    if (more_damage) { // the replay after the patch is the first to pass it
+        assert_int_equal(
+            vfs_faulty_corrupt(r.store.disk, segment_path(47, ".log"), 2 * r.batch_bytes + 70, 1), 0);
+        (void)check_all(&r, UINT64_MAX);
+    }
     vfs_faulty_write_back(r.store.disk);
     vfs_faulty_fail(r.store.disk, kind, n, ERR_NOSPACE, true, true);
-    (void)try_patch(&r, only_damage(&r).from, 100);
+    (void)try_patch(&r, from, 100);
     bool failed = vfs_faulty_failed(r.store.disk) > 0;
     assert_false(log_dir_is_offline(r.store.dir));
     log_offset next;
@@ -544,8 +550,9 @@ static void a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online(void 
     for (enum lost_marker how = 0; how < LOST_MARKERS; how++)
         for (enum restart restart = 0; restart < RESTARTS; restart++)
             for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++)
-                for (uint64_t n = 1; fill_disk_during_a_patch(how, kinds[k], n, restart);)
-                    n++;
+                for (int more = 0; more < 2; more++)
+                    for (uint64_t n = 1; fill_disk_during_a_patch(how, kinds[k], n, restart, more);)
+                        n++;
 }
 
 // ---- records that have left the store ---------------------------------------------------------------------
