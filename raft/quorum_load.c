@@ -80,6 +80,17 @@ static void remove_stale(struct found *f)
 
 // ---- snapshots
 // -------------------------------------------------------------------------------------------------
+static bool is_damage(int err)
+{
+    return err == ERR_CORRUPT || err == ERR_MALFORMED;
+}
+
+static void note_damage(struct found *f, struct manifest m, const char *why)
+{
+    log_error(f->q->log, "raft", "a snapshot is damaged", "reason=\"%s\"", why);
+    f->names[f->damaged++] = m;
+}
+
 // Only after a successful start: the read error may be transient, and the file the only copy.
 static void set_aside(struct quorum *q, const struct manifest *m)
 {
@@ -139,12 +150,10 @@ static int load_snapshots(struct quorum *q, struct found *f, struct errmsg *msg)
             }
         }
         mem_free(path);
-        if (err && err != ERR_CORRUPT && err != ERR_MALFORMED)
+        if (err && !is_damage(err))
             return err_set(msg, err, "%s", why.text);
-        if (err) {
-            log_error(q->log, "raft", "a snapshot is damaged", "reason=\"%s\"", why.text);
-            f->names[f->damaged++] = f->names[i];
-        }
+        if (err)
+            note_damage(f, f->names[i], why.text);
     }
     return 0;
 }
@@ -171,16 +180,32 @@ static int check_state_is_dynamic(struct quorum *q, struct errmsg *msg)
     return err;
 }
 
-static int load_bootstrap(struct quorum *q, const struct found *f, struct errmsg *msg)
+// The snapshot that formatting wrote. A damaged one counts as absent if the controller can start without it.
+static int read_bootstrap(struct quorum *q, struct found *f, struct checkpoint_info *info, struct errmsg *msg)
 {
-    const struct manifest *oldest = f->damaged ? &f->names[f->damaged - 1] : NULL;
-    bool damaged = oldest && oldest->end_offset == 0 && oldest->epoch == 0;
     char name[CHECKPOINT_NAME_BYTES];
-    struct checkpoint_info info;
     checkpoint_name(0, 0, "", name);
-    char *path = path_join(q->dir, name);
-    int err = damaged ? ERR_NOTFOUND : checkpoint_read(q->opts.fs, path, &info, keep_bootstrap, q, msg);
-    mem_free(path);
+    const struct manifest *oldest = f->damaged ? &f->names[f->damaged - 1] : NULL;
+    if (!oldest || oldest->end_offset > 0 || oldest->epoch > 0) {
+        struct errmsg why = {""};
+        char *path = path_join(q->dir, name);
+        int err = checkpoint_read(q->opts.fs, path, info, keep_bootstrap, q, &why);
+        mem_free(path);
+        if (!is_damage(err) || f->damaged == f->count)
+            return err ? err_set(msg, err, "%s", why.text) : 0;
+        note_damage(f, (struct manifest){0}, why.text);
+        q->bootstrap_count = 0;
+    }
+    if (q->current.manifest.end_offset > 0 || (q->opts.static_voters && !q->current_set))
+        return ERR_NOTFOUND;
+    return err_set(msg, ERR_CORRUPT, "%s/%s is damaged, and no other snapshot is intact. " ADVICE_REPLACE,
+                   q->dir, name);
+}
+
+static int load_bootstrap(struct quorum *q, struct found *f, struct errmsg *msg)
+{
+    struct checkpoint_info info = {0};
+    int err = read_bootstrap(q, f, &info, msg);
     if (!err)
         voter_set_unref(info.voters);
     // A quorum that was formatted as static has been upgraded if its snapshot says so.
@@ -188,9 +213,6 @@ static int load_bootstrap(struct quorum *q, const struct found *f, struct errmsg
     q->dynamic = q->current_set ? voter_set_is_dynamic(q->current_set) : formatted_dynamic;
     if (err && err != ERR_NOTFOUND)
         return err;
-    if (damaged && !listed)
-        return err_set(msg, ERR_CORRUPT, "%s/%s is damaged, and no other snapshot is intact. " ADVICE_REPLACE,
-                       q->dir, name);
     if (err && !listed && q->current.index == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);

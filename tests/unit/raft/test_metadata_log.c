@@ -16,6 +16,7 @@
 
 #define LOG "data/__cluster_metadata-0/00000000000000000000.log"
 #define SIDECAR "data/__cluster_metadata-0/00000000000000000000.raftindex"
+#define FIRST_SNAPSHOT "data/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
 #define STATE "data/__cluster_metadata-0/quorum-state"
 
 // One voter with a short log, down.
@@ -250,6 +251,17 @@ static void a_failed_start_leaves_damaged_snapshots_in_place(void **state)
     (void)state;
     starts_once_snapshots_read_well(one_with_log(230, 0, 10));
     starts_once_snapshots_read_well(one_with_log(231, 1500, 60));
+}
+
+static void the_first_snapshot_is_not_needed_beside_a_newer_one(void **state)
+{
+    (void)state;
+    struct cluster *c = one_with_log(232, 1500, 60);
+    assert_int_equal(vfs_faulty_corrupt(disk_of(c), FIRST_SNAPSHOT, 70, 1), 0);
+    cluster_start(c, 0);
+    assert_true(vfs_faulty_exists(disk_of(c), FIRST_SNAPSHOT ".damaged"));
+    cluster_crash(c, 0, false);
+    starts_with_everything(c);
 }
 
 // The byte that tells the format of a batch is outside of its checksum.
@@ -566,6 +578,7 @@ int main(void)
         cmocka_unit_test(a_damaged_sidecar_is_counted_again),
         cmocka_unit_test(a_damaged_snapshot_is_set_aside_and_an_older_one_is_used),
         cmocka_unit_test(a_failed_start_leaves_damaged_snapshots_in_place),
+        cmocka_unit_test(the_first_snapshot_is_not_needed_beside_a_newer_one),
         cmocka_unit_test(a_snapshot_whose_format_is_damaged_is_set_aside),
         cmocka_unit_test(a_snapshot_without_its_footer_is_damaged),
         cmocka_unit_test(a_snapshot_that_ends_between_batches_is_damaged),
