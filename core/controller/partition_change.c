@@ -259,6 +259,9 @@ static void complete_reassignment(struct partition_change *b)
     }
     if (isr_count == 0 || replicas_count == 0)
         return;
+    // Without ELR the last member stays in the ISR even if it may have lost records.
+    if (log_mark_of(b->c->image, b->topic, b->index, isr[0]) != LOG_MARK_NONE)
+        return;
     for (int32_t i = 0; i < b->adding_count; i++)
         if (!contains(isr, isr_count, b->adding[i]))
             return;

@@ -2,6 +2,8 @@
 // Starting, replacing and reverting the reassignment of one partition.
 #include "core/controller/reassignment.h"
 
+#include "core/controller/lost_logs.h"
+
 struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)
 {
     struct {
@@ -35,10 +37,13 @@ static struct broker_list sorted(struct broker_list list)
 }
 
 // Replicas that a replaced reassignment was adding and that can go at once. One that the partition has come
-// to depend on stays until the new reassignment completes.
+// to depend on stays until the new reassignment completes. Without a leader, any of them may have the best
+// log.
 static struct broker_list abandoned(struct controller *c, const struct image_topic *t,
                                     const struct image_partition *p, struct broker_list target)
 {
+    if (p->leader == LEADER_NONE)
+        return broker_list_create(c->arena, 0);
     struct broker_list unwanted = broker_list_minus(c->arena, PARTITION_LIST(p, adding), target);
     int32_t in_sync = broker_list_missing(PARTITION_LIST(p, isr), unwanted);
     if (in_sync >= controller__min_isr(c, t) || in_sync == p->replicas_count - unwanted.count)
@@ -75,7 +80,8 @@ struct refusal reassignment__cancel(struct controller *c, const struct image_top
         return (struct refusal){KE_NO_REASSIGNMENT_IN_PROGRESS, SLICE_NULL};
     struct broker_list replicas = reassignment__original(c->arena, p);
     struct broker_list isr = broker_list_minus(c->arena, PARTITION_LIST(p, isr), PARTITION_LIST(p, adding));
-    if (replicas.count == 0 || (isr.count == 0 && !controller__unclean_allowed(c, t)))
+    bool in_sync = isr.count > 0 && log_mark_of(c->image, t, index, isr.ids[0]) == LOG_MARK_NONE;
+    if (replicas.count == 0 || (!in_sync && !controller__unclean_allowed(c, t)))
         return controller__refuse(
             c, KE_INVALID_REPLICA_ASSIGNMENT,
             "None of the original replicas is in sync, so cancelling could lose records. "

@@ -17,7 +17,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/core/controller/moves.h"
 
 #define WAIT_MS 30000
 #define CRASHED (-1) // as the epoch in a clean mark
@@ -466,6 +466,54 @@ static void a_report_voids_an_earlier_proposal_to_admit_the_replica(void **state
     assert_int_equal(cluster_alter(k, admit).error_code, KE_INVALID_UPDATE_VERSION);
 }
 
+// ---- reassignments --------------------------------------------------------------------------------------
+// Broker 4 is a new replica and has the only copy: broker 1 led last and has lost its log.
+static void crash_during_a_move(void)
+{
+    cluster_brokers(k, 4, 5);
+    assert_int_equal(reassign(k, "t", ON(1, 4, 5), true), KE_NONE);
+    assert_int_equal(set_isr(k, "t", ON(1, 4)), KE_NONE);
+    cluster_gone(k, 4);
+    cluster_gone(k, 1);
+    restart(4, 4);
+    restart(1, 1);
+    report_loss(1);
+}
+
+static void the_new_replica_leads(void)
+{
+    assert_true(partition_has_replica(partition(), 4));
+    pass_ms(LOG_SURVEY_SWEEP_MS);
+    for (broker_id id = 1; id <= 5; id++)
+        answer(id, (struct log){.end = id == 4 ? 100 : 0});
+    assert_int_equal(leader(), 4);
+}
+
+static void reverting_a_move_keeps_the_logs_that_are_being_compared(void **state)
+{
+    crash_during_a_move();
+    assert_int_equal(reassign(k, "t", ON(1, 2, 3), true), KE_NONE);
+    the_new_replica_leads();
+    (void)set_isr(k, "t", ON(4, 1, 2, 3));
+    assert_list(k, "t", replicas, ON(1, 2, 3));
+}
+
+static void a_lost_log_does_not_allow_a_move_to_be_cancelled(void **state)
+{
+    crash_during_a_move();
+    assert_int_equal(reassign(k, "t", CANCEL, true), KE_INVALID_REPLICA_ASSIGNMENT);
+    the_new_replica_leads();
+}
+
+static void a_lost_log_does_not_complete_a_move(void **state)
+{
+    crash_during_a_move();
+    assert_int_equal(reassign(k, "t", ON(1), true), KE_NONE);
+    the_new_replica_leads();
+    (void)set_isr(k, "t", ON(4, 1));
+    assert_list(k, "t", replicas, ON(1));
+}
+
 int main(void)
 {
 #define T(name)                                                                                              \
@@ -493,6 +541,9 @@ int main(void)
         T(a_log_that_makes_up_for_a_loss_leads_after_the_wait),
         T(a_repeated_report_does_not_hit_a_replica_that_has_rejoined),
         T(a_report_voids_an_earlier_proposal_to_admit_the_replica),
+        T(reverting_a_move_keeps_the_logs_that_are_being_compared),
+        T(a_lost_log_does_not_allow_a_move_to_be_cancelled),
+        T(a_lost_log_does_not_complete_a_move),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
