@@ -72,6 +72,7 @@ static bool is_impossible(const struct partition *p, const struct partition_read
            batch_last_offset(header) < args->offset;
 }
 
+// A replica takes a gap for compaction, although a batch whose base offset has a flipped bit leaves one too.
 static bool is_surprising(struct partition *p, const struct partition_read_args *args, const uint8_t *header,
                           size_t range_bytes)
 {
@@ -79,7 +80,7 @@ static bool is_surprising(struct partition *p, const struct partition_read_args 
     leader_epoch expected = plog_epoch_of(p->log, base > args->offset ? base : args->offset);
     leader_epoch epoch = batch_leader_epoch(header); // -1 if Kafka converted the batch from v0 or v1
     return (expected >= 0 && epoch != expected && epoch != -1) ||
-           (base > args->offset && batch_size(header) == range_bytes);
+           (base > args->offset && (is_for_replica(args) || batch_size(header) == range_bytes));
 }
 
 int read_guard_check_locked(struct partition *p, const struct partition_read_args *args,
@@ -103,7 +104,7 @@ int read_guard_check_locked(struct partition *p, const struct partition_read_arg
     if (!is_surprising(p, args, header, range->len))
         return 0;
     if (is_for_replica(args))
-        return partition_confirm_locked(p, args->offset, bound) ? 0 : ERR_BUSY;
+        return partition_confirm_locked(p, args->offset, batch_next_offset(header)) ? 0 : ERR_BUSY;
     partition_suspect_locked(p, args->offset, bound);
     return 0;
 }

@@ -296,6 +296,36 @@ static void no_flipped_bit_outside_the_checksum_is_sent_first_to_a_replica(void 
     }
 }
 
+// A follower or a repairer would take the offsets in front of the first batch for a compaction gap.
+static void a_gap_that_a_flipped_base_offset_opens_is_not_sent_to_a_replica(void **state)
+{
+    static const struct {
+        log_offset offset;
+        unsigned bit;
+        broker_id reader;
+    } cases[] = {{2, 3, CONSUMER}, {2, 1, CONSUMER}, {0, 3, OTHER}}; // a read passes over a lowered batch
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        for (int k = 0; k < 32; k++) // so that the log no longer remembers where the batch is
+            produce();
+        (void)fetch(OTHER, partition()->state.log_end);
+        flip(cases[i].offset, 7, cases[i].bit);
+        fetched *r = fetch_tagged(cases[i].reader, cases[i].offset, cases[i].reader == CONSUMER);
+        assert_int_equal(r->records.bytes.len, 0);
+        world_run(f.world, 100);
+        assert_int_equal(stats().found, 1);
+        (void)teardown(state);
+        (void)setup(state);
+    }
+}
+
+static void a_true_gap_is_sent_to_a_repairer(void **state)
+{
+    fixture_change(&f, follow);
+    (void)copy_batch(BATCHES + 1, 0);
+    (void)copy_batch(BATCHES + 2, 0);
+    assert_int_equal(fetch_tagged(CONSUMER, BATCHES, true)->records.bytes.len, 2 * batch_bytes);
+}
+
 static void a_response_to_a_follower_ends_with_the_epoch(void **state)
 {
     fixture_change(&f, lead_again);
@@ -654,6 +684,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(no_flipped_bit_outside_the_checksum_is_sent_first_to_a_replica, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_gap_that_a_flipped_base_offset_opens_is_not_sent_to_a_replica,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_true_gap_is_sent_to_a_repairer, setup, teardown),
         cmocka_unit_test_setup_teardown(a_response_to_a_follower_ends_with_the_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
