@@ -4,7 +4,7 @@
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_files.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
 
@@ -176,11 +176,17 @@ int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *loc
     struct log_loaded *l = log->loaded;
     if (log->no_producers || l->count == 0)
         return 0;
+    // Until the holes are stored, only the old file tells a lost segment from a gap that compaction has left.
+    int rc = l->holes_unstored ? plog__holes_store(log, msg) : 0;
+    if (rc && plog_is_damaged(log) && plog__may_be_compacted(log)) {
+        l->checksums.written = CHECKSUM_UNKNOWN;
+        return rc == ERR_NOSPACE ? 0 : rc;
+    }
     struct strbuf text;
     plog__checksums_format(log, &text);
     uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
     bool outdated = crc != l->checksums.written;
-    int rc = outdated ? replace_or_remove(log, strbuf_slice(&text), lock, msg) : 0;
+    rc = outdated ? replace_or_remove(log, strbuf_slice(&text), lock, msg) : 0;
     strbuf_fini(&text);
     if (rc == 0) {
         l->checksums.written = crc;

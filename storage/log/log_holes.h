@@ -41,9 +41,8 @@ void plog__walk_init(struct segment_walk *w, const struct partition_log *log, un
 
 // ---- log_holes_file.c
 // Finds the holes of a log whose segments have just been listed: stored ones, and missing segments.
-// *outdated: the producer state must be rebuilt from this offset, whose batch is readable again; or -1. Slow.
-int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
-                     struct errmsg *msg);
+// The caller must rebuild the producer state from loaded->patched on, if that is set. Slow.
+int plog__holes_load(struct partition_log *log, const struct log_files *files, struct errmsg *msg);
 // Reads all of segment `i` and adds the holes that it has. Returns whether any is new. `active_end`: the
 // offset at which the active segment ends; with -1 a bad end of it is no hole. Slow.
 bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end);

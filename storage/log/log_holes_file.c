@@ -41,7 +41,9 @@ int plog__holes_store(struct partition_log *log, struct errmsg *msg)
 {
     struct strbuf text;
     format_holes(log, &text);
-    return write_text(log, &text, msg);
+    int rc = write_text(log, &text, msg);
+    log->loaded->holes_unstored = rc != 0;
+    return rc;
 }
 
 int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
@@ -53,7 +55,13 @@ int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
     if (usable)
         format_holes(log, &text);
     mutex_unlock(owner->lock);
-    return usable ? write_text(log, &text, msg) : err_set(msg, ERR_CANCELED, "the log is gone");
+    if (!usable)
+        return err_set(msg, ERR_CANCELED, "the log is gone");
+    int rc = write_text(log, &text, msg);
+    mutex_lock(owner->lock);
+    log->loaded->holes_unstored = rc != 0;
+    mutex_unlock(owner->lock);
+    return rc;
 }
 
 // ---- reading ----------------------------------------------------------------------------------------------
@@ -140,6 +148,7 @@ static bool read_line(struct slice *text, struct batch_hole *hole)
         if (text_word_number(&line, &hole->from) && text_word_number(&line, &hole->to) &&
             text_word_number(&line, &hole->undecided) && text_word_number(&line, &skipped) &&
             hole->from >= 0 && hole->from < hole->to) {
+            hole->pos = hole->end = 0;
             hole->skipped = skipped != 0;
             return true;
         }
@@ -161,25 +170,23 @@ static bool names_segment(struct slice text, const struct partition_log *log, un
     return named;
 }
 
-// Returns the offset from which producer state lacks batches that are readable again, or -1.
-static log_offset restore_undecided(struct slice text, struct partition_log *log)
+// A range that is readable again counts as patched, because the producer state lacks its batches. So does one
+// that retention has removed: the replay after its patch may have passed later holes without storing that.
+static void restore_undecided(struct slice text, struct partition_log *log)
 {
-    log_offset outdated = -1;
     for (struct batch_hole h; log->loaded->count && read_line(&text, &h);) {
         const struct segment *s = log->loaded->segments[plog__segment_index(log, h.from)];
         struct batch_hole *found = plog__hole_from(s, h.from);
-        if (h.undecided < 0 || h.to <= s->base)
+        if (h.undecided < 0)
             continue;
         bool remains = found && found->from < h.to;
         if (remains) {
             found->undecided = h.undecided < found->from ? h.undecided : found->from;
             found->skipped = h.skipped;
         }
-        bool patched = !remains || found->from > h.from || found->to < h.to;
-        if (patched && (outdated < 0 || h.from < outdated))
-            outdated = h.from;
+        if (!remains || found->from > h.from || found->to < h.to)
+            plog__hole_patched(log, &h);
     }
-    return outdated;
 }
 
 // Above the recovery point, only recovery can tell new damage from an unfinished write.
@@ -195,7 +202,7 @@ static void drop_unnamed_holes(struct slice text, struct partition_log *log, str
     }
 }
 
-static int find_stored(struct partition_log *log, log_offset *outdated, struct errmsg *msg)
+static int find_stored(struct partition_log *log, struct errmsg *msg)
 {
     char *data = NULL;
     size_t len;
@@ -209,7 +216,7 @@ static int find_stored(struct partition_log *log, log_offset *outdated, struct e
         rc = find_holes(log, i, tail, msg);
         drop_unnamed_holes(slice_of(data, len), log, log->loaded->segments[i]);
     }
-    *outdated = restore_undecided(slice_of(data, len), log);
+    restore_undecided(slice_of(data, len), log);
     mem_free(data);
     return rc;
 }
@@ -279,11 +286,9 @@ static bool lost_its_end(const struct partition_log *log, const struct log_files
     return s->size < line->size || (s->size == line->size && line->end < end && was_closed);
 }
 
-int plog__holes_load(struct partition_log *log, const struct log_files *files, log_offset *outdated,
-                     struct errmsg *msg)
+int plog__holes_load(struct partition_log *log, const struct log_files *files, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    *outdated = -1;
     if (log->no_producers || l->count == 0)
         return 0;
     int rc = 0;
@@ -292,5 +297,5 @@ int plog__holes_load(struct partition_log *log, const struct log_files *files, l
             rc = find_holes(log, i, true, msg);
     if (rc == 0 && former_start(log, files) < l->segments[0]->base)
         rc = restore_front(log, former_start(log, files), msg);
-    return rc == 0 && files->has_damage ? find_stored(log, outdated, msg) : rc;
+    return rc == 0 && files->has_damage ? find_stored(log, msg) : rc;
 }

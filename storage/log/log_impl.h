@@ -57,6 +57,7 @@ struct log_loaded {
 
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
+    bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned

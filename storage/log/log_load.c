@@ -139,9 +139,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__gap_limit_load(log, msg);
     struct log_loaded *l = log->loaded;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;
-    log_offset outdated = -1;
     if (rc == 0)
-        rc = plog__holes_load(log, &files, &outdated, msg);
+        rc = plog__holes_load(log, &files, msg);
     log_files_fini(&files);
     if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
         plog__store(&log->start, l->segments[0]->base);
@@ -190,15 +189,17 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
-    if (rc == 0 && outdated >= 0 && l->count)
-        rc = plog__rebuild_transactions(log, plog__segment_index(log, outdated), msg);
+    if (rc == 0 && l->patched.to > 0 && l->count)
+        rc = plog__rebuild_transactions(log, plog__segment_index(log, l->patched.from), msg);
     if (rc)
         return rc;
+    if (!l->holes_unstored)
+        l->patched = (struct batch_hole){0};
     drop_stray_snapshots(log);
     plog__holes_changed(log);
     for (unsigned i = 0; plog_is_damaged(log) && i < l->count; i++)
         plog__holes_lost_markers(log, i);
-    if (had_damage || plog_is_damaged(log)) // without the file, the damage is found again later
+    if (had_damage || plog_is_damaged(log)) // if it fails, writing the checksums tries again
         (void)plog__holes_store(log, NULL);
     if (!clean)
         log->changed = true;

@@ -208,14 +208,24 @@ log_offset plog_patch_skip_gap(struct plog_patch *p)
     return p->next = base;
 }
 
-// Whether `b` is the batch that the hole begins with, going by what is left of its header. A base offset that
-// fits the hole is not the damage, so equal bytes at another offset are a different batch.
+// Whether the base offset `stored`, as it is or with one bit flipped, puts `b` elsewhere in the hole.
+static bool fits_elsewhere(const struct batch_hole *hole, log_offset stored, const uint8_t *b)
+{
+    for (int bit = -1; bit < 64; bit++) {
+        log_offset base = bit < 0 ? stored : (log_offset)((uint64_t)stored ^ (1ULL << bit));
+        if (base != batch_base_offset(b) && base >= hole->from &&
+            base < hole->to - batch_last_offset_delta(b))
+            return true;
+    }
+    return false;
+}
+
+// Whether `b` is the batch that the hole begins with, going by what is left of its header. A retry stores
+// equal bytes at another offset, so a base offset that differs must have no other explanation.
 static bool begins_hole(const struct plog_patch *p, const uint8_t *b)
 {
-    const struct batch_hole *hole = &p->holes[p->hole];
     log_offset stored = batch_base_offset(p->bad_header);
-    if (stored != batch_base_offset(b) && stored >= hole->from &&
-        stored < hole->to - batch_last_offset_delta(b))
+    if (stored != batch_base_offset(b) && fits_elsewhere(&p->holes[p->hole], stored, b))
         return false;
     int differing_bits = 0;
     for (size_t i = 0; i < p->bad_header_bytes; i++)

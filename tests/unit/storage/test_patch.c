@@ -210,6 +210,24 @@ static void a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it
     replica_fini(&r);
 }
 
+// END + 2 becomes END, which is one bit away from the twin's offset too.
+static void a_flipped_base_offset_does_not_make_a_twin_the_damaged_batch(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
+    struct slice twin = batch_make(&(struct batch_spec){.base = END + 2, .epoch = 5});
+    batch_set_base_offset((uint8_t *)(uintptr_t)twin.data, END + 1);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), size + 7, 2), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, END + 1, 0, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, twin, NULL), 0);
+    assert_int_equal(plog_patch_next(patch), END + 2);
+    plog_patch_abort(patch);
+    batch_free(twin);
+    replica_fini(&r);
+}
+
 // Every pattern of gaps among seven offsets. A flip that stays inside a gap cannot be noticed.
 static void no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch(void **state)
 {
@@ -261,6 +279,44 @@ static void the_last_batch_of_a_segment_is_recognized_as_the_original(void **sta
     assert_true(plog_patch_is_original(patch, fetch(&r, END + 4, 1).data));
     plog_patch_abort(patch);
     replica_fini(&r);
+}
+
+static bool fail_while_a_lost_segment_is_found(enum vfs_call kind, uint64_t n, int err, bool healed)
+{
+    struct replica r;
+    struct plog_recovery report;
+    (void)init_with_offsets(&r, RUN_BEHIND_A_GAP);
+    go_down(&r, STOPPED);
+    remove_segment(&r, 32);
+    store_open_dir(&r.store);
+    vfs_faulty_fail(r.store.disk, kind, n, err, true, true);
+    bool opened = store_try_reopen(&r.store, "t", true, &report, &r.locks.log, NULL) == 0;
+    bool loaded = opened && plog_load(r.locks.log, NULL) == 0, failed = vfs_faulty_failed(r.store.disk) > 0;
+    if (loaded && healed && !log_dir_is_offline(r.store.dir)) {
+        vfs_faulty_heal(r.store.disk);
+        assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+    }
+    if (opened)
+        plog_drop(r.locks.log);
+    store_drop_dir(&r.store);
+    vfs_faulty_heal(r.store.disk);
+    vfs_faulty_kill(r.store.disk);
+    come_up(&r, KILLED);
+    assert_int_equal(only_damage(&r).from, 32);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+    return failed;
+}
+
+// Only the side files tell it from a gap.
+static void a_lost_segment_of_a_compacted_log_is_remembered_on_a_full_or_failing_disk(void **state)
+{
+    for (int healed = 0; healed < 2; healed++)
+        for (uint64_t n = 1; fail_while_a_lost_segment_is_found(VFS_CALL_WRITE, n, ERR_NOSPACE, healed);)
+            n++;
+    for (uint64_t n = 1; fail_while_a_lost_segment_is_found(VFS_CALL_ANY, n, ERR_IO, false);)
+        n++;
 }
 
 static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
@@ -555,6 +611,94 @@ static void a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online(void 
                         n++;
 }
 
+// The replay after a patch in the first segment passes a damaged abort marker in the third.
+static bool fill_disk_and_retain(uint64_t n)
+{
+    struct replica r;
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS};
+    specs[1] = (struct batch_spec){.count = RECORDS, .producer = 7};
+    specs[17] = (struct batch_spec){.count = RECORDS, .producer = 8, .transactional = true};
+    specs[18] = (struct batch_spec){.producer = 8, .transactional = true, .marker = true};
+    replica_init(&r, specs, false);
+    go_down(&r, KILLED);
+    flip(&r, 1, 65, 1);
+    come_up(&r, KILLED);
+    flip(&r, 18, 65, 1);
+    (void)check_all(&r, UINT64_MAX);
+    vfs_faulty_fail_path(r.store.disk, "damaged-ranges");
+    vfs_faulty_fail(r.store.disk, VFS_CALL_WRITE, n, ERR_NOSPACE, true, true);
+    bool patched = try_patch(&r, 2, 100) == 0, failed = vfs_faulty_failed(r.store.disk) > 0;
+    if (patched) {
+        assert_int_equal(plog_advance_start(r.locks.log, 16, NULL), 0);
+        drop_below_start(&r);
+    }
+    go_down(&r, STOPPED);
+    vfs_faulty_heal(r.store.disk);
+    come_up(&r, STOPPED);
+    patch_all(&r);
+    assert_int_equal(aborted_in(&r, 34, 36), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    replica_fini(&r);
+    return failed;
+}
+
+static void a_replay_that_a_full_disk_left_unstored_is_repeated_after_retention(void **state)
+{
+    for (uint64_t n = 1; fill_disk_and_retain(n);)
+        n++;
+}
+
+// The broker dies before the replay after a patch, and again during the load that repeats the replay.
+static bool die_twice(uint64_t n)
+{
+    struct replica r;
+    struct plog_recovery report;
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS};
+    specs[1] = (struct batch_spec){.count = RECORDS, .producer = 8, .transactional = true};
+    specs[2] = (struct batch_spec){.producer = 8, .transactional = true, .marker = true};
+    replica_init(&r, specs, false);
+    go_down(&r, KILLED);
+    flip(&r, 2, 65, 1);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+    assert_int_equal(log_dir_checkpoint(r.store.dir, NULL), 0);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(31, ".log"), 65, 1), 0);
+    (void)check_all(&r, UINT64_MAX);
+    vfs_faulty_fail_path(r.store.disk, ".txnindex");
+    vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, 1, ERR_IO, true, true);
+    assert_int_equal(try_patch(&r, 4, 100), ERR_IO);
+    vfs_faulty_heal(r.store.disk);
+    vfs_faulty_fail_path(r.store.disk, NULL);
+    go_down(&r, KILLED);
+
+    store_open_dir(&r.store);
+    vfs_faulty_fail(r.store.disk, VFS_CALL_ANY, n, ERR_IO, true, true);
+    uint64_t failures = vfs_faulty_failed(r.store.disk);
+    if (store_try_reopen(&r.store, "t", false, &report, &r.locks.log, NULL) == 0)
+        plog_drop(r.locks.log);
+    bool failed = vfs_faulty_failed(r.store.disk) > failures;
+    store_drop_dir(&r.store);
+    vfs_faulty_heal(r.store.disk);
+    vfs_faulty_kill(r.store.disk);
+
+    come_up(&r, KILLED);
+    patch_all(&r);
+    assert_int_equal(aborted_in(&r, 2, 4), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    replica_fini(&r);
+    return failed;
+}
+
+static void a_load_keeps_a_patched_range_stored_until_it_has_replayed_it(void **state)
+{
+    for (uint64_t n = 1; die_twice(n);)
+        n++;
+}
+
 // ---- records that have left the store ---------------------------------------------------------------------
 // Tiering is turned off, on and off again, and the first copy began at the remote end.
 static void a_second_reclaim_finds_what_the_first_one_left_out(void **state)
@@ -647,7 +791,9 @@ int main(void)
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
         cmocka_unit_test(what_a_partial_patch_leaves_does_not_cast_doubt_on_the_patch),
         cmocka_unit_test(the_last_batch_of_a_segment_is_recognized_as_the_original),
+        cmocka_unit_test(a_flipped_base_offset_does_not_make_a_twin_the_damaged_batch),
         cmocka_unit_test(no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch),
+        cmocka_unit_test(a_lost_segment_of_a_compacted_log_is_remembered_on_a_full_or_failing_disk),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),
         cmocka_unit_test(a_lost_abort_marker_never_exposes_its_records),
         cmocka_unit_test(a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_records),
@@ -657,6 +803,8 @@ int main(void)
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
         cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
+        cmocka_unit_test(a_replay_that_a_full_disk_left_unstored_is_repeated_after_retention),
+        cmocka_unit_test(a_load_keeps_a_patched_range_stored_until_it_has_replayed_it),
         cmocka_unit_test(a_second_reclaim_finds_what_the_first_one_left_out),
         cmocka_unit_test(a_power_failure_during_the_first_patch_of_a_reclaim_exposes_no_aborted_record),
         cmocka_unit_test(a_missing_range_can_be_wider_than_a_segment),
