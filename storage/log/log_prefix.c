@@ -148,8 +148,8 @@ void plog_release_start(struct partition_log *log)
         log_dir__touch(log->dir, false);
 }
 
-int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
-                       struct errmsg *msg)
+int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
+                        struct mutex *lock, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     if (rc || offset <= plog_start_offset(log))
@@ -159,7 +159,14 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     set_prefix(log, log_start, offset, epochs);
     rc = lock ? plog__prefix_write(log, lock, msg) : 0;
     // A full disk must not keep the segments. The old file ends too early then, and counts as none.
-    return rc && rc != ERR_NOSPACE ? rc : plog_advance_start(log, offset, msg);
+    return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
+                       struct errmsg *msg)
+{
+    int rc = plog_prefix_prepare(log, log_start, offset, lock, msg);
+    return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
 // Puts an empty segment, which is one hole, in front of the log. DeleteRecords may have left `offset` inside

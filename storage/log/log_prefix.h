@@ -48,6 +48,9 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
 // next retention step. With a NULL `lock` nothing is written before the next plog_prefix_save_start.
 int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
                        struct errmsg *msg);
+// The same without the move. The caller completes it with plog_advance_start, or leaves it at that.
+int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
+                        struct mutex *lock, struct errmsg *msg);
 
 // Moves the local start down to `offset`, because the store no longer has the records from there on. Those
 // whose segments are gone become a damaged range (log_damage.h), which a patch can fill.

@@ -30,9 +30,12 @@ static log_offset damage_below(const struct partition *p, log_offset bound)
     return end;
 }
 
+// A tier that is being turned off is about to lose its copies, and its last commit names the local start.
 static log_offset bound_of(const struct partition *p)
 {
     const struct remote_head *head = &p->tier->head;
+    if (p->rules->tier.delete_on_disable)
+        return 0;
     log_offset uploaded = head->objects > 0 ? head->end : 0;
     return uploaded < p->state.high_watermark ? uploaded : p->state.high_watermark;
 }
@@ -47,6 +50,13 @@ static struct plog_local_retention rules_of(const struct partition *p, time_ms n
                                          .damaged = damage_below(p, bound)};
 }
 
+// Asked again whenever the lock was released, because the tier may have been turned off meanwhile.
+static bool may_drop_below(const struct partition *p, log_offset offset)
+{
+    return !p->deleted && offset > partition_local_start_locked(p) && offset <= bound_of(p) &&
+           partition_fit_locked(p, &p->tier->head) == REMOTE_FITS;
+}
+
 // Returns true if expired segments wait for a flush.
 static bool step_locked(struct partition *p, time_ms now, struct wake_list *wl)
 {
@@ -58,13 +68,13 @@ static bool step_locked(struct partition *p, time_ms now, struct wake_list *wl)
     struct plog_local_expiry expiry;
     int err = plog_local_expire(p->log, &rules, &p->lock, &expiry, NULL);
     p->tier->rests_until = expiry.rests_until;
-    // The tier may have been turned off during the disk work.
-    if (err != 0 || p->deleted || expiry.below <= partition_local_start_locked(p) ||
-        expiry.below > bound_of(p) || partition_fit_locked(p, &p->tier->head) != REMOTE_FITS)
+    if (err != 0 || !may_drop_below(p, expiry.below))
         return false;
     p->tier->wants_confirmation |= !p->tier->confirmed;
     if (p->tier->confirmed && expiry.flushed) {
-        (void)plog_prefix_extend(p->log, p->state.log_start, expiry.below, &p->lock, NULL);
+        if (plog_prefix_prepare(p->log, p->state.log_start, expiry.below, &p->lock, NULL) == 0 &&
+            may_drop_below(p, expiry.below))
+            (void)plog_advance_start(p->log, expiry.below, NULL);
         partition_note_damage_locked(p);
     }
     partition_tier_review_locked(p, wl);

@@ -400,6 +400,62 @@ static void every_replica_starts_locally_once_the_tier_is_off(void **state)
     assert_true(tier_log_start() == 6 && replica(s)->state.log_start == 6 && local_start(s) == 6);
 }
 
+static struct {
+    const struct vfs_ops *real;
+    struct vfs_ops ops;
+    struct partition *p; // NULL once it has happened
+    bool committed;      // the head arrives too
+} switch_off;
+
+// The partition is unlocked while its prefix is written, so an image may be applied.
+static int rename_and_switch_off(struct vfs *fs, const char *from, const char *to)
+{
+    struct partition *p = switch_off.p;
+    if (p != NULL && strstr(to, "remote-prefix")) {
+        struct remote_head off = {.id = p->tier->head.id, .last_epoch = -1};
+        switch_off.p = NULL;
+        p->rules->tier.enabled = false;
+        p->rules->tier.delete_on_disable = true;
+        if (switch_off.committed)
+            partition_set_head(p, &off, &(struct wake_list){.count = 0});
+    }
+    return switch_off.real->rename(fs, from, to);
+}
+
+static void turning_off_stops_local_retention(bool committed)
+{
+    tier_start(0, "", "");
+    produce_and_settle(9);
+    struct sim_node *s = tier_leader();
+    struct vfs *fs = log_dir_fs(plog_dir(replica(s)->log));
+    switch_off.real = fs->ops;
+    switch_off.ops = *fs->ops;
+    switch_off.ops.rename = rename_and_switch_off;
+    switch_off.p = replica(s);
+    switch_off.committed = committed;
+    fs->ops = &switch_off.ops;
+    assert_int_equal(tier_configure(KEEP_A_SEGMENT), KE_NONE);
+    tier_run(SETTLE_MS);
+    fs->ops = switch_off.real;
+    assert_null(switch_off.p);
+    assert_int_equal(tier_configure(TURN_OFF), KE_NONE);
+    tier_run(SETTLE_MS);
+    check_readable(0, 9);
+    crash(s, false);
+    start(s);
+    check_readable(0, 9);
+}
+
+static void local_retention_under_way_deletes_nothing_once_the_key_is_off(void **state)
+{
+    turning_off_stops_local_retention(false);
+}
+
+static void local_retention_under_way_deletes_nothing_once_the_head_is_off(void **state)
+{
+    turning_off_stops_local_retention(true);
+}
+
 // Broker 11 leads with all its records on disk. The others join now, and so start at the remote end.
 static struct sim_node *add_followers(int32_t brokers)
 {
@@ -790,6 +846,8 @@ int main(void)
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
+        TEST(local_retention_under_way_deletes_nothing_once_the_key_is_off),
+        TEST(local_retention_under_way_deletes_nothing_once_the_head_is_off),
         TEST(followers_copy_what_only_the_leader_has_and_stay_in_sync),
         TEST(an_election_right_after_turning_off_deletes_nothing),
         TEST(an_election_between_off_and_on_deletes_nothing),
