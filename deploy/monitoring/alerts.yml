@@ -236,7 +236,7 @@ groups:
           runbook: Check the provider and `sasl.oauthbearer.jwks.endpoint.url`. The log of the node has the reason.
 
       - alert: KraftTierFailing
-        expr: sum without (operation) (increase(kraft_tier_store_errors_total[3m])) > 0 or sum without (topic) (kraft_tier_failing_partitions) > 0
+        expr: sum without (operation) (increase(kraft_tier_store_errors_total[3m])) > 0 or sum without (topic) (kraft_tier_failing_partitions) > 0 or increase(kafka_server_brokertopicmetrics_remotedeleteerrors_total[3m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -46,6 +46,27 @@ void tier_figures_of(struct broker *b, struct partition *p, struct tier_figures 
         add_leader_figures(b->tier, p, out);
 }
 
+bool tier_removal_error_of(struct broker *b, struct errmsg *error, int64_t *age_ms)
+{
+    struct tier *t = b->tier;
+    const struct tier_retry *newest = NULL;
+    size_t at = 0;
+    if (!t)
+        return false;
+    mutex_lock(&t->lock);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
+        const struct tier_task *task = slot->value;
+        if (task->key.burial && task->work.error && (!newest || task->work.error_at > newest->error_at))
+            newest = &task->work;
+    }
+    if (newest) {
+        (void)err_set(error, 0, "deleted remote records stay in the store: %s", newest->error);
+        *age_ms = (int64_t)((tier_now(t) - newest->error_at) / 1000);
+    }
+    mutex_unlock(&t->lock);
+    return newest != NULL;
+}
+
 void tier_counters_of(struct broker *b, struct tier_counters *out)
 {
     struct tier *t = b->tier;

@@ -31,6 +31,10 @@ struct tier_figures {
 // Any thread, without the partition's lock. Touches neither the disk nor the store.
 void tier_figures_of(struct broker *b, struct partition *p, struct tier_figures *out);
 
+// The newest error among the deleted tiers whose objects cannot be removed at present, which no partition
+// reports. False if there is none. Any thread.
+bool tier_removal_error_of(struct broker *b, struct errmsg *error, int64_t *age_ms);
+
 // Since the start of the broker.
 struct tier_counters {
     uint64_t copied_bytes;    // committed

@@ -41,6 +41,7 @@ struct tier_retry {
     uint32_t failures; // in a row
     mono_us at;        // not before
     char *error;       // of the last one; NULL after a success. Under the service's lock
+    mono_us error_at;  // when that was set; likewise
 };
 
 struct tier_key {

@@ -42,8 +42,10 @@ void tier__log(struct tier_turn *turn, enum log_level level, const char *message
 static void set_error(struct tier *t, struct tier_retry *retry, const char *error)
 {
     char *copy = error ? mem_strdup(error) : NULL, *old = retry->error;
+    mono_us now = tier_now(t);
     mutex_lock(&t->lock);
     retry->error = copy;
+    retry->error_at = now;
     mutex_unlock(&t->lock);
     mem_free(old);
 }

@@ -96,7 +96,7 @@ static void describe_store(struct broker *b, struct arena *arena, tier_report *o
     struct store_stats stats;
     store_read_stats(b->store, &stats);
     out->location = keep_text(arena, store_location(b->store));
-    out->failing = stats.failing;
+    out->failing = stats.failing || tier_removal_error_of(b, &stats.last_error, &stats.last_error_age_ms);
     out->last_error = stats.last_error_age_ms >= 0 ? keep_text(arena, stats.last_error.text) : SLICE_NULL;
     out->last_error_age_ms = stats.last_error_age_ms;
     out->cache_bytes = remote_cache_figures(b->replicas).bytes;

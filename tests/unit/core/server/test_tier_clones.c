@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "core/server/api/cluster/tier_report.h"
 #include "storage/remote/presence.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"
@@ -372,6 +373,35 @@ static void a_former_peer_that_keeps_writing_holds_its_branches(void **state)
     assert_int_equal(bucket_count(".segment"), SEGMENTS);
 }
 
+// What `tier status` shows for the broker.
+struct status {
+    bool failing;
+    char error[ERRMSG_BYTES];
+    int64_t age_ms;
+};
+
+static void read_status_cb(void *data)
+{
+    struct status *out = data;
+    struct broker *b = &nodes_get(&nodes, 1)->server->broker;
+    const struct image *image = broker_image(b);
+    struct arena arena;
+    arena_init(&arena);
+    tier_report report = tier_report_make(b, image, SLICE_NULL, &arena);
+    *out = (struct status){.failing = report.failing, .age_ms = report.last_error_age_ms};
+    if (!slice_is_null(report.last_error))
+        (void)snprintf(out->error, sizeof out->error, SLICE_FMT, SLICE_ARG(report.last_error));
+    arena_fini(&arena);
+    image_unref(image);
+}
+
+static struct status read_status(void)
+{
+    struct status status;
+    assert_true(world_call(world_host_node(nodes_get(&nodes, 1)->host), read_status_cb, &status));
+    return status;
+}
+
 static void a_lasting_hold_of_a_tombstone_is_reported(void **state)
 {
     char key[REMOTE_KEY_BYTES];
@@ -384,8 +414,12 @@ static void a_lasting_hold_of_a_tombstone_is_reported(void **state)
     run_beside(key, true, 2 * TIER_SETTLE_MS);
     tier_counters_of(&nodes_get(&nodes, 1)->server->broker, &counters);
     assert_true(counters.delete_errors > 0 && bucket_count(".segment") == SEGMENTS);
+    struct status status = read_status();
+    assert_true(status.failing && strstr(status.error, "deletions wait for broker 7"));
+    assert_in_range(status.age_ms, 0, 2 * TIER_PRESENCE_MS);
     tier_run(TIER_SETTLE_MS);
     assert_int_equal(bucket.count, 0);
+    assert_false(read_status().failing);
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
