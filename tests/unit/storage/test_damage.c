@@ -422,6 +422,42 @@ static void a_truncation_that_meets_unknown_damage_keeps_the_directory_online(vo
     }
 }
 
+// Batches 32 to 35 are two finished transactions of the active segment, and 36 is cut off.
+static void truncate_behind_transactions(int bad, size_t byte)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++) {
+        bool marker = i >= 32 && i % 2;
+        specs[i] = (struct batch_spec){.count = marker ? 1 : RECORDS,
+                                       .producer = i < 32 ? 0 : 1 + (i - 32) / 2,
+                                       .transactional = i >= 32,
+                                       .marker = marker};
+    }
+    struct replica r;
+    replica_init(&r, specs, true);
+    struct partition_log *log = r.locks.log;
+    log_offset segment, starts[] = {64, 66, 67, 69}, cut = 70;
+    uint64_t pos;
+    assert_int_equal(plog_locate(log, starts[bad], &segment, &pos, NULL), 0);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(segment, ".log"), pos + byte, 0x10), 0);
+    assert_int_equal(plog_truncate_to(log, cut, NULL), 0);
+    (void)check_all(&r, UINT64_MAX);
+    patch_all(&r);
+    log_offset end = plog_end_offset(log);
+    assert_in_range(end, bad == 3 ? starts[bad] : cut, cut);
+    log_offset open = plog_first_unstable(log, end);
+    if (open != (end == cut ? -1 : starts[2]))
+        fail_msg("batch %d, byte %zu: a transaction is open from offset %lld", bad, byte, (long long)open);
+    replica_fini(&r);
+}
+
+static void a_truncation_behind_unknown_damage_reopens_no_transaction(void **state)
+{
+    for (int bad = 0; bad < 4; bad++)
+        for (size_t byte = 0; byte < BATCH_HEADER_BYTES + 10; byte++)
+            truncate_behind_transactions(bad, byte);
+}
+
 static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
 {
     struct replica r;
@@ -475,6 +511,7 @@ int main(void)
         cmocka_unit_test(a_check_that_ends_in_front_of_missing_records_does_not_forget_them),
         cmocka_unit_test(a_truncation_removes_the_stored_damage),
         cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
+        cmocka_unit_test(a_truncation_behind_unknown_damage_reopens_no_transaction),
         cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
     };
