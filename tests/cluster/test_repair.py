@@ -214,6 +214,29 @@ def test_a_coordinator_without_a_good_copy_loads_what_follows_a_trim(cluster):
         assert member.committed('read') == (wire.NONE, 5)
 
 
+def test_a_coordinator_notices_a_raised_offset_between_two_reads(cluster):
+    topic, read_bytes, partitions, commits = '__consumer_offsets', 256 << 10, 40, 200
+    node = cluster.single(extra={**consumers.SETTINGS, 'offsets.topic.num.partitions': 1, 'offsets.topic.replication.factor': 1,
+                                 'kraft.log.scrub.bytes.per.second': 0})
+    with wire.Client(node.port) as client:
+        client.create_topics(['read'], partitions=partitions)
+    with group_wire.Member(group_wire.coordinator([node], 'g').port, 'g') as member:
+        for offset in range(1, commits + 1):
+            assert member.commit('read', offset, partitions) == wire.NONE
+    node.stop()
+    stored = list(batches(replicated.log_bytes(node.data, topic)))
+    assert stored[-10][0] > read_bytes
+    flip(node, topic, max(base for at, base in stored if at <= read_bytes), FIELDS['base offset'])
+    node.start()
+
+    def refused():
+        with group_wire.Member(node.port, 'g') as member:
+            error, offset = member.committed('read')
+        assert error != wire.NONE, f'serves offset {offset} of {commits}'
+        return logged(node, 'log is damaged', topic)
+    kraft.wait_for('damage', refused, 30, 0.1)
+
+
 def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(brokers):
     def write(key):
         return brokers.produce('trimmed', wire.batch(records=wire.record(0, b'v' * 30, key)))

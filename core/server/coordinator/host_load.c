@@ -96,15 +96,17 @@ static int locate(struct load *l, struct plog_range *range)
     return err;
 }
 
-// A flipped bit in a base offset passes the checksum, and would make the load skip records.
+// A flipped bit in a base offset passes the checksum, and would make the load skip records. The range's next
+// offset can come from the header behind it, so the check goes by offsets, not by the range's length.
 static int verify_range(struct load *l, const struct plog_range *range)
 {
     struct plog_check_args args = {.from = l->next,
                                    .bound = range->next_offset > l->next ? range->next_offset : l->end,
-                                   .max_bytes = range->len};
+                                   .max_bytes = UINT64_MAX};
     struct plog_check_result result;
-    if (partition_verify(l->partition, &args, &result, NULL) != 0 || !result.damaged)
-        return 0;
+    int err = partition_verify(l->partition, &args, &result, &l->why);
+    if (err != 0 || !result.damaged)
+        return err;
     l->next = result.damage.from;
     return err_set(&l->why, ERR_CORRUPT, "the log is damaged");
 }
@@ -123,6 +125,8 @@ static int replay_log(struct load *l)
         err = verify_range(l, &range);
         if (err == 0)
             err = replay_range(l, &range);
+        else if (err == ERR_AGAIN) // the cleaner has replaced a segment: read the range again
+            err = 0;
         plog_range_release(&range);
     }
     return err;
