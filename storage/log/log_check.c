@@ -152,8 +152,11 @@ static void walk(struct check *c)
 {
     struct segment_walk *w = &c->walk;
     drop_anchor(c);
-    while (w->next < c->args->bound && (c->out->bytes < c->args->max_bytes || w->next <= c->from ||
+    uint64_t lead_in = 0; // bytes between the anchor and the first batch to check
+    while (w->next < c->args->bound && (c->out->bytes - lead_in < c->args->max_bytes || w->next <= c->from ||
                                         w->scan.pos < c->stop_after || w->scan.pos == w->scan.end)) {
+        if (w->next <= c->from)
+            lead_in = c->out->bytes;
         const uint8_t *b;
         size_t size;
         uint64_t pos = w->scan.pos;

@@ -8,7 +8,7 @@
 struct plog_check_args {
     log_offset from;    // begin with the batch that holds or follows this offset, or at the log start
     log_offset bound;   // check no batch that begins at or above this offset
-    uint64_t max_bytes; // stop after the batch that reaches this many bytes
+    uint64_t max_bytes; // stop after the batch that reaches this many bytes from `from` on
     bool spare_cache;   // leave nothing in the page cache that was not there before
 };
 

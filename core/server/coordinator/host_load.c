@@ -104,7 +104,7 @@ static int verify_range(struct load *l, const struct plog_range *range)
                                    .bound = range->next_offset > l->next ? range->next_offset : l->end,
                                    .max_bytes = UINT64_MAX};
     struct plog_check_result result;
-    int err = partition_verify(l->partition, &args, &result, &l->why);
+    int err = partition_verify_read(l->partition, args, &result, &l->why);
     if (err != 0 || !result.damaged)
         return err;
     l->next = result.damage.from;

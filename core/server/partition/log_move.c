@@ -68,7 +68,8 @@ static int verify_source(struct log_move *move, size_t max_bytes, struct errmsg 
         .from = plog_end_offset(move->future), .bound = INT64_MAX, .max_bytes = max_bytes};
     struct plog_check_result result;
     struct plog_damage d;
-    (void)partition_verify(p, &args, &result, NULL); // copying reports any other failure
+    if (partition_verify_read(p, args, &result, NULL) == ERR_AGAIN) // copying reports any other failure
+        return ERR_AGAIN;
     mutex_lock(&p->lock);
     bool damaged = partition_next_damage_locked(p, args.from, &d);
     bool waits = damaged && partition_expects_repair_locked(p);

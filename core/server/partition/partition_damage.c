@@ -294,6 +294,16 @@ int partition_verify(struct partition *p, const struct plog_check_args *args, st
     return err;
 }
 
+int partition_verify_read(struct partition *p, struct plog_check_args args, struct plog_check_result *out,
+                          struct errmsg *msg)
+{
+    for (;; args.from = out->next) {
+        int err = partition_verify(p, &args, out, msg);
+        if (err != 0 || out->damaged || out->digest != 0 || out->next <= args.from)
+            return err;
+    }
+}
+
 // ---- suspicions -----------------------------------------------------------------------------------------
 
 static struct node_loop *loop_of(const struct damage_tracker *t)

@@ -133,21 +133,25 @@ static void produce(void)
     assert_int_equal(client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1), NULL), KE_NONE);
 }
 
-static void flip(log_offset offset, size_t byte, unsigned bit)
+static void flip_in(log_offset segment, uint64_t pos, unsigned bit)
 {
     char dir[512], path[600];
     struct vfs *fs = f.broker.vfs;
     struct vfs_file *file;
     uint8_t value;
     size_t got;
-    uint64_t pos = (uint64_t)offset * batch_bytes + byte;
     plog_path(partition()->log, dir, sizeof dir);
-    (void)snprintf(path, sizeof path, "%s/%020d.log", dir, 0);
+    (void)snprintf(path, sizeof path, "%s/%020lld.log", dir, (long long)segment);
     assert_int_equal(fs->ops->open(fs, path, VFS_READ | VFS_WRITE, &file, NULL), 0);
     assert_int_equal(fs->ops->pread(file, &value, 1, pos, &got), 0);
     value ^= (uint8_t)(1U << bit);
     assert_int_equal(fs->ops->pwritev(file, &(struct iovec){&value, 1}, 1, pos), 0);
     vfs_file_unref(file);
+}
+
+static void flip(log_offset offset, size_t byte, unsigned bit)
+{
+    flip_in(0, (uint64_t)offset * batch_bytes + byte, bit);
 }
 
 static void damage(log_offset offset)
@@ -357,7 +361,8 @@ static void a_search_by_time_that_fails_has_the_log_verified(void **state)
     assert_int_equal(stats().found, 1);
 }
 
-static void a_move_finds_damage_and_waits_for_the_repair(void **state)
+// Returns the directory that the replica stays in.
+static struct log_dir *move_into_damage(void)
 {
     int32_t index = 0;
     struct log_dir *from = partition()->dir;
@@ -367,12 +372,42 @@ static void a_move_finds_damage_and_waits_for_the_repair(void **state)
         .path = slice_str(strcmp(log_dir_path(from), "/data") == 0 ? "/more" : "/data"),
         .topics = &topic,
         .topics_count = 1};
-    flip(BATCHES - 1, 6, 0); // the base offset
     (void)client_call(client, KP_API_ALTER_REPLICA_LOG_DIRS, 2,
                       &(struct kp_alter_replica_log_dirs_request){.dirs = &dir, .dirs_count = 1});
     world_run(f.world, 3000);
-    assert_int_equal(stats().found, 1);
     assert_true(partition()->dir == from);
+    assert_int_equal(stats().found, 1);
+    return from;
+}
+
+static void a_move_verifies_each_piece_to_its_end(void **state)
+{
+    struct slice large = fixture_batch(&f, 1 << 15, -1, -1);
+    assert_in_range(large.len, 1 << 19, 1 << 20); // a piece holds one
+    for (int i = 0; i < 3; i++) {
+        if (i == 2)
+            produce();
+        assert_int_equal(client_produce(client, TOPIC, 0, 1, large, NULL), KE_NONE);
+    }
+    flip_in(0, good.len + 2 * large.len + 6, 7); // raises the small batch to the last offset
+    (void)move_into_damage();
+}
+
+static void a_move_verifies_the_segment_behind_a_gap(void **state)
+{
+    fixture_change(&f, shrink_segments);
+    fixture_change(&f, follow);
+    log_offset far = (log_offset)1 << 32; // begins a segment
+    for (int i = 0; i < 3; i++)
+        (void)copy_batch(far + i, 1);
+    flip_in(far, 7, 0); // raises the batch to the offset of the next one
+    (void)move_into_damage();
+}
+
+static void a_move_finds_damage_and_waits_for_the_repair(void **state)
+{
+    flip(BATCHES - 1, 6, 0); // the base offset
+    struct log_dir *from = move_into_damage();
     (void)begin_attempt();
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
     world_run(f.world, 3000);
@@ -691,6 +726,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
         cmocka_unit_test_setup_teardown(a_search_by_time_that_fails_has_the_log_verified, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_move_verifies_each_piece_to_its_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_move_verifies_the_segment_behind_a_gap, setup, teardown),
         cmocka_unit_test_setup_teardown(a_move_finds_damage_and_waits_for_the_repair, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_hands_over_once_and_patches_every_range, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it,
