@@ -24,8 +24,21 @@ static broker_epoch epoch_of(const struct image *img, broker_id id)
     return b ? b->epoch : -1;
 }
 
+// Until the broker registers again, records that name it are about the process from before the damage.
+static bool is_back_damaged(const struct replica_set *r, const struct image *img, broker_id id)
+{
+    return r->of[id].damage != DAMAGE_NONE && r->of[id].epoch != epoch_of(img, id);
+}
+
+// What the broker's registered process lacks.
+static enum replica_damage damage_at_start(const struct replica_set *r, const struct image *img, broker_id id)
+{
+    return is_back_damaged(r, img, id) ? r->of[id].damage : r->of[id].earlier;
+}
+
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id, enum replica_damage how)
 {
+    r->of[id].earlier = damage_at_start(r, img, id);
     if (how > r->of[id].damage)
         r->of[id].damage = how;
     r->of[id].epoch = epoch_of(img, id);
@@ -41,12 +54,6 @@ void replica_set_report_missing(struct replica_set *r, broker_id id)
 {
     if (r->of[id].damage != DAMAGE_NONE && r->of[id].damage < DAMAGE_OLD_DISK)
         r->of[id].damage = DAMAGE_OLD_DISK;
-}
-
-// Until the broker registers again, records that name it are about the process from before the damage.
-static bool is_back_damaged(const struct replica_set *r, const struct image *img, broker_id id)
-{
-    return r->of[id].damage != DAMAGE_NONE && r->of[id].epoch != epoch_of(img, id);
 }
 
 bool replica_set_must_hold(const struct replica_set *r, broker_id id)
@@ -97,8 +104,7 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
         return (struct election_verdict){DAMAGE_OLD_DISK, "was neither in sync nor eligible, as another is",
                                          false};
     }
-    struct election_verdict v = {is_back_damaged(r, img, p->leader) ? r->of[p->leader].damage : DAMAGE_NONE,
-                                 NULL, false};
+    struct election_verdict v = {damage_at_start(r, img, p->leader), NULL, false};
     unsigned whole = 0;
     for (unsigned i = 0; i < p->replicas_count; i++) {
         broker_id other = partition_replicas(p)[i];
@@ -123,9 +129,13 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
     bool elected = p->leader >= 0 && p->leader != r->leader && r->last_leader != 0;
     if (elected && !(joined & bit(p->leader) && !(replicas & bit(r->leader))))
         v = judge(r, img, p);
-    for (broker_id id = 0; id < REPLICA_SET_IDS; id++)
-        if (!(replicas & bit(id)) || ((id == p->leader || (joined & bit(id))) && is_back_damaged(r, img, id)))
+    for (broker_id id = 0; id < REPLICA_SET_IDS; id++) {
+        bool removed = !(replicas & bit(id)), in_sync = id == p->leader || (joined & bit(id));
+        if (removed || in_sync)
+            r->of[id].earlier = DAMAGE_NONE;
+        if (removed || (in_sync && is_back_damaged(r, img, id)))
             r->of[id].damage = DAMAGE_NONE;
+    }
     r->isr = isr;
     r->filled &= replicas;
     r->elr = bits(partition_elr(p), p->elr_count);

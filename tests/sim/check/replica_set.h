@@ -27,9 +27,10 @@ struct replica_set {
     uint32_t complete;     // in the ISR or ELR under the last leader, or since
     uint32_t filled;       // replicas that were in the ISR when a record was acknowledged
     struct {
-        enum replica_damage damage; // the worst since it was last in sync
-        broker_epoch epoch;         // of the last process that ran before that
-    } of[REPLICA_SET_IDS];          // by broker id
+        enum replica_damage damage;  // the worst since it was last in sync
+        broker_epoch epoch;          // of the last process that ran before that
+        enum replica_damage earlier; // what that registration had suffered before it started
+    } of[REPLICA_SET_IDS];           // by broker id
 };
 
 // What a change of leader means for committed records.

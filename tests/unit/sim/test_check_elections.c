@@ -104,6 +104,16 @@ static void the_last_replica_may_lose_its_unflushed_tail(void **state)
     read_replaced_record();
 }
 
+static void a_later_fault_does_not_hide_the_lost_tail(void **state)
+{
+    struct plan_event failed_sync = {.kind = PLAN_SYNC_ERROR};
+    change(LEADER_NONE, 1, 1);
+    lose_power_and_register(1);
+    check_note(&f, &(struct sim_note){.kind = NOTE_FAULT, .node = &f.node[0], .event = &failed_sync});
+    change(1, 1, 1);
+    read_replaced_record();
+}
+
 static void a_comparison_beside_a_whole_replica_may_lose_nothing(void **state)
 {
     change(LEADER_NONE, 1, 1);
@@ -121,6 +131,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_replica_that_rejoined_the_isr_may_lead_but_lose_nothing, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_last_replica_may_lose_its_unflushed_tail, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_later_fault_does_not_hide_the_lost_tail, setup, teardown),
         cmocka_unit_test_setup_teardown(a_comparison_beside_a_whole_replica_may_lose_nothing, setup,
                                         teardown),
     };
