@@ -106,10 +106,12 @@ static void the_last_replica_may_lose_its_unflushed_tail(void **state)
 
 static void a_later_fault_does_not_hide_the_lost_tail(void **state)
 {
-    struct plan_event failed_sync = {.kind = PLAN_SYNC_ERROR};
     change(LEADER_NONE, 1, 1);
     lose_power_and_register(1);
-    check_note(&f, &(struct sim_note){.kind = NOTE_FAULT, .node = &f.node[0], .event = &failed_sync});
+    check_note(&f, &(struct sim_note){.kind = NOTE_LOG,
+                                      .node = &f.node[0],
+                                      .error = LOG_LEVEL_ERROR,
+                                      .text = "log: log directory is offline"});
     change(1, 1, 1);
     read_replaced_record();
 }
