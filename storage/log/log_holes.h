@@ -46,6 +46,9 @@ int plog__holes_load(struct partition_log *log, const struct log_files *files, s
 // Reads all of segment `i` and adds the holes that it has. Returns whether any is new. `active_end`: the
 // offset at which the active segment ends; with -1 a bad end of it is no hole. Slow.
 bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end);
+// The same if a batch with offsets in [from, to) is bad. Otherwise it reads little more than those batches.
+bool plog__holes_discover_in(struct partition_log *log, unsigned i, log_offset from, log_offset to,
+                             log_offset active_end);
 // Writes LOG_DAMAGE_NAME durably, or removes it.
 int plog__holes_store(struct partition_log *log, struct errmsg *msg);
 // The same under the owner's io_lock alone.

@@ -110,6 +110,48 @@ bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset acti
     return added;
 }
 
+// Moves the walk to the last index entry at or below `offset`, if its batch has the offset that it promises.
+static void start_near(struct segment_walk *w, struct partition_log *log, unsigned i, log_offset offset)
+{
+    const struct segment *s = log->loaded->segments[i];
+    if (offset <= s->base || plog__index(log, i, false, NULL) != 0)
+        return;
+    unsigned count = s->index->offsets_count;
+    while (count > 0 && s->base + s->index->offsets[count - 1].offset > offset)
+        count--;
+    if (count == 0)
+        return;
+    const struct offset_entry *e = &s->index->offsets[count - 1];
+    const uint8_t *b;
+    size_t size;
+    w->scan.pos = e->pos;
+    if (batch_scan_header(&w->scan, &b, &size) == 0 &&
+        batch_base_offset(b) == s->base + e->offset - batch_last_offset_delta(b))
+        w->next = batch_base_offset(b);
+    else
+        w->scan.pos = 0;
+}
+
+bool plog__holes_discover_in(struct partition_log *log, unsigned i, log_offset from, log_offset to,
+                             log_offset active_end)
+{
+    struct vfs_file *file;
+    if (plog__open(log, log->loaded->segments[i], &file, NULL))
+        return false;
+    struct segment_walk w;
+    plog__walk_init(&w, log, i, file);
+    w.end = w.end < 0 ? active_end : w.end;
+    start_near(&w, log, i, from);
+    const uint8_t *b;
+    size_t size;
+    int rc = 0;
+    while (w.next < to && (rc = segment_walk_batch(&w, &b, &size)) == 0)
+        segment_walk_accept(&w, b);
+    batch_scan_fini(&w.scan);
+    vfs_file_unref(file);
+    return (rc == ERR_CORRUPT || rc == ERR_AGAIN) && plog__holes_discover(log, i, active_end);
+}
+
 // Reads all of segment `i`, adds the holes that it has and rebuilds its indexes. `tail_is_suspect`: a gap
 // behind its last batch is a hole even in a compacted log.
 static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspect, struct errmsg *msg)

@@ -134,7 +134,8 @@ static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_
     }
 }
 
-// With `aborted` the batches are verified, because the result outlives them as a transaction index.
+// Checks the last batch, which can be bad without being a hole, and with `aborted` every batch, because the
+// result outlives them as a transaction index.
 static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted, struct errmsg *msg)
 {
     struct partition_log *log = r->log;
@@ -154,9 +155,10 @@ static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted,
     size_t size;
     unsigned holes = 0;
     while ((rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) < r->upto) {
-        if (aborted || batch_is_control(b))
+        bool verify = aborted || scan.pos + size == scan.end;
+        if (verify || batch_is_control(b))
             rc = batch_scan_whole(&scan, &b, &size);
-        if (rc == 0 && aborted && batch_check_crc(b, NULL))
+        if (rc == 0 && verify && batch_check_crc(b, NULL))
             rc = ERR_CORRUPT;
         if (rc)
             break;
@@ -233,9 +235,11 @@ static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
     int rc = begin(r, base, msg);
     for (unsigned i = plog__segment_index(r->log, r->from);
          rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
-        rc = replay_segment(r, i, msg);
         // A replay up to an offset may belong to a load, which leaves a bad last batch to recovery.
         log_offset active_end = r->upto == INT64_MAX ? plog_end_offset(r->log) : -1;
+        // A flipped bit in a header could leave a transaction open for good.
+        r->holes_changed |= plog__holes_discover_in(r->log, i, r->from, r->upto, active_end);
+        rc = replay_segment(r, i, msg);
         if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, active_end)) {
             r->holes_changed = true;
             return ERR_AGAIN;

@@ -136,10 +136,8 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     }
     if (rc)
         return rc;
-    // The replay of producers trusts the batch headers: a flipped bit could leave a transaction open for
-    // good.
-    if (producers_reach(log, offset))
-        (void)plog__holes_discover(log, l->count - 1, last_end);
+    // The place of the cut and the new log end come from the headers of these batches.
+    (void)plog__holes_discover_in(log, l->count - 1, offset - 1, offset + 1, last_end);
     log_offset end = offset;
     rc = cut_last(log, &at, closed, offset, &end, msg);
     if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, last_end))

@@ -458,6 +458,71 @@ static void a_truncation_behind_unknown_damage_reopens_no_transaction(void **sta
             truncate_behind_transactions(bad, byte);
 }
 
+// The log has no producers. It may end early only by the damaged batch.
+static void truncate_near_flipped_bit(int bad, size_t byte, uint8_t mask)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    log_offset cut = 37 * RECORDS;
+    flip(&r, bad, byte, mask);
+    assert_int_equal(plog_truncate_to(r.locks.log, cut, NULL), 0);
+    log_offset end = plog_end_offset(r.locks.log);
+    if (end != cut && !(bad == 36 && end == cut - RECORDS))
+        fail_msg("batch %d, byte %zu, mask %d: the log ends at %lld", bad, byte, mask, (long long)end);
+    (void)check_all(&r, UINT64_MAX);
+    patch_all(&r);
+    assert_false(plog_is_damaged(r.locks.log));
+    replica_fini(&r);
+}
+
+static void a_flipped_bit_does_not_move_a_truncation(void **state)
+{
+    static const size_t bytes[] = {6, 7, 11, 26}; // of the base offset, the length and the last offset delta
+    for (int bad = 34; bad <= 38; bad++)
+        for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++)
+            for (int bit = 0; bit < 8; bit++)
+                truncate_near_flipped_bit(bad, bytes[i], (uint8_t)(1U << bit));
+}
+
+// Batches 28 to 35 are four finished transactions, in a closed and in the active segment.
+static void load_without_snapshots(int bad, size_t byte, enum restart how)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++) {
+        bool in_txn = i >= 28 && i < 36, marker = in_txn && i % 2;
+        specs[i] = (struct batch_spec){.count = marker ? 1 : RECORDS,
+                                       .producer = in_txn ? 1 + (i - 28) / 2 : 0,
+                                       .transactional = in_txn,
+                                       .marker = marker};
+    }
+    struct replica r;
+    replica_init(&r, specs, true);
+    log_offset segment, end = plog_end_offset(r.locks.log);
+    uint64_t pos;
+    assert_int_equal(plog_locate(r.locks.log, 28 * RECORDS + bad / 2 * 3 + bad % 2 * 2, &segment, &pos, NULL),
+                     0);
+    go_down(&r, how);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(segment, ".log"), pos + byte, 0x10), 0);
+    for (log_offset at = segment + 1; at <= end; at++)
+        (void)vfs_faulty_corrupt(r.store.disk, segment_path(at, ".snapshot"), 3, 1);
+    come_up(&r, how);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    (void)check_all(&r, UINT64_MAX);
+    patch_all(&r);
+    assert_int_equal(plog_end_offset(r.locks.log), end);
+    log_offset open = plog_first_unstable(r.locks.log, end);
+    if (open != -1)
+        fail_msg("batch %d, byte %zu: a transaction is open from offset %lld", bad, byte, (long long)open);
+    replica_fini(&r);
+}
+
+static void a_replay_over_unknown_damage_reopens_no_transaction(void **state)
+{
+    for (int bad = 0; bad < 8; bad++)
+        for (size_t byte = 0; byte < BATCH_HEADER_BYTES + 10; byte++)
+            load_without_snapshots(bad, byte, (bad + byte) % 2 ? STOPPED : KILLED);
+}
+
 static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
 {
     struct replica r;
@@ -512,6 +577,8 @@ int main(void)
         cmocka_unit_test(a_truncation_removes_the_stored_damage),
         cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
         cmocka_unit_test(a_truncation_behind_unknown_damage_reopens_no_transaction),
+        cmocka_unit_test(a_flipped_bit_does_not_move_a_truncation),
+        cmocka_unit_test(a_replay_over_unknown_damage_reopens_no_transaction),
         cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
     };
