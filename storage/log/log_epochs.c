@@ -4,12 +4,21 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
-// Corrects the cache by the segment's batches below `upto`. With `first`, only reports the epoch of its first
-// batch instead.
-static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, leader_epoch *first,
-                        struct errmsg *msg)
+static int read_error(const struct partition_log *log, int rc, struct errmsg *msg)
+{
+    return rc == ERR_IO
+               ? err_set(msg, rc, "cannot read %s-%d: %s", log->topic, (int)log->partition, err_text(rc))
+               : 0;
+}
+
+struct segment_start {
+    leader_epoch epoch; // of the first batch; -1 if there is none
+    bool confirmed;     // no second batch has another
+};
+
+static int read_start(struct partition_log *log, unsigned i, struct segment_start *out, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
     struct vfs_file *file;
@@ -17,23 +26,58 @@ static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, 
     if (rc)
         return rc;
     struct batch_scan scan;
-    segment_scan_init(&scan, s, file, 0, NULL, first ? BATCH_SCAN_BYTES : BATCH_SCAN_LONG_BYTES);
+    segment_scan_init(&scan, s, file, 0, NULL, BATCH_SCAN_BYTES);
     const uint8_t *b;
     size_t len;
-    while ((rc = batch_scan_header(&scan, &b, &len)) == 0 && batch_base_offset(b) < upto) {
-        if (first) {
-            *first = batch_leader_epoch(b);
-            break;
-        }
-        plog__note_epoch(log, b);
-        epoch_cache_forget_within(&log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
+    rc = batch_scan_header(&scan, &b, &len);
+    if (rc == 0) {
+        out->epoch = batch_leader_epoch(b);
         batch_scan_skip(&scan, len);
+        rc = batch_scan_header(&scan, &b, &len);
+        out->confirmed = rc == ERR_NOTFOUND || (rc == 0 && batch_leader_epoch(b) == out->epoch);
     }
     batch_scan_fini(&scan);
     vfs_file_unref(file);
-    return rc == ERR_IO
-               ? err_set(msg, rc, "cannot read %s-%d: %s", log->topic, (int)log->partition, err_text(rc))
-               : 0;
+    return read_error(log, rc, msg);
+}
+
+// Corrects the cache by the segment's good batches below `upto`. *epoch: of the last batch so far. `behind`:
+// of the next segment's first batch, or -1.
+static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, leader_epoch *epoch,
+                        leader_epoch behind, struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    int rc = plog__open(log, s, &file, msg);
+    if (rc)
+        return rc;
+    struct segment_walk w;
+    plog__walk_init(&w, log, i, file);
+    w.epoch = *epoch;
+    w.epoch_behind = behind;
+    while (rc != ERR_IO && w.next < upto && w.scan.pos < w.scan.end) {
+        const uint8_t *b;
+        size_t len;
+        const struct batch_hole *hole = plog__hole_from(s, w.next);
+        if (hole && hole->from <= w.next) {
+            w.scan.pos = hole->end;
+            w.next = hole->to;
+        } else if ((rc = segment_walk_batch(&w, &b, &len)) == 0) {
+            if (batch_base_offset(b) >= upto)
+                break;
+            plog__note_epoch(log, b);
+            epoch_cache_forget_within(&log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
+            segment_walk_accept(&w, b);
+        } else if (w.next >= plog_recovery_point(log)) {
+            break; // what follows may be left over from an unfinished write
+        } else if (!segment_walk_old_message(&w) && !segment_walk_wide_batch(&w)) {
+            (void)segment_walk_skip(&w);
+        }
+    }
+    *epoch = w.epoch;
+    batch_scan_fini(&w.scan);
+    vfs_file_unref(file);
+    return read_error(log, rc, msg);
 }
 
 // Epochs never fall, so a segment is not read if the cache and the first batches agree that it lies within
@@ -41,17 +85,20 @@ static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, 
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    leader_epoch first = -1;
-    int rc = l->count ? scan_segment(log, 0, INT64_MAX, &first, msg) : 0;
+    struct segment_start first = {.epoch = -1};
+    leader_epoch last = -1;
+    int rc = l->count ? read_start(log, 0, &first, msg) : 0;
     for (unsigned i = 0; i < l->count && l->segments[i]->base < upto && rc == 0; i++) {
-        leader_epoch next = -1;
+        struct segment_start next = {.epoch = -1};
         if (i + 1 < l->count)
-            rc = scan_segment(log, i + 1, INT64_MAX, &next, msg);
-        bool settled = next >= 0 && next == first &&
-                       epoch_cache_at(&l->epochs, l->segments[i]->base) == first &&
-                       epoch_cache_at(&l->epochs, l->segments[i + 1]->base) == first;
-        if (rc == 0 && !settled)
-            rc = scan_segment(log, i, upto, NULL, msg);
+            rc = read_start(log, i + 1, &next, msg);
+        bool settled = next.confirmed && next.epoch >= 0 && next.epoch == first.epoch &&
+                       epoch_cache_at(&l->epochs, l->segments[i]->base) == first.epoch &&
+                       epoch_cache_at(&l->epochs, l->segments[i + 1]->base) == first.epoch;
+        if (settled)
+            last = first.epoch;
+        else if (rc == 0)
+            rc = scan_segment(log, i, upto, &last, next.epoch, msg);
         first = next;
     }
     return rc;

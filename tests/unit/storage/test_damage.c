@@ -523,6 +523,33 @@ static void a_replay_over_unknown_damage_reopens_no_transaction(void **state)
             load_without_snapshots(bad, byte, (bad + byte) % 2 ? STOPPED : KILLED);
 }
 
+static void rebuild_epochs_over_flipped_bit(int bad, size_t byte, uint8_t mask)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    go_down(&r, STOPPED);
+    flip(&r, bad, byte, mask);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/leader-epoch-checkpoint", SLICE_NULL);
+    come_up(&r, STOPPED);
+    (void)check_all(&r, UINT64_MAX);
+    patch_all(&r);
+    for (int i = 0; i < BATCHES; i++)
+        if (plog_epoch_of(r.locks.log, i * RECORDS) != 2 + i / 11)
+            fail_msg("batch %d, byte %zu, mask %d: batch %d is in epoch %d", bad, byte, mask, i,
+                     plog_epoch_of(r.locks.log, i * RECORDS));
+    replica_fini(&r);
+}
+
+static void a_flipped_bit_stays_out_of_a_rebuilt_epoch_history(void **state)
+{
+    static const int batches[] = {13, 14, 15, 16, 19, 25, 31};
+    static const size_t bytes[] = {7, 11, 15}; // of the base offset, the length and the epoch
+    for (size_t i = 0; i < sizeof batches / sizeof *batches; i++)
+        for (size_t k = 0; k < sizeof bytes / sizeof *bytes; k++)
+            for (int bit = 0; bit < 8; bit++)
+                rebuild_epochs_over_flipped_bit(batches[i], bytes[k], (uint8_t)(1U << bit));
+}
+
 static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
 {
     struct replica r;
@@ -579,6 +606,7 @@ int main(void)
         cmocka_unit_test(a_truncation_behind_unknown_damage_reopens_no_transaction),
         cmocka_unit_test(a_flipped_bit_does_not_move_a_truncation),
         cmocka_unit_test(a_replay_over_unknown_damage_reopens_no_transaction),
+        cmocka_unit_test(a_flipped_bit_stays_out_of_a_rebuilt_epoch_history),
         cmocka_unit_test(a_log_that_started_over_does_not_miss_its_old_segments),
         cmocka_unit_test(damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading),
     };
