@@ -294,7 +294,8 @@ def test_real_servers_pass_the_check_and_are_diagnosed(check, tmp_path, kind):
 @pytest.mark.extended
 def test_the_compose_file_prepares_a_bucket_that_its_brokers_can_use(check, background, tmp_path):
     """Runs the file's Garage and its script as processes on loopback."""
-    if not Garage.program() or not shutil.which('docker'):
+    has_compose = shutil.which('docker') and subprocess.run(['docker', 'compose', 'version'], capture_output=True).returncode == 0
+    if not Garage.program() or not has_compose:
         pytest.skip('needs garage, and docker compose to read the files')
     deploy = Path(kraft.TOP, 'deploy')
     merged = subprocess.check_output(['docker', 'compose', '-f', 'compose.yaml', '-f', 'compose.tiered.yaml', 'config', '--format', 'json'], cwd=deploy)
