@@ -20,11 +20,16 @@ static bool is_for_replica(const struct partition_read_args *args)
     return args->replica >= 0 || args->repair;
 }
 
+// With a replica of Kafka or Kraft 0.1, responses stay as Kafka sends them.
+static bool is_for_own_replica(const struct partition_read_args *args)
+{
+    return is_for_replica(args) && !args->stock_replica;
+}
+
 log_offset read_guard_bound_locked(struct partition *p, const struct partition_read_args *args,
                                    log_offset bound)
 {
-    if (!is_for_replica(args) || args->stock_replica ||
-        (p->state.epoch_start >= 0 && args->offset >= p->state.epoch_start))
+    if (!is_for_own_replica(args) || (p->state.epoch_start >= 0 && args->offset >= p->state.epoch_start))
         return bound;
     log_offset end = plog_start_after_epoch(p->log, plog_epoch_of(p->log, args->offset));
     return end > args->offset && end < bound ? end : bound;
@@ -80,7 +85,7 @@ static bool is_surprising(struct partition *p, const struct partition_read_args 
     leader_epoch expected = plog_epoch_of(p->log, base > args->offset ? base : args->offset);
     leader_epoch epoch = batch_leader_epoch(header); // -1 if Kafka converted the batch from v0 or v1
     return (expected >= 0 && epoch != expected && epoch != -1) ||
-           (base > args->offset && (is_for_replica(args) || batch_size(header) == range_bytes));
+           (base > args->offset && (is_for_own_replica(args) || batch_size(header) == range_bytes));
 }
 
 int read_guard_check_locked(struct partition *p, const struct partition_read_args *args,
