@@ -42,7 +42,7 @@ struct damage_tracker {
     struct node_job job;                            // one step
     struct node_timer timer;                        // the pause after it
     struct node_pool *pool;                         // NULL until it is needed
-    uint64_t step_bytes;                            // read by the last step
+    uint64_t pause_ms;                              // after the last step
     struct log_limit log_limit;                     // see damage_may_log
     _Atomic uint64_t found, repairs, bytes_copied;  // see damage_stats
     _Atomic int64_t damaged_replicas, unrepairable; // see damage_stats
@@ -400,9 +400,11 @@ static void step_work(struct node_job *job)
     struct plog_check_args args = {.from = s->next, .bound = s->bound, .max_bytes = STEP_BYTES};
     struct plog_check_result result = {0};
     int err = partition_verify(s->partition, &args, &result, NULL);
-    t->step_bytes = result.bytes;
     s->bytes += result.bytes;
     bool more = err == 0 && result.next > s->next && result.next < s->bound;
+    // A pause after a short check that a reader waits for would slow down the copying of compacted logs.
+    bool passed = s->awaited && err == 0 && !more && !result.damaged;
+    t->pause_ms = passed ? 0 : PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS;
     if (more)
         s->next = result.next;
     if (more || (err == ERR_AGAIN && s->restarts++ < RESTARTS_MAX))
@@ -411,11 +413,15 @@ static void step_work(struct node_job *job)
         conclude(s, err);
 }
 
+static void next_step(struct damage_tracker *t);
+
 static void step_done(struct node_job *job)
 {
     struct damage_tracker *t = LIST_ENTRY(job, struct damage_tracker, job);
-    if (!t->stopped)
-        node_timer_start(loop_of(t), &t->timer, PAUSE_MS_MIN + t->step_bytes / PACE_BYTES_PER_MS);
+    if (t->pause_ms == 0)
+        next_step(t);
+    else if (!t->stopped)
+        node_timer_start(loop_of(t), &t->timer, t->pause_ms);
 }
 
 static void next_step(struct damage_tracker *t)
