@@ -74,6 +74,18 @@ def outline(value):
     return value
 
 
+def expected_answer(row):
+    """Kafka's response, except where Kraft differs on purpose."""
+    answer = {'errorCode': 31} if row.get('silent') else row.get('answer')
+    if row['api'] == 'ShareFetch' and answer and answer['errorCode'] == -1:  # Kafka's authorizer fails on the unknown, third topic id
+        return {'errorCode': 0, 'responses': [{'topicId': topic['topicId'], 'partitions': [{'acknowledgeErrorCode': 0, 'errorCode': code}]}
+                                              for topic, code in zip(row['request']['topics'], (29, 29, 100), strict=True)]}
+    for topic in answer.get('responses', []) if answer and row['api'] == 'AlterShareGroupOffsets' else []:
+        if topic['partitions'][0]['errorCode'] == 29:  # Kafka reveals the id of a denied topic
+            topic['topicId'] = 'A' * 22
+    return answer
+
+
 def test_denied(cluster):
     replay = Replay(cluster, {'reader': 'READ TOPIC orders', 'member': 'READ GROUP *', 'txer': 'WRITE TRANSACTIONAL_ID tx'})
     compared, different = 0, []
@@ -83,7 +95,7 @@ def test_denied(cluster):
         if row['api'] == 'Produce' and row['request']['transactionalId']:  # the recording leaves out the batches
             batch = wire.batch(attributes=0x10, producer=(99999, 0, 0))
             row['request']['topicData'][0]['partitionData'][0]['records'] = base64.b64encode(batch).decode()
-        ours, kafkas = outline(replay.send(row['user'], row)), outline({'errorCode': 31} if row.get('silent') else row.get('answer'))
+        ours, kafkas = outline(replay.send(row['user'], row)), outline(expected_answer(row))
         compared += 1
         if ours != kafkas:
             different.append(f'{row["user"]} {row["api"]} {row["version"]}: {ours} != {kafkas}')
@@ -109,6 +121,8 @@ def test_rights(cluster):
             answer, expected = replay.send(users.get(right, 'none'), row), row['with'].get(right, row['without'])
             ours = dict(collections.Counter(code for code in guarded.error_codes(answer) if code in guarded.DENIALS))
             kafkas = {int(code): n for code, n in expected.get('codes', {}).items() if int(code) in guarded.DENIALS}
+            if row['api'] == 'ShareFetch' and '-1' in expected.get('codes', {}):  # see expected_answer
+                kafkas = {29: 2}
             if row['api'] in LISTS:
                 ours['sees more'] = count_items(answer) > items_without.setdefault(i, count_items(answer))
                 kafkas['sees more'] = expected['items'] > row['without']['items']

@@ -8,7 +8,7 @@ import threading
 import time
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, AdminClient, ResourcePatternType, ResourceType
 
 import certificates
@@ -100,7 +100,10 @@ class Clients:
         kraft.wait_for('last records', lambda: self.poll() or len(set(self.consumed)) >= self.sent, PATIENCE, 0.1)
         written = [(i % PARTITIONS, i // PARTITIONS, b'%d' % i) for i in range(self.sent)]
         assert sorted(self.acknowledged) == sorted(self.consumed) == self.read('events') == sorted(written)
-        self.consumer.commit(asynchronous=False)
+        try:
+            self.consumer.commit(asynchronous=False)
+        except KafkaException as e:  # the automatic commit may have been first
+            assert e.args[0].code() == KafkaError._NO_OFFSET
         positions = self.consumer.committed([TopicPartition('events', p) for p in range(PARTITIONS)], PATIENCE)
         assert {p.partition: p.offset for p in positions} == collections.Counter(r[0] for r in written)
 
