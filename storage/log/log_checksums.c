@@ -83,10 +83,7 @@ static int reindex_replaced(struct partition_log *log, struct errmsg *msg)
     int rc = plog__rebuild_transactions(log, first, msg);
     if (rc != ERR_CORRUPT && rc != ERR_NOSPACE)
         return rc;
-    for (unsigned i = first; i + 1 < l->count; i++) { // one by one then, as far as that is possible
-        l->segments[i]->has_aborted = true;
-        segment_set_checksum(l->segments[i], LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
-    }
+    plog__distrust_aborted(log, first, l->count - 1); // one by one then, as far as that is possible
     return 0;
 }
 

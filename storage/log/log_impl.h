@@ -252,6 +252,10 @@ int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *
 // transaction indexes from there on. Reads all those segments. After an error the producer state is as it
 // was.
 int plog__rebuild_transactions(struct partition_log *log, unsigned first, struct errmsg *msg);
+// The same, except that on a full disk it rebuilds only what is in memory and sets *postponed.
+int plog__rebuild_or_postpone(struct partition_log *log, unsigned first, bool *postponed, struct errmsg *msg);
+// The transaction indexes of the segments [first, end) are rebuilt when they are next used.
+void plog__distrust_aborted(struct partition_log *log, unsigned first, unsigned end);
 
 // ---- transaction indexes (log_txn.c) ----------------------------------------------------------------------
 // Reads a .txnindex and compares it with *checksum, or sets that if it is CHECKSUM_UNKNOWN. No lock.

@@ -189,11 +189,12 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
+    bool postponed = false;
     if (rc == 0 && l->patched.to > 0 && l->count)
-        rc = plog__rebuild_transactions(log, plog__segment_index(log, l->patched.from), msg);
+        rc = plog__rebuild_or_postpone(log, plog__segment_index(log, l->patched.from), &postponed, msg);
     if (rc)
         return rc;
-    if (!l->holes_unstored)
+    if (!postponed && !l->holes_unstored)
         l->patched = (struct batch_hole){0};
     drop_stray_snapshots(log);
     plog__holes_changed(log);

@@ -526,22 +526,15 @@ static int rebuild_state(const struct plog_patch *p, struct partition_log *log, 
                          struct errmsg *msg)
 {
     const struct batch_hole *hole = &p->holes[p->hole];
-    const struct log_loaded *l = log->loaded;
-    bool all = hole->skipped && p->has_producers;
-    if (!all && (hole->undecided < 0 || !p->has_transactions))
+    if (hole->skipped && p->has_producers)
+        return plog__rebuild_or_postpone(log, i, postponed, msg);
+    if (hole->undecided < 0 || !p->has_transactions)
         return 0;
-    int rc = all ? plog__rebuild_transactions(log, i, msg) : plog__rebuild_aborted(log, i, msg);
+    int rc = plog__rebuild_aborted(log, i, msg);
     *postponed = rc == ERR_NOSPACE;
-    if (!*postponed)
-        return rc;
-    for (unsigned k = i; k < (all ? l->count - 1 : i + 1); k++) {
-        l->segments[k]->has_aborted = true;
-        segment_set_checksum(l->segments[k], LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
-    }
-    if (!all)
-        return 0;
-    plog__snapshots_distrust_above(log, p->base);
-    return plog__rebuild_transactions(log, l->count - 1, msg); // the active segment's index is in memory
+    if (*postponed)
+        plog__distrust_aborted(log, i, i + 1);
+    return *postponed ? 0 : rc;
 }
 
 static int sync_side_files(struct plog_patch *p, const struct segment_place *at, struct errmsg *msg)

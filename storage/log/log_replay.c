@@ -304,3 +304,23 @@ int plog__rebuild_transactions(struct partition_log *log, unsigned first, struct
         producer_states_free(r.states);
     return rc;
 }
+
+void plog__distrust_aborted(struct partition_log *log, unsigned first, unsigned end)
+{
+    for (unsigned i = first; i < end; i++) {
+        log->loaded->segments[i]->has_aborted = true;
+        segment_set_checksum(log->loaded->segments[i], LAYOUT_TXNINDEX, CHECKSUM_DISTRUSTED);
+    }
+}
+
+int plog__rebuild_or_postpone(struct partition_log *log, unsigned first, bool *postponed, struct errmsg *msg)
+{
+    const struct log_loaded *l = log->loaded;
+    int rc = plog__rebuild_transactions(log, first, msg);
+    *postponed = rc == ERR_NOSPACE;
+    if (!*postponed)
+        return rc;
+    plog__distrust_aborted(log, first, l->count - 1);
+    plog__snapshots_distrust_above(log, l->segments[first]->base);
+    return plog__rebuild_transactions(log, l->count - 1, msg); // the active segment's index is in memory
+}

@@ -650,6 +650,34 @@ static void a_replay_that_a_full_disk_left_unstored_is_repeated_after_retention(
         n++;
 }
 
+// Retention has removed a damaged range that is still stored, so the load replays the log.
+static void a_full_disk_does_not_stop_the_replay_of_a_load(void **state)
+{
+    struct replica r;
+    struct batch_spec specs[BATCHES];
+    for (int i = 0; i < BATCHES; i++)
+        specs[i] = (struct batch_spec){.count = RECORDS};
+    specs[1] = (struct batch_spec){.count = RECORDS, .producer = 7};
+    specs[17] = (struct batch_spec){.count = RECORDS, .producer = 8, .transactional = true};
+    specs[18] = (struct batch_spec){.producer = 8, .transactional = true, .marker = true};
+    replica_init(&r, specs, false);
+    go_down(&r, KILLED);
+    flip(&r, 1, 65, 1);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_advance_start(r.locks.log, 16, NULL), 0);
+    drop_below_start(&r);
+    go_down(&r, STOPPED);
+    vfs_faulty_fail_path(r.store.disk, ".txnindex");
+    vfs_faulty_fail(r.store.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, true, true);
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_true(vfs_faulty_failed(r.store.disk) > 0);
+    vfs_faulty_heal(r.store.disk);
+    assert_int_equal(aborted_in(&r, 34, 36), 1);
+    assert_int_equal(plog_first_unstable(r.locks.log, END), -1);
+    replica_fini(&r);
+}
+
 // The broker dies before the replay after a patch, and again during the load that repeats the replay.
 static bool die_twice(uint64_t n)
 {
@@ -804,6 +832,7 @@ int main(void)
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
         cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
         cmocka_unit_test(a_replay_that_a_full_disk_left_unstored_is_repeated_after_retention),
+        cmocka_unit_test(a_full_disk_does_not_stop_the_replay_of_a_load),
         cmocka_unit_test(a_load_keeps_a_patched_range_stored_until_it_has_replayed_it),
         cmocka_unit_test(a_second_reclaim_finds_what_the_first_one_left_out),
         cmocka_unit_test(a_power_failure_during_the_first_patch_of_a_reclaim_exposes_no_aborted_record),
