@@ -16,14 +16,15 @@ struct repeated_read {
 
 struct damage_state {
     struct repeated_read reads[DAMAGE_READERS]; // to notice a reader that gets no further
-    log_offset verified_end; // one more than the offset that partition_confirm_locked had checked; 0 none
-    mono_us quiet_until;     // suspicions are ignored until then
-    struct repair *repair;   // the repairer's entry; used on its loop only, without the lock
-    unsigned ranges;         // damaged ranges that were reported
-    leader_epoch epoch;      // in which the repairer last heard of them
-    bool suspected;          // a check is queued or running
-    bool in_repair;          // the repairer has the partition
-    bool no_good_copy;       // its last attempt found none
+    // One more than each offset that partition_confirm_locked had checked, newest first; 0 none.
+    log_offset confirmed[DAMAGE_READERS];
+    mono_us quiet_until;   // suspicions are ignored until then
+    struct repair *repair; // the repairer's entry; used on its loop only, without the lock
+    unsigned ranges;       // damaged ranges that were reported
+    leader_epoch epoch;    // in which the repairer last heard of them
+    bool suspected;        // a check is queued or running
+    bool in_repair;        // the repairer has the partition
+    bool no_good_copy;     // its last attempt found none
 };
 
 #endif

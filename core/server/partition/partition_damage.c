@@ -360,8 +360,11 @@ void partition_suspect(struct partition *p, log_offset from, log_offset bound)
 
 bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound)
 {
-    if (p->manager == NULL || p->damage.verified_end == from + 1)
+    if (p->manager == NULL)
         return true;
+    for (int i = 0; i < DAMAGE_READERS; i++)
+        if (p->damage.confirmed[i] == from + 1)
+            return true;
     suspect(p, from, bound, true);
     return false;
 }
@@ -382,8 +385,10 @@ static void conclude(struct suspicion *s, int err)
     if (!s->awaited)
         p->damage.quiet_until =
             node_clock(p->manager->broker->node) + (quiet_us < QUIET_US_MAX ? quiet_us : QUIET_US_MAX);
-    if (err == 0 && s->awaited) // a read stops in front of any damage that was found
-        p->damage.verified_end = s->from + 1;
+    if (err == 0 && s->awaited) { // a read stops in front of any damage that was found
+        memmove(p->damage.confirmed + 1, p->damage.confirmed, (DAMAGE_READERS - 1) * sizeof(log_offset));
+        p->damage.confirmed[0] = s->from + 1;
+    }
     if (err == 0)
         partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);

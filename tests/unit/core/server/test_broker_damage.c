@@ -330,6 +330,23 @@ static void a_true_gap_is_sent_to_a_repairer(void **state)
     assert_int_equal(fetch_tagged(CONSUMER, BATCHES, true)->records.bytes.len, 2 * batch_bytes);
 }
 
+static void readers_behind_different_gaps_do_not_displace_each_other(void **state)
+{
+    static const log_offset gaps[] = {BATCHES, BATCHES + 2};
+    fixture_change(&f, follow);
+    for (log_offset base = BATCHES + 1; base <= BATCHES + 5; base += 2)
+        (void)copy_batch(base, 0);
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < sizeof gaps / sizeof *gaps; i++) {
+            mutex_lock(&partition()->lock);
+            bool confirmed = partition_confirm_locked(partition(), gaps[i], gaps[i] + 2);
+            mutex_unlock(&partition()->lock);
+            assert_int_equal(confirmed, round > 0);
+            world_run(f.world, 100);
+        }
+    }
+}
+
 static void a_response_to_a_follower_ends_with_the_epoch(void **state)
 {
     fixture_change(&f, lead_again);
@@ -722,6 +739,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_gap_that_a_flipped_base_offset_opens_is_not_sent_to_a_replica,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_true_gap_is_sent_to_a_repairer, setup, teardown),
+        cmocka_unit_test_setup_teardown(readers_behind_different_gaps_do_not_displace_each_other, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_response_to_a_follower_ends_with_the_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
