@@ -25,8 +25,9 @@ enum release_level {
     RELEASE_FIRST = 0,      // one replica per partition, no coordinators
     RELEASE_REPLICATED = 1, // replication, reassignment, consumer groups
     RELEASE_TRANSACTIONS = 2,
-    RELEASE_REPAIR = 3, // version 0.2.0: replicas report the state of their logs and repair them
-    RELEASE_CURRENT = RELEASE_REPAIR,
+    RELEASE_REPAIR = 3,    // version 0.2.0: replicas report the state of their logs and repair them
+    RELEASE_HAND_OVER = 4, // version 0.3.0: nodes that cannot do their job give it up
+    RELEASE_CURRENT = RELEASE_HAND_OVER,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 
