@@ -6,8 +6,7 @@
 #include "core/metadata/acl_index.h"
 #include "core/security/acl.h"
 
-#define METADATA_VERSION_CIDR 32 // 4.4-IV1
-#define COMPARISONS_MAX 5000000  // per DeleteAcls request, which runs on the quorum's loop
+#define COMPARISONS_MAX 5000000 // per DeleteAcls request, which runs on the quorum's loop
 
 typedef struct kp_delete_acls_response_delete_acls_filter_result filter_result;
 
@@ -59,7 +58,7 @@ static struct refusal validate(struct controller *c, const struct image_acl *acl
         return (struct refusal){KE_INVALID_REQUEST, slice_str(defect)};
     if (!memchr(acl->host.data, '/', acl->host.len))
         return NO_REFUSAL;
-    if (image_metadata_version(c->image) < METADATA_VERSION_CIDR)
+    if (image_metadata_version(c->image) < ACL_CIDR_METADATA_VERSION)
         return controller__refuse(
             c, KE_UNSUPPORTED_VERSION,
             "CIDR hosts need metadata.version 4.4-IV1 or later. Upgrade that feature first.");

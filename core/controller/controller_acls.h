@@ -16,4 +16,6 @@ void controller_create_acls(struct controller *c, const struct kp_create_acls_re
 void controller_delete_acls(struct controller *c, const struct kp_delete_acls_request *in,
                             struct kp_delete_acls_response *out, struct record_list *records);
 
+#define ACL_CIDR_METADATA_VERSION 32 // 4.4-IV1, from which a host may be a CIDR block
+
 #endif

@@ -39,6 +39,9 @@
 #define KP_TAG_OBSERVER 10010
 // WriteShareGroupState request and response, per topic: its group id, in a request for several groups.
 #define KP_TAG_SHARE_GROUP 10000
+// DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or
+// nothing. Its response, per credential: whether the key is that one (one byte, 0 or 1), then the salt.
+#define KP_TAG_SCRAM_CHECK 10000
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

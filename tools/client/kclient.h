@@ -35,6 +35,7 @@ int kclient_security_of_node(struct kclient_security *s, const struct server_con
 int kclient_security_of_peer(struct kclient_security *s, const struct server_config *config,
                              const struct config_endpoint *listener, struct errmsg *err);
 void kclient_security_fini(struct kclient_security *s);
+const char *kclient_login_name(const struct kclient_security *s); // of PLAIN and SCRAM; else NULL
 
 struct kclient_options {
     const char *client_id; // name that the server sees

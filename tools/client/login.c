@@ -44,6 +44,11 @@ int kclient_identity_open(struct kclient_security *s, struct errmsg *err)
     return sasl_credentials_init(&s->identity->credentials, config, mechanism_key(s), err);
 }
 
+const char *kclient_login_name(const struct kclient_security *s)
+{
+    return s && s->identity ? s->identity->credentials.user : NULL;
+}
+
 void kclient_identity_close(struct kclient_security *s)
 {
     if (!s->identity)

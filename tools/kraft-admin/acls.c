@@ -25,7 +25,7 @@
                         .operation = (entry)->operation,                                                     \
                         .permission = (entry)->permission_type})
 
-static void append(struct admin *a, struct acl_list *list, const struct image_acl *acl)
+void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl)
 {
     size_t count = (size_t)list->count;
     if ((count & (count - 1)) == 0) { // full at each power of two
@@ -98,7 +98,7 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
             return refusal(a, r.error_code, r.error_message);
         for (int32_t i = 0; i < r.resources_count; i++)
             for (int32_t k = 0; k < r.resources[i].acls_count; k++)
-                append(a, out, &ACL_OF(&r.resources[i], &r.resources[i].acls[k]));
+                acls_append(a, out, &ACL_OF(&r.resources[i], &r.resources[i].acls[k]));
     }
     sort_unique(out);
     return ADMIN_OK;
@@ -134,7 +134,7 @@ static int complete(struct admin *a, struct image_acl *acl)
     return ADMIN_OK;
 }
 
-static int create(struct admin *a, const struct acl_list *wanted)
+int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added)
 {
     struct kp_create_acls_request q = {.creations_count = wanted->count};
     q.creations = arena_alloc(&a->arena, (size_t)wanted->count * sizeof *q.creations);
@@ -153,27 +153,26 @@ static int create(struct admin *a, const struct acl_list *wanted)
     int err = admin_call(a, KP_API_CREATE_ACLS, &q, &r);
     if (err)
         return admin_failed(a, err);
-    struct acl_list added = {0};
     int status = ADMIN_OK;
     for (int32_t i = 0; i < r.results_count && i < wanted->count; i++) {
         if (r.results[i].error_code == KE_NONE)
-            append(a, &added, &wanted->items[i]);
+            acls_append(a, added, &wanted->items[i]);
         else if (status == ADMIN_OK)
             status = refusal(a, r.results[i].error_code, r.results[i].error_message);
     }
-    return print(a, &added, status);
+    return status;
 }
 
 static int acls_add(struct admin *a)
 {
-    struct acl_list wanted;
+    struct acl_list wanted, added = {0};
     int status = acls_from_options(a, &wanted);
     for (int32_t i = 0; status == ADMIN_OK && i < wanted.count; i++)
         status = complete(a, &wanted.items[i]);
-    return status ? status : create(a, &wanted);
+    return status ? status : print(a, &added, acls_create(a, &wanted, &added));
 }
 
-static int delete_matches(struct admin *a, const struct acl_list *filters)
+int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed)
 {
     struct kp_delete_acls_request q = {.filters_count = filters->count};
     q.filters = arena_alloc(&a->arena, (size_t)filters->count * sizeof *q.filters);
@@ -183,16 +182,15 @@ static int delete_matches(struct admin *a, const struct acl_list *filters)
     int err = admin_call(a, KP_API_DELETE_ACLS, &q, &r);
     if (err)
         return admin_failed(a, err);
-    struct acl_list removed = {0};
     int status = ADMIN_OK;
     for (int32_t i = 0; i < r.filter_results_count; i++) {
         const struct kp_delete_acls_response_delete_acls_filter_result *f = &r.filter_results[i];
         if (f->error_code != KE_NONE && status == ADMIN_OK)
             status = refusal(a, f->error_code, f->error_message);
         for (int32_t k = 0; k < f->matching_acls_count; k++)
-            append(a, &removed, &ACL_OF(&f->matching_acls[k], &f->matching_acls[k]));
+            acls_append(a, removed, &ACL_OF(&f->matching_acls[k], &f->matching_acls[k]));
     }
-    return print(a, &removed, status);
+    return status;
 }
 
 static int acls_remove(struct admin *a)
@@ -207,7 +205,10 @@ static int acls_remove(struct admin *a)
     if (names_resources && !args_value(&a->args, "pattern"))
         for (int32_t i = 0; i < filters.count; i++)
             filters.items[i].pattern_type = ACL_LITERAL;
-    return args_flag(&a->args, "dry-run") ? print_matches(a, &filters) : delete_matches(a, &filters);
+    if (args_flag(&a->args, "dry-run"))
+        return print_matches(a, &filters);
+    struct acl_list removed = {0};
+    return print(a, &removed, acls_delete(a, &filters, &removed));
 }
 
 // clang-format off

@@ -25,6 +25,10 @@ struct acl_list {
 int acls_from_options(struct admin *a, struct acl_list *out);
 // The cluster's ACLs that match any of the filters, sorted.
 int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out);
+// Both append what they have done to the last list, also if a part was refused.
+int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added);
+int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed);
+void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl); // starts as {0}
 json_t *acls_row(const struct image_acl *acl);
 
 int acls_explain(struct admin *a);

@@ -11,9 +11,6 @@
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tools/cli/quantity.h"
 
-#define OP_SET 0 // operations of IncrementalAlterConfigs
-#define OP_DELETE 1
-
 #define SOURCE_TOPIC 1 // where a value comes from, as DescribeConfigs says it
 #define SOURCE_CLUSTER 3
 #define SOURCE_GROUP 8
@@ -234,7 +231,9 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
 int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value)
 {
     struct kp_incremental_alter_configs_request_alterable_config config = {
-        .name = slice_str(key), .config_operation = value ? OP_SET : OP_DELETE, .value = slice_str(value)};
+        .name = slice_str(key),
+        .config_operation = value ? CONFIGS_OP_SET : CONFIGS_OP_DELETE,
+        .value = slice_str(value)};
     struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = type, .resource_name = slice_str(name), .configs = &config, .configs_count = 1};
     struct kp_incremental_alter_configs_request q = {.resources = &resource, .resources_count = 1};
@@ -247,14 +246,29 @@ int configs_set(struct admin *a, int8_t type, const char *name, const char *key,
                : ADMIN_OK;
 }
 
+int configs_send(struct admin *a,
+                 struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
+                 bool validate_only)
+{
+    struct kp_incremental_alter_configs_request q = {
+        .resources = resource, .resources_count = 1, .validate_only = validate_only};
+    struct kp_incremental_alter_configs_response r;
+    struct slice name = resource->resource_name;
+    int rc = call_owner(a, resource->resource_type, name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    for (int32_t i = 0; i < r.responses_count; i++)
+        if (r.responses[i].error_code)
+            return admin_refusal(a, name.len ? name : SLICE_LIT("all brokers"), r.responses[i].error_code,
+                                 r.responses[i].error_message);
+    return ADMIN_OK;
+}
+
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
 {
-    struct kp_incremental_alter_configs_request q;
-    struct kp_incremental_alter_configs_response r;
     struct kp_incremental_alter_configs_request_alter_configs_resource resource;
     struct kp_incremental_alter_configs_request_alterable_config *configs =
         arena_zalloc(&a->arena, 2 * ARGS_OPTIONS_MAX * sizeof(*configs));
-    kp_incremental_alter_configs_request_init(&q);
     kp_incremental_alter_configs_request_alter_configs_resource_init(&resource);
     resource.resource_type = type;
     resource.resource_name = slice_str(name);
@@ -266,7 +280,7 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
         if (!equals)
             return admin_usage(a, "--%s is KEY=VALUE", set);
         c->name = slice_of(text, (size_t)(equals - text));
-        c->config_operation = OP_SET;
+        c->config_operation = CONFIGS_OP_SET;
         c->value = configs_expand_units(a, type, c->name, equals + 1);
         if (type == CONFIG_RESOURCE_BROKER)
             warn_if_ignored(a, c->name);
@@ -275,21 +289,15 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
     for (const char *text; (text = args_each(&a->args, unset, &next));) {
         struct kp_incremental_alter_configs_request_alterable_config *c = &configs[resource.configs_count++];
         c->name = slice_str(text);
-        c->config_operation = OP_DELETE;
+        c->config_operation = CONFIGS_OP_DELETE;
     }
-    q.resources = &resource;
-    q.resources_count = 1;
-    q.validate_only = args_flag(&a->args, "dry-run");
-    int rc = call_owner(a, type, resource.resource_name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    for (int32_t i = 0; i < r.responses_count; i++)
-        if (r.responses[i].error_code)
-            return admin_refusal(a, slice_str(*name ? name : "all brokers"), r.responses[i].error_code,
-                                 r.responses[i].error_message);
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = configs_send(a, &resource, dry_run);
+    if (status != ADMIN_OK)
+        return status;
     if (!a->json)
-        printf("%s %s: %d config%s\n", q.validate_only ? "would change" : "changed",
-               *name ? name : "all brokers", resource.configs_count, resource.configs_count == 1 ? "" : "s");
+        printf("%s %s: %d config%s\n", dry_run ? "would change" : "changed", *name ? name : "all brokers",
+               resource.configs_count, resource.configs_count == 1 ? "" : "s");
     return ADMIN_OK;
 }
 

@@ -6,6 +6,15 @@
 #include "core/metadata/image.h" // the resource types
 #include "tools/kraft-admin/admin.h"
 
+#define CONFIGS_OP_SET 0 // operations of IncrementalAlterConfigs
+#define CONFIGS_OP_DELETE 1
+
+struct kp_incremental_alter_configs_request_alter_configs_resource;
+// Makes the changes to one resource, and prints only errors. ADMIN_OK or an exit code.
+int configs_send(struct admin *a,
+                 struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
+                 bool validate_only);
+
 // Sets the KEY=VALUE of each option `set` and takes back the KEY of each option `unset`. Heeds --dry-run.
 // ADMIN_OK or an exit code.
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset);

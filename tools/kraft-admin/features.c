@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin apis and features: what the server can do, and what the cluster does.
+#include "tools/kraft-admin/features.h"
+
 #include <stdlib.h>
 
 #include "core/metadata/metadata_version.h"
@@ -7,7 +9,6 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
-#include "tools/kraft-admin/admin.h"
 
 #define UPGRADE_ONLY 1 // types of a change, as UpdateFeatures has them
 #define DOWNGRADE_SAFE 2
@@ -27,6 +28,17 @@ static int ask(struct admin *a, struct kp_api_versions_response *r)
     if (rc)
         return admin_failed(a, rc);
     return r->error_code ? admin_refusal(a, SLICE_LIT("ApiVersions"), r->error_code, SLICE_NULL) : ADMIN_OK;
+}
+
+int features_level(struct admin *a, const char *name, int *level)
+{
+    struct kp_api_versions_response r = {0};
+    int status = ask(a, &r);
+    *level = 0;
+    for (int32_t i = 0; status == ADMIN_OK && i < r.finalized_features_count; i++)
+        if (slice_equal_str(r.finalized_features[i].name, name))
+            *level = r.finalized_features[i].max_version_level;
+    return status;
 }
 
 static int apis(struct admin *a)

@@ -139,14 +139,32 @@ int moves_run(struct admin *a, const struct move_goal *goal)
     return status;
 }
 
+static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t factor, bool dry_run)
+{
+    return (struct move_goal){.name = arena_printf(&a->arena, "replication factor %d for %s", factor, topic),
+                              .scope = PLANNER_REQUIRED,
+                              .topic = topic,
+                              .factor = factor,
+                              .dry_run = dry_run};
+}
+
 int moves_set_factor(struct admin *a, const char *topic, int32_t factor)
 {
-    struct move_goal goal = {.name = arena_printf(&a->arena, "replication factor %d for %s", factor, topic),
-                             .scope = PLANNER_REQUIRED,
-                             .topic = topic,
-                             .factor = factor,
-                             .dry_run = args_flag(&a->args, "dry-run")};
+    struct move_goal goal = factor_goal(a, topic, factor, args_flag(&a->args, "dry-run"));
     return moves_run(a, &goal);
+}
+
+int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed)
+{
+    struct move_goal goal = factor_goal(a, topic, factor, dry_run);
+    struct kp_alter_move_plan_request request;
+    json_t *report = json_object();
+    int status = moves_request(a, MOVE_PLAN_START, &request);
+    if (status == ADMIN_OK)
+        status = dry_run ? moves_plan(a, &goal, &request, report) : submit(a, &goal, &request, report);
+    json_decref(report);
+    *needed = request.moves_count > 0;
+    return status;
 }
 
 static int show_status(struct admin *a)

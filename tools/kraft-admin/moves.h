@@ -40,6 +40,8 @@ int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request
 // Plans, submits, waits if --wait is given, and prints the outcome.
 int moves_run(struct admin *a, const struct move_goal *goal);
 int moves_set_factor(struct admin *a, const char *topic, int32_t factor); // the same for a replication factor
+// Only plans, and submits unless `dry_run`. *needed: some partition has to move.
+int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
 
 // moves_progress.c
 int moves_describe(struct admin *a, struct kp_describe_move_plan_response *out);

@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin quotas: lists, sets and removes quotas of users, client ids and IP addresses.
+#include "tools/kraft-admin/quotas.h"
+
 #include <stdlib.h>
 
 #include "core/config/check.h"
-#include "core/protocol/gen/alter_client_quotas_request.h"
 #include "core/protocol/gen/alter_client_quotas_response.h"
 #include "core/protocol/gen/describe_client_quotas_request.h"
-#include "core/protocol/gen/describe_client_quotas_response.h"
 #include "core/security/quota.h"
-#include "tools/kraft-admin/admin.h"
 #include "tools/kraft-admin/units.h"
 
 #define TYPES 3
-#define DEFAULT_NAME "<default>"
 
-typedef struct kp_alter_client_quotas_request_entry_data alteration;
 typedef struct kp_describe_client_quotas_response_entry_data listed_entity;
 
 // --client-id is a common option of kraft-admin, hence --client.
@@ -26,10 +23,10 @@ static const struct {
     {QUOTA_ENTITY_IP, "ip", "default-ip", "ip"},
 };
 
-static int read_entity(struct admin *a, bool required, alteration *out)
+static int read_entity(struct admin *a, bool required, quota_alteration *out)
 {
-    *out = (alteration){.entity = arena_zalloc(&a->arena, TYPES * sizeof *out->entity),
-                        .ops = arena_zalloc(&a->arena, ARGS_OPTIONS_MAX * sizeof *out->ops)};
+    *out = (quota_alteration){.entity = arena_zalloc(&a->arena, TYPES * sizeof *out->entity),
+                              .ops = arena_zalloc(&a->arena, ARGS_OPTIONS_MAX * sizeof *out->ops)};
     if (args_flag(&a->args, "client-id"))
         return admin_usage(a, "use --client NAME to select the quota of a client id");
     for (int i = 0; i < TYPES; i++) {
@@ -37,7 +34,7 @@ static int read_entity(struct admin *a, bool required, alteration *out)
         bool is_default = args_flag(&a->args, types[i].default_option);
         if (name && is_default)
             return admin_usage(a, "give either --%s or --%s", types[i].option, types[i].default_option);
-        if (name && strcmp(name, DEFAULT_NAME) == 0)
+        if (name && strcmp(name, QUOTAS_DEFAULT_NAME) == 0)
             return admin_usage(a, "use --%s for the default", types[i].default_option);
         if (name || is_default) {
             out->entity[out->entity_count].entity_type = slice_str(types[i].type);
@@ -49,7 +46,7 @@ static int read_entity(struct admin *a, bool required, alteration *out)
     return ADMIN_OK;
 }
 
-static int describe(struct admin *a, const alteration *filter, bool strict,
+static int describe(struct admin *a, const quota_alteration *filter, bool strict,
                     struct kp_describe_client_quotas_response *r)
 {
     struct kp_describe_client_quotas_request_component_data components[TYPES] = {0};
@@ -67,32 +64,31 @@ static int describe(struct admin *a, const alteration *filter, bool strict,
     return r->error_code ? admin_refusal(a, SLICE_LIT("quotas"), r->error_code, r->error_message) : ADMIN_OK;
 }
 
-// Null if the entity has no part of this type.
-static struct slice name_of(const listed_entity *e, int type)
+struct slice quotas_name_of(const listed_entity *e, const char *type)
 {
     for (int32_t i = 0; i < e->entity_count; i++)
-        if (slice_equal_str(e->entity[i].entity_type, types[type].type))
-            return slice_is_null(e->entity[i].entity_name) ? SLICE_LIT(DEFAULT_NAME)
+        if (slice_equal_str(e->entity[i].entity_type, type))
+            return slice_is_null(e->entity[i].entity_name) ? SLICE_LIT(QUOTAS_DEFAULT_NAME)
                                                            : e->entity[i].entity_name;
     return SLICE_NULL;
 }
 
 static int rank_of(struct slice name)
 {
-    return slice_is_null(name) ? 2 : slice_equal_str(name, DEFAULT_NAME);
+    return slice_is_null(name) ? 2 : slice_equal_str(name, QUOTAS_DEFAULT_NAME);
 }
 
 static int by_precedence(const void *left, const void *right)
 {
     int order = 0;
     for (int type = 0; type < TYPES && order == 0; type++) {
-        struct slice x = name_of(left, type), y = name_of(right, type);
+        struct slice x = quotas_name_of(left, types[type].type), y = quotas_name_of(right, types[type].type);
         order = rank_of(x) || rank_of(y) ? rank_of(x) - rank_of(y) : slice_compare(x, y);
     }
     return order;
 }
 
-static json_t *number(double value)
+json_t *quotas_number(double value)
 {
     bool whole = value >= 0 && value < (double)INT64_MAX && value == (double)(int64_t)value;
     return whole ? json_integer((int64_t)value) : json_real(value);
@@ -103,11 +99,25 @@ static void add_rows(json_t *rows, const listed_entity *e)
     for (int32_t i = 0; i < e->values_count; i++) {
         json_t *row = json_object();
         for (int type = 0; type < TYPES; type++)
-            json_object_set_new(row, types[type].field, admin_text(name_of(e, type)));
+            json_object_set_new(row, types[type].field, admin_text(quotas_name_of(e, types[type].type)));
         json_object_set_new(row, "quota", admin_text(e->values[i].key));
-        json_object_set_new(row, "value", number(e->values[i].value));
+        json_object_set_new(row, "value", quotas_number(e->values[i].value));
         json_array_append_new(rows, row);
     }
+}
+
+static int describe_sorted(struct admin *a, const quota_alteration *filter,
+                           struct kp_describe_client_quotas_response *r)
+{
+    int status = describe(a, filter, false, r);
+    if (status == ADMIN_OK && r->entries_count > 0)
+        qsort(r->entries, (size_t)r->entries_count, sizeof *r->entries, by_precedence);
+    return status;
+}
+
+int quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r)
+{
+    return describe_sorted(a, &(quota_alteration){0}, r);
 }
 
 static int quotas_list(struct admin *a)
@@ -118,25 +128,23 @@ static int quotas_list(struct admin *a)
                                                  {"IP", "{ip|-}"},
                                                  {"QUOTA", "{quota}"},
                                                  {"VALUE", "{value/exact}"}}};
-    alteration filter;
+    quota_alteration filter;
     struct kp_describe_client_quotas_response r;
     int status = read_entity(a, false, &filter);
     if (status == ADMIN_OK)
-        status = describe(a, &filter, false, &r);
+        status = describe_sorted(a, &filter, &r);
     if (status != ADMIN_OK)
         return status;
-    if (r.entries_count > 0)
-        qsort(r.entries, (size_t)r.entries_count, sizeof *r.entries, by_precedence);
     json_t *rows = json_array();
     for (int32_t i = 0; i < r.entries_count; i++)
         add_rows(rows, &r.entries[i]);
     return admin_print(a, rows, &view);
 }
 
-static int alter(struct admin *a, alteration *change, const struct view *view)
+int quotas_send(struct admin *a, quota_alteration *change, bool validate_only)
 {
     struct kp_alter_client_quotas_request q = {
-        .entries = change, .entries_count = 1, .validate_only = args_flag(&a->args, "dry-run")};
+        .entries = change, .entries_count = 1, .validate_only = validate_only};
     struct kp_alter_client_quotas_response r;
     int rc = admin_call(a, KP_API_ALTER_CLIENT_QUOTAS, &q, &r);
     if (rc)
@@ -144,16 +152,25 @@ static int alter(struct admin *a, alteration *change, const struct view *view)
     for (int32_t i = 0; i < r.entries_count; i++)
         if (r.entries[i].error_code)
             return admin_refusal(a, SLICE_LIT("quotas"), r.entries[i].error_code, r.entries[i].error_message);
+    return ADMIN_OK;
+}
+
+static int alter(struct admin *a, quota_alteration *change, const struct view *view)
+{
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = quotas_send(a, change, dry_run);
+    if (status != ADMIN_OK)
+        return status;
     json_t *rows = json_array();
     for (int32_t i = 0; i < change->ops_count; i++)
         json_array_append_new(rows,
                               json_pack("{s:o, s:o?, s:b}", "quota", admin_text(change->ops[i].key), "value",
-                                        change->ops[i].remove ? NULL : number(change->ops[i].value),
-                                        "dry_run", q.validate_only));
+                                        change->ops[i].remove ? NULL : quotas_number(change->ops[i].value),
+                                        "dry_run", dry_run));
     return admin_print(a, rows, view);
 }
 
-static bool parse_setting(const char *text, struct kp_alter_client_quotas_request_op_data *op)
+bool quotas_parse_setting(const char *text, struct kp_alter_client_quotas_request_op_data *op)
 {
     const char *equals = strchr(text, '=');
     int64_t bytes;
@@ -171,12 +188,12 @@ static bool parse_setting(const char *text, struct kp_alter_client_quotas_reques
 static int quotas_set(struct admin *a)
 {
     static const struct view view = {.line = "{dry_run?would set:set} {quota}={value/exact}"};
-    alteration change;
+    quota_alteration change;
     int status = read_entity(a, true, &change), next = 0;
     if (status != ADMIN_OK)
         return status;
     for (const char *text; (text = args_each(&a->args, "quota", &next)) != NULL;)
-        if (!parse_setting(text, &change.ops[change.ops_count++]))
+        if (!quotas_parse_setting(text, &change.ops[change.ops_count++]))
             return admin_usage(a, "--quota takes KEY=NUMBER, such as producer_byte_rate=10M, not %s", text);
     return change.ops_count > 0 ? alter(a, &change, &view) : admin_usage(a, "--quota KEY=VALUE is needed");
 }
@@ -184,7 +201,7 @@ static int quotas_set(struct admin *a)
 static int quotas_remove(struct admin *a)
 {
     static const struct view view = {.line = "{dry_run?would remove:removed} {quota}"};
-    alteration change;
+    quota_alteration change;
     struct kp_describe_client_quotas_response r = {0};
     int status = read_entity(a, true, &change), next = 0;
     if (status == ADMIN_OK && !args_flag(&a->args, "quota"))

@@ -65,8 +65,7 @@ bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creat
     return true;
 }
 
-// Adds the topic to `rows` if it is created.
-static int create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
+int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
 {
     struct kp_create_topics_response r;
     int rc;
@@ -115,7 +114,7 @@ static int create_all(struct admin *a, struct kp_create_topics_request *q)
     int next = 0, status = ADMIN_OK;
     for (const char *name; status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next));) {
         q->topics[0].name = slice_str(name);
-        int one = create_one(a, q, rows);
+        int one = topics_create_one(a, q, rows);
         status = one == ADMIN_OK ? status : one;
     }
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
@@ -215,6 +214,22 @@ static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json
     return status;
 }
 
+int topics_delete_one(struct admin *a, const char *name)
+{
+    struct kp_delete_topics_request_delete_topic_state topic = {.name = slice_str(name)};
+    struct kp_delete_topics_request q = {.topics = &topic,
+                                         .topics_count = 1,
+                                         .topic_names = &topic.name,
+                                         .topic_names_count = 1,
+                                         .timeout_ms = TOPICS_WAIT_MS};
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    for (int64_t since_ms = 0; q.topics_count > 0;)
+        status = delete_some(a, &q, rows, &since_ms);
+    json_decref(rows);
+    return status;
+}
+
 static int topics_delete(struct admin *a)
 {
     struct kp_delete_topics_request q;
@@ -252,7 +267,7 @@ static int topics_delete(struct admin *a)
 
 // ---- alter
 
-static int set_partitions(struct admin *a, const char *name, int32_t count)
+int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only)
 {
     struct kp_create_partitions_request q;
     struct kp_create_partitions_response r;
@@ -265,7 +280,7 @@ static int set_partitions(struct admin *a, const char *name, int32_t count)
     q.topics = &t;
     q.topics_count = 1;
     q.timeout_ms = TOPICS_WAIT_MS;
-    q.validate_only = args_flag(&a->args, "dry-run");
+    q.validate_only = validate_only;
     int rc;
     int64_t since_ms = 0;
     do
@@ -277,9 +292,16 @@ static int set_partitions(struct admin *a, const char *name, int32_t count)
     for (int32_t i = 0; i < r.results_count; i++)
         if (r.results[i].error_code)
             return admin_refusal(a, r.results[i].name, r.results[i].error_code, r.results[i].error_message);
-    if (!a->json)
-        printf("%s %s: %d partitions\n", q.validate_only ? "would change" : "changed", name, count);
     return ADMIN_OK;
+}
+
+static int set_partitions(struct admin *a, const char *name, int32_t count)
+{
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = topics_add_partitions(a, name, count, dry_run);
+    if (status == ADMIN_OK && !a->json)
+        printf("%s %s: %d partitions\n", dry_run ? "would change" : "changed", name, count);
+    return status;
 }
 
 static int topics_alter(struct admin *a)

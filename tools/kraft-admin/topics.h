@@ -16,6 +16,12 @@ struct kp_create_topics_request_creatable_topic;
 // Adds each --config to the topic. False if one is not KEY=VALUE.
 bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t);
 
+// These print only errors, wait for the quota, and give ADMIN_OK or an exit code.
+struct kp_create_topics_request;
+int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows); // adds a row
+int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only);
+int topics_delete_one(struct admin *a, const char *name);
+
 #define OFFSET_EARLIEST (-2) // timestamps of ListOffsets that mean a place
 #define OFFSET_LATEST (-1)
 

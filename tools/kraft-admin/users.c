@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin users: the SCRAM credentials in the metadata log.
+#include "tools/kraft-admin/users.h"
+
 #include <errno.h>
 #include <unistd.h>
 
@@ -8,11 +10,8 @@
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
-#include "core/security/scram.h"
-#include "tools/kraft-admin/admin.h"
 
 #define SALT_BYTES 24
-#define PASSWORD_BYTES_MAX 1024
 
 static json_t *credential_row(struct slice user, int mechanism)
 {
@@ -49,9 +48,8 @@ static int users_list(struct admin *a)
     return admin_print(a, rows, &view);
 }
 
-// Sets one credential, or deletes it if `password` is NULL. Adds a row unless there was nothing to delete.
-static int alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
-                 int iterations, json_t *rows)
+int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+                int iterations, json_t *rows)
 {
     uint8_t salt[SALT_BYTES], salted[SCRAM_KEY_BYTES_MAX];
     struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion = {
@@ -92,7 +90,7 @@ static int alter_each_mechanism(struct admin *a, const char *user, const char *p
     int status = ADMIN_OK;
     for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
         if (!args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m)))
-            status = alter(a, slice_str(user), m, password, iterations, rows);
+            status = users_alter(a, slice_str(user), m, password, iterations, rows);
     if (json_array_size(rows) > 0) {
         (void)admin_print(a, rows, &view);
         return status;
@@ -115,22 +113,18 @@ static int prompt_password(struct admin *a, const char **out)
 static void read_first_line(FILE *file, struct strbuf *line)
 {
     bool wide = false;
-    for (int c; line->len < 4 * PASSWORD_BYTES_MAX && (c = getc(file)) != EOF && (wide || c != '\n');) {
+    for (int c; line->len < 4 * USERS_PASSWORD_BYTES_MAX && (c = getc(file)) != EOF && (wide || c != '\n');) {
         wide |= line->len == 0 && c >= 0xfe;
         strbuf_add_char(line, (char)c);
     }
     unicode_decode_file(line);
 }
 
-// There is no option for the password itself, because other users can see a command line.
-static int read_password(struct admin *a, const char **out)
+int users_read_password(struct admin *a, const char *path, const char **out)
 {
-    const char *path = args_value(&a->args, "password-file");
-    if (!path && isatty(STDIN_FILENO))
-        return prompt_password(a, out);
     FILE *file = path ? fopen(path, "re") : stdin;
     if (!file)
-        return admin_usage(a, "%s: %s", path, strerror(errno));
+        return err_set(&a->err, ERR_INVALID, "%s: %s", path, strerror(errno));
     struct strbuf line = {0};
     read_first_line(file, &line);
     if (path)
@@ -140,12 +134,28 @@ static int read_password(struct admin *a, const char **out)
     const char *password = *out = arena_printf(&a->arena, "%.*s", (int)len, strbuf_text(&line));
     strbuf_fini(&line);
     if (has_nul)
-        return admin_usage(a, "the password contains a zero byte; save it as UTF-8 text");
+        return err_set(&a->err, ERR_INVALID, "the password contains a zero byte; save it as UTF-8 text");
     if (!slice_is_utf8(slice_str(password)))
         fprintf(stderr, "kraft-admin: warning: the password is not UTF-8, so Java clients cannot use it\n");
     if (len > 0 && (strchr(" \t", password[0]) || strchr(" \t", password[len - 1])))
         fprintf(stderr, "kraft-admin: warning: the password includes the space at its start or end\n");
-    return ADMIN_OK;
+    return 0;
+}
+
+// There is no option for the password itself, because other users can see a command line.
+static int read_password(struct admin *a, const char **out)
+{
+    const char *path = args_value(&a->args, "password-file");
+    if (!path && isatty(STDIN_FILENO))
+        return prompt_password(a, out);
+    return users_read_password(a, path, out) == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+}
+
+bool users_name_is_valid(const char *name)
+{
+    while (*name && (unsigned char)*name < 0x80)
+        name++;
+    return *name == '\0';
 }
 
 static int users_set(struct admin *a)
@@ -154,18 +164,17 @@ static int users_set(struct admin *a)
     int64_t iterations;
     if (!user)
         return ADMIN_USAGE;
-    for (const char *at = user; *at; at++)
-        if ((unsigned char)*at >= 0x80)
-            return admin_usage(a, "a SCRAM user name must be ASCII");
+    if (!users_name_is_valid(user))
+        return admin_usage(a, "a SCRAM user name must be ASCII");
     if (!args_number(&a->args, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN,
                      &iterations))
         return admin_usage(a, "%s", a->args.error);
     int status = read_password(a, &password);
     if (status)
         return status;
-    if (!*password || strlen(password) > PASSWORD_BYTES_MAX)
+    if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
         return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
-                           PASSWORD_BYTES_MAX);
+                           USERS_PASSWORD_BYTES_MAX);
     return alter_each_mechanism(a, user, password, (int)iterations);
 }
 

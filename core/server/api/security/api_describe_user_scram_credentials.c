@@ -6,6 +6,8 @@
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/security/authorize.h"
 #include "core/security/scram.h"
 #include "core/server/api/api.h"
 
@@ -24,13 +26,14 @@ static int list_user(const struct image_scram *credential, void *data)
 }
 
 // Makes a result for each name in the request. False: the request is gone.
-static bool list_named(struct request *rq, describe_response *out)
+static bool list_named(struct request *rq, describe_response *out, struct slice *check)
 {
     const struct kp_describe_user_scram_credentials_request *in =
         REQUEST_DECODE(rq, describe_user_scram_credentials_request);
     size_t count = in && in->users_count > 0 ? (size_t)in->users_count : 0;
     if (!in || !request_has_room(rq, count, sizeof(user_result) + 2 * sizeof(credential_info)))
         return false;
+    *check = kp_tag_get(&in->unknown_tags, KP_TAG_SCRAM_CHECK);
     *out = (describe_response){.throttle_time_ms = rq->throttle_ms, .results_count = (int32_t)count};
     out->results = arena_zalloc(&rq->arena, (count + 1) * sizeof *out->results);
     for (size_t i = 0; i < count; i++)
@@ -46,15 +49,29 @@ static void list_all(struct request *rq, const struct image *image, describe_res
     (void)image_scram_each(image, list_user, out);
 }
 
-static user_result describe_user(struct request *rq, const struct image *image, struct slice user)
+static credential_info describe_credential(struct request *rq, const struct image_scram *c,
+                                           struct slice check)
+{
+    credential_info info = {.mechanism = c->mechanism, .iterations = c->iterations};
+    if (slice_is_null(check))
+        return info;
+    uint8_t *value = arena_alloc(&rq->arena, 1 + c->salt.len);
+    value[0] = scram_equal(check, c->stored_key);
+    if (c->salt.len > 0)
+        memcpy(value + 1, c->salt.data, c->salt.len);
+    kp_tag_add(&info.unknown_tags, KP_TAG_SCRAM_CHECK, slice_of(value, 1 + c->salt.len), &rq->arena);
+    return info;
+}
+
+static user_result describe_user(struct request *rq, const struct image *image, struct slice user,
+                                 struct slice check)
 {
     user_result result = {.user = user,
                           .credential_infos = arena_alloc(&rq->arena, 2 * sizeof(credential_info))};
     for (int mechanism = SCRAM_SHA_256; image && mechanism <= SCRAM_SHA_512; mechanism++) {
         const struct image_scram *found = image_scram(image, (int8_t)mechanism, user);
         if (found)
-            result.credential_infos[result.credential_infos_count++] =
-                (credential_info){.mechanism = found->mechanism, .iterations = found->iterations};
+            result.credential_infos[result.credential_infos_count++] = describe_credential(rq, found, check);
     }
     if (result.credential_infos_count == 0) {
         result.error_code = KE_RESOURCE_NOT_FOUND;
@@ -72,8 +89,11 @@ static void handle(struct request *rq)
 {
     const struct image *image = request_image(rq);
     describe_response out;
-    if (!list_named(rq, &out))
+    struct slice check;
+    if (!list_named(rq, &out, &check))
         return;
+    if (!slice_is_null(check) && !authorize_quiet(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        check = SLICE_NULL; // it tests passwords, so it is for those who could replace them
     bool named = out.results_count > 0;
     if (!named && image)
         list_all(rq, image, &out);
@@ -82,7 +102,7 @@ static void handle(struct request *rq)
     for (int32_t i = 0; i < out.results_count; i++) {
         struct slice user = out.results[i].user;
         if (kept == 0 || !slice_equal(user, out.results[kept - 1].user))
-            out.results[kept++] = describe_user(rq, image, user);
+            out.results[kept++] = describe_user(rq, image, user, check);
         else if (named)
             out.results[kept - 1] =
                 (user_result){.user = user,
@@ -96,7 +116,8 @@ static void handle(struct request *rq)
 static void deny(struct request *rq)
 {
     describe_response out;
-    if (!list_named(rq, &out))
+    struct slice check;
+    if (!list_named(rq, &out, &check))
         return;
     out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
     for (int32_t i = 0; i < out.results_count; i++)

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the sections of kraft-admin apply share: reading entries of the file, and the plan of changes.
+//
+// The whole file is read first. Then each section is compared with the cluster, which validates the changes
+// where its API can. Nothing is changed unless all of that succeeds.
+#ifndef KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
+#define KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
+
+#include "core/base/strbuf.h"
+#include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/apply/document.h"
+
+enum apply_kind { APPLY_TOPICS, APPLY_QUOTAS, APPLY_USERS, APPLY_ACLS, APPLY_CONFIGS, APPLY_KINDS };
+#define APPLY_SECTIONS APPLY_CONFIGS // configs can be pruned, but are part of the topics
+
+// One request that changes the cluster.
+struct apply_step {
+    int (*send)(struct admin *a, const void *request, bool validate_only); // ADMIN_OK or an exit code
+    const void *request;                                                   // in the admin's arena
+    bool validates;                                                        // `send` obeys validate_only
+    bool unverifiable; // a new comparison may ask for this step again
+    int line;          // of the entry that asks for it; 0: none
+    size_t changes;    // how many of the plan's changes it completes, with the steps before it
+};
+
+struct apply {
+    struct admin *a;
+    const char *file;        // for messages
+    const char *directory;   // of the file, with a final slash, or empty
+    bool prune[APPLY_KINDS]; // --prune
+    int status;              // of the last failure; the work goes on to find further ones
+    int failures;
+    json_t *seen;        // "KIND NAME" -> line, of each thing that the file declares
+    json_t *changes;     // the differences, as they are printed
+    struct strbuf steps; // an array of struct apply_step
+};
+
+struct apply_section {
+    const char *name;
+    const char *const *keys; // of an entry; ends with NULL
+    size_t entry_size;
+    // Fills in a zeroed entry from a map that has only known keys. Does not use the cluster.
+    void (*read)(struct apply *p, const struct node *map, void *entry);
+    void (*plan)(struct apply *p, void *entries, size_t count);
+    // Appends an entry for everything that exists. ADMIN_OK or an exit code.
+    int (*export)(struct admin *a, json_t *entries);
+};
+extern const struct apply_section apply_topics, apply_quotas, apply_users, apply_acls;
+
+// Reports a mistake in the file.
+void apply_error(struct apply *p, int line, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+// Makes the admin's messages start with this line of the file (0: with none), until apply_check.
+void apply_locate(struct apply *p, int line);
+// Records a failure, which was printed. True for ADMIN_OK.
+bool apply_check(struct apply *p, int status);
+
+// These report a value of the wrong form, and then return what they do for an absent key: NULL or 0.
+const char *apply_scalar(struct apply *p, const struct node *value);
+const char *apply_text(struct apply *p, const struct node *map, const char *key);
+int64_t apply_number(struct apply *p, const struct node *map, const char *key, int64_t low, int64_t high);
+const struct node *apply_pairs(struct apply *p, const struct node *map, const char *key); // the first one
+// Iterates over a value that is one scalar or a list of them. `previous` starts as NULL.
+const struct node *apply_next(struct apply *p, const struct node *value, const struct node *previous);
+// Turns 6.048e+08, as Helm prints a large integer, back into 604800000. Other text stays as it is.
+const char *apply_integer_text(struct apply *p, const char *text);
+
+// Notes that the file declares a thing, and reports a second declaration.
+void apply_declare(struct apply *p, int line, const char *kind, const char *name);
+bool apply_is_declared(struct apply *p, const char *kind, const char *name);
+
+// Adds a difference to the plan. The next step that is added carries it out. `detail` may be NULL.
+void apply_add_change(struct apply *p, const char *action, const char *kind, const char *name,
+                      const char *detail);
+void apply_add_step(struct apply *p, struct apply_step step);
+
+// A terminated copy in the admin's arena.
+const char *apply_string(struct admin *a, struct slice text);
+
+#endif

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads a YAML document into a tree with line numbers, and writes one, with libyaml.
+#ifndef KRAFT_TOOLS_ADMIN_APPLY_DOCUMENT_H
+#define KRAFT_TOOLS_ADMIN_APPLY_DOCUMENT_H
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "core/base/arena.h"
+#include "core/base/err.h"
+
+enum node_type { NODE_NULL, NODE_SCALAR, NODE_LIST, NODE_MAP };
+
+// Aliases and merge keys are resolved. A scalar has no type: 1.10 and "no" are text as they were written.
+struct node {
+    enum node_type type;
+    int line;           // from 1; that of the key, for a value in a map
+    const char *key;    // if the node is a value in a map; unique there
+    const char *text;   // of a scalar; UTF-8
+    struct node *first; // child of a list or map
+    struct node *next;  // sibling
+};
+
+// An empty text gives a null node. ERR_INVALID, with a message that starts with the line number.
+int document_read(struct slice text, struct arena *arena, struct node **out, struct errmsg *msg);
+// The value of a key in a map; NULL if it is absent or null.
+const struct node *document_get(const struct node *map, const char *key);
+
+bool document_write(json_t *document, FILE *out);
+
+#endif

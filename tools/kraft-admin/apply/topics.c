@@ -1,0 +1,359 @@
+// SPDX-License-Identifier: Apache-2.0
+// The section `topics` of kraft-admin apply: partitions, replication factors and configs.
+#include "tools/kraft-admin/topics.h"
+
+#include <stdlib.h>
+
+#include "core/config/check.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/create_topics_request.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/configs.h"
+#include "tools/kraft-admin/moves.h"
+
+#define EXACT_DOUBLE_MAX ((int64_t)1 << 53)
+
+typedef struct kp_metadata_response_metadata_response_topic listed_topic;
+typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
+
+struct topic {
+    const struct node *map;
+    const char *name;
+    int32_t partitions, factor; // 0: not given
+    struct kp_create_topics_request_creatable_topic_config *configs;
+    int32_t configs_count;
+};
+
+// ---- reading
+
+static const char *config_text(struct apply *p, const struct node *value)
+{
+    const char *text = "";
+    int count = 0;
+    for (const struct node *n = NULL; (n = apply_next(p, value, n)) != NULL;) {
+        if (strlen(text) > INT16_MAX) // config_check or the server refuses it
+            break;
+        text = arena_printf(&p->a->arena, "%s%s%s", text, count++ ? "," : "", n->text);
+    }
+    return apply_integer_text(p, text);
+}
+
+static void read_config(struct apply *p, const struct node *n, struct topic *t)
+{
+    struct slice name = slice_str(n->key);
+    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, name);
+    if (!key) {
+        const char *similar = config_nearest(CONFIG_KIND_TOPIC, name);
+        apply_error(p, n->line, "unknown topic config '%s'%s%s", n->key, similar ? "; did you mean " : "",
+                    similar ? similar : "");
+        return;
+    }
+    int failures = p->failures;
+    struct slice value = configs_expand_units(p->a, CONFIG_RESOURCE_TOPIC, name, config_text(p, n));
+    struct errmsg why;
+    if (p->failures == failures && config_check(key, value, &why) != 0)
+        apply_error(p, n->line, "%s", why.text);
+    t->configs[t->configs_count++] =
+        (struct kp_create_topics_request_creatable_topic_config){.name = name, .value = value};
+}
+
+static void read_topic(struct apply *p, const struct node *map, void *entry)
+{
+    struct topic *t = entry;
+    t->map = map;
+    t->name = apply_text(p, map, "name");
+    t->partitions = (int32_t)apply_number(p, map, "partitions", 1, INT32_MAX);
+    t->factor = (int32_t)apply_number(p, map, "replicationFactor", 1, INT16_MAX);
+    const struct node *configs = apply_pairs(p, map, "configs");
+    size_t count = 0;
+    for (const struct node *n = configs; n; n = n->next)
+        count++;
+    t->configs = arena_alloc(&p->a->arena, count * sizeof *t->configs + 1);
+    for (const struct node *n = configs; n; n = n->next)
+        read_config(p, n, t);
+    struct slice name = slice_str(t->name);
+    if (!t->name)
+        apply_error(p, map->line, "a topic needs a name");
+    else if (topic_name_check(name))
+        apply_error(p, map->line, "invalid topic name '%s': %s", t->name, topic_name_check(name));
+    else if (topic_name_is_internal(name))
+        apply_error(p, map->line, "%s is an internal topic, which the brokers manage", t->name);
+    else
+        apply_declare(p, map->line, "topic", t->name);
+}
+
+// ---- requests
+
+static int send_create(struct admin *a, const void *request, bool validate_only)
+{
+    const struct topic *t = request;
+    struct kp_create_topics_request_creatable_topic created = {
+        .name = slice_str(t->name),
+        .num_partitions = t->partitions ? t->partitions : -1,
+        .replication_factor = (int16_t)(t->factor ? t->factor : -1),
+        .configs = t->configs,
+        .configs_count = t->configs_count};
+    struct kp_create_topics_request q = {
+        .topics = &created, .topics_count = 1, .timeout_ms = a->timeout_ms, .validate_only = validate_only};
+    json_t *rows = json_array();
+    int status = topics_create_one(a, &q, rows);
+    json_decref(rows);
+    return status;
+}
+
+static int send_partitions(struct admin *a, const void *request, bool validate_only)
+{
+    const struct topic *t = request;
+    return topics_add_partitions(a, t->name, t->partitions, validate_only);
+}
+
+static int send_configs(struct admin *a, const void *request, bool validate_only)
+{
+    config_changes changes = *(const config_changes *)request;
+    return configs_send(a, &changes, validate_only);
+}
+
+// The comparison has computed the moves already, which validated them.
+static int send_factor(struct admin *a, const void *request, bool validate_only)
+{
+    const struct topic *t = request;
+    bool needed;
+    return validate_only ? ADMIN_OK : moves_start_factor(a, t->name, t->factor, false, &needed);
+}
+
+static int send_delete(struct admin *a, const void *request, bool validate_only)
+{
+    return validate_only ? ADMIN_OK : topics_delete_one(a, request);
+}
+
+// ---- comparing
+
+static int by_name(const void *a, const void *b)
+{
+    return slice_compare(((const listed_topic *)a)->name, ((const listed_topic *)b)->name);
+}
+
+static int list_topics(struct admin *a, struct kp_metadata_response *out)
+{
+    int status = admin_metadata(a, NULL, out);
+    if (status == ADMIN_OK && out->topics_count > 0)
+        qsort(out->topics, (size_t)out->topics_count, sizeof *out->topics, by_name);
+    return status;
+}
+
+// 0 if the partitions differ, as they do while replicas move.
+static int32_t factor_of(const listed_topic *t)
+{
+    for (int32_t i = 1; i < t->partitions_count; i++)
+        if (t->partitions[i].replica_nodes_count != t->partitions[0].replica_nodes_count)
+            return 0;
+    return t->partitions_count > 0 ? t->partitions[0].replica_nodes_count : 0;
+}
+
+// The controller sets and removes these while it moves replicas.
+static bool belongs_to_moves(const char *key)
+{
+    return strstr(key, ".replication.throttled.replicas") != NULL;
+}
+
+// A server may return a value in another spelling than it was given.
+static bool same_value(struct slice name, struct slice x, struct slice y)
+{
+    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, name);
+    struct slice item_x, item_y;
+    int64_t long_x, long_y;
+    double double_x, double_y;
+    bool bool_x, bool_y;
+    if (config_read_long(x, &long_x) && config_read_long(y, &long_y))
+        return long_x == long_y;
+    if (key->type == CONFIG_DOUBLE && config_read_double(x, &double_x) && config_read_double(y, &double_y))
+        return double_x == double_y;
+    if (config_read_bool(x, &bool_x) && config_read_bool(y, &bool_y))
+        return bool_x == bool_y;
+    for (;;) {
+        bool more_x = config_list_next(&x, &item_x), more_y = config_list_next(&y, &item_y);
+        if (!more_x || !more_y || !slice_equal(item_x, item_y))
+            return !more_x && !more_y;
+    }
+}
+
+// A null `value` deletes the config.
+static void change_config(struct apply *p, config_changes *changes, const char *key, const char *old,
+                          struct slice value)
+{
+    bool deletes = slice_is_null(value);
+    changes->configs[changes->configs_count++] =
+        (struct kp_incremental_alter_configs_request_alterable_config){
+            .name = slice_str(key),
+            .config_operation = deletes ? CONFIGS_OP_DELETE : CONFIGS_OP_SET,
+            .value = value};
+    apply_add_change(p, deletes ? "delete" : "change", "config", (const char *)changes->resource_name.data,
+                     arena_printf(&p->a->arena, "%s: %s -> %s", key, old ? old : "(default)",
+                                  deletes ? "(default)" : apply_string(p->a, value)));
+}
+
+static void compare_configs(struct apply *p, const struct topic *t)
+{
+    struct admin *a = p->a;
+    json_t *own = json_object(), *value;
+    const char *key;
+    apply_locate(p, t->map->line);
+    if (!apply_check(p, configs_of_topic(a, slice_str(t->name), own))) {
+        json_decref(own);
+        return;
+    }
+    config_changes changes = {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = slice_str(t->name)};
+    changes.configs = arena_alloc(&a->arena, ((size_t)t->configs_count + json_object_size(own) + 1) *
+                                                 sizeof *changes.configs);
+    for (int32_t i = 0; i < t->configs_count; i++) {
+        key = (const char *)t->configs[i].name.data;
+        const char *old = json_string_value(json_object_get(own, key));
+        if (!old || !same_value(t->configs[i].name, slice_str(old), t->configs[i].value))
+            change_config(p, &changes, key, old, t->configs[i].value);
+        json_object_del(own, key);
+    }
+    json_object_foreach(own, key, value)
+    {
+        if (p->prune[APPLY_CONFIGS] && !belongs_to_moves(key))
+            change_config(p, &changes, apply_string(a, slice_str(key)), json_string_value(value), SLICE_NULL);
+    }
+    json_decref(own);
+    if (changes.configs_count > 0)
+        apply_add_step(p, (struct apply_step){.send = send_configs,
+                                              .request = arena_dup(&a->arena, &changes, sizeof changes),
+                                              .validates = true,
+                                              .line = t->map->line});
+}
+
+static void compare_topic(struct apply *p, const struct topic *t, const listed_topic *now)
+{
+    struct admin *a = p->a;
+    struct apply_step step = {.request = t, .validates = true};
+    if (t->configs_count > 0 || p->prune[APPLY_CONFIGS])
+        compare_configs(p, t);
+    if (t->partitions && t->partitions != now->partitions_count) {
+        step.send = send_partitions;
+        step.line = document_get(t->map, "partitions")->line;
+        apply_locate(p, step.line);
+        if (apply_check(p, t->partitions > now->partitions_count
+                               ? ADMIN_OK
+                               : admin_refused(a, "%s has %d partitions, and partitions cannot be removed",
+                                               t->name, now->partitions_count))) {
+            apply_add_change(
+                p, "change", "topic", t->name,
+                arena_printf(&a->arena, "partitions: %d -> %d", now->partitions_count, t->partitions));
+            apply_add_step(p, step);
+        }
+    }
+    if (!t->factor || t->factor == factor_of(now))
+        return;
+    bool needed; // false while earlier moves are on their way to this factor
+    step.send = send_factor;
+    step.unverifiable = true;
+    step.line = document_get(t->map, "replicationFactor")->line;
+    apply_locate(p, step.line);
+    if (apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)) && needed) {
+        apply_add_change(
+            p, "change", "topic", t->name,
+            arena_printf(&a->arena, "replicationFactor: %s -> %d, moved in the background",
+                         factor_of(now) ? arena_printf(&a->arena, "%d", factor_of(now)) : "mixed",
+                         t->factor));
+        apply_add_step(p, step);
+    }
+}
+
+// `shapes` has the topics that are to be created. The cluster validates each alone and misses their
+// collisions.
+static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes)
+{
+    const char *shape = apply_string(p->a, topic_name_shape(slice_str(t->name), &p->a->arena));
+    const char *other = json_string_value(json_object_get(shapes, shape));
+    if (other)
+        apply_error(p, t->map->line, "%s collides with %s: '.' and '_' count as the same", t->name, other);
+    json_object_set_new(shapes, shape, json_string(t->name));
+    struct strbuf detail = {0};
+    if (t->partitions)
+        strbuf_printf(&detail, ", partitions: %d", t->partitions);
+    if (t->factor)
+        strbuf_printf(&detail, ", replicationFactor: %d", t->factor);
+    for (int32_t i = 0; i < t->configs_count; i++)
+        strbuf_printf(&detail, ", " SLICE_FMT ": " SLICE_FMT, SLICE_ARG(t->configs[i].name),
+                      SLICE_ARG(t->configs[i].value));
+    apply_add_change(p, "create", "topic", t->name, detail.len ? detail.data + 2 : NULL);
+    strbuf_fini(&detail);
+    apply_add_step(
+        p, (struct apply_step){.send = send_create, .request = t, .validates = true, .line = t->map->line});
+}
+
+static void plan_topics(struct apply *p, void *entries, size_t count)
+{
+    struct kp_metadata_response r;
+    if (!apply_check(p, list_topics(p->a, &r)))
+        return;
+    json_t *shapes = json_object();
+    for (const struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
+        const listed_topic key = {.name = slice_str(t->name)};
+        const listed_topic *now =
+            r.topics_count > 0 ? bsearch(&key, r.topics, (size_t)r.topics_count, sizeof key, by_name) : NULL;
+        if (now)
+            compare_topic(p, t, now);
+        else
+            plan_creation(p, t, shapes);
+    }
+    json_decref(shapes);
+    for (int32_t i = 0; p->prune[APPLY_TOPICS] && i < r.topics_count; i++) {
+        const char *name = apply_string(p->a, r.topics[i].name);
+        if (r.topics[i].is_internal || strncmp(name, "__", 2) == 0 || apply_is_declared(p, "topic", name))
+            continue;
+        apply_add_change(p, "delete", "topic", name, "with all its records");
+        apply_add_step(p, (struct apply_step){.send = send_delete, .request = name, .validates = true});
+    }
+}
+
+// ---- exporting
+
+// Larger integers stay text, because many readers of YAML and JSON would round them.
+static json_t *typed_value(const char *text)
+{
+    int64_t number;
+    bool truth;
+    if (config_read_long(slice_str(text), &number) && number > -EXACT_DOUBLE_MAX && number < EXACT_DOUBLE_MAX)
+        return json_integer(number);
+    return config_read_bool(slice_str(text), &truth) ? json_boolean(truth) : json_string(text);
+}
+
+static int export_topics(struct admin *a, json_t *entries)
+{
+    struct kp_metadata_response r;
+    int status = list_topics(a, &r);
+    for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++) {
+        const listed_topic *t = &r.topics[i];
+        if (t->is_internal)
+            continue;
+        json_t *own = json_object(), *configs = NULL, *value;
+        const char *key;
+        status = configs_of_topic(a, t->name, own);
+        json_object_foreach(own, key, value)
+        {
+            if (!json_is_string(value) || belongs_to_moves(key))
+                continue;
+            configs = configs ? configs : json_object();
+            json_object_set_new(configs, key, typed_value(json_string_value(value)));
+        }
+        json_decref(own);
+        json_array_append_new(entries, json_pack("{s:o, s:i, s:o*, s:o*}", "name", admin_text(t->name),
+                                                 "partitions", t->partitions_count, "replicationFactor",
+                                                 factor_of(t) ? json_integer(factor_of(t)) : NULL, "configs",
+                                                 configs));
+    }
+    return status;
+}
+
+const struct apply_section apply_topics = {
+    .name = "topics",
+    .keys = (const char *const[]){"name", "partitions", "replicationFactor", "configs", NULL},
+    .entry_size = sizeof(struct topic),
+    .read = read_topic,
+    .plan = plan_topics,
+    .export = export_topics};

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// The section `users` of kraft-admin apply: SCRAM credentials, with passwords from files or variables.
+#include "tools/kraft-admin/users.h"
+
+#include <stdlib.h>
+
+#include "core/protocol/gen/describe_user_scram_credentials_request.h"
+#include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/apply/apply.h"
+
+typedef struct kp_describe_user_scram_credentials_response_describe_user_scram_credentials_result listed_user;
+typedef struct kp_describe_user_scram_credentials_response_credential_info listed_credential;
+
+struct user {
+    int line;
+    const char *name;
+    const char *password; // NULL: the user must exist
+    unsigned mechanisms;  // a bit for each; 0: not given
+    int iterations;       // 0: not given
+};
+
+struct credential {
+    const char *user;
+    enum scram_mechanism mechanism;
+    const char *password; // NULL: delete it
+    int iterations;
+};
+
+static const char *read_password(struct apply *p, const struct node *map)
+{
+    const char *path = apply_text(p, map, "passwordFile"), *variable = apply_text(p, map, "passwordEnv");
+    const char *password = variable ? getenv(variable) : NULL;
+    if (!path && !variable)
+        return NULL;
+    int line = document_get(map, path ? "passwordFile" : "passwordEnv")->line;
+    if (path && *path != '/')
+        path = arena_printf(&p->a->arena, "%s%s", *p->directory ? p->directory : "./", path);
+    if (path && variable)
+        apply_error(p, line, "give either passwordFile or passwordEnv");
+    else if (path && users_read_password(p->a, path, &password) != 0)
+        apply_error(p, line, "%s", p->a->err.text);
+    else if (!password)
+        apply_error(p, line, "the variable %s is not set", variable);
+    else if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
+        apply_error(p, line, "the password in %s must have 1 to %d bytes", path ? path : variable,
+                    USERS_PASSWORD_BYTES_MAX);
+    else if (!path) // as for a file: a Secret made with echo ends in a line break
+        password = arena_printf(&p->a->arena, "%.*s", (int)strcspn(password + 1, "\r\n") + 1, password);
+    return password;
+}
+
+static void read_user(struct apply *p, const struct node *map, void *entry)
+{
+    struct user *u = entry;
+    u->line = map->line;
+    u->name = apply_text(p, map, "name");
+    u->password = read_password(p, map);
+    u->iterations = (int)apply_number(p, map, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
+    const struct node *mechanisms = document_get(map, "mechanisms");
+    for (const struct node *n = NULL; (n = apply_next(p, mechanisms, n)) != NULL;) {
+        enum scram_mechanism m;
+        if (scram_mechanism_parse(slice_str(n->text), &m))
+            u->mechanisms |= 1u << m;
+        else
+            apply_error(p, n->line, "a mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not '%s'", n->text);
+    }
+    if (mechanisms && mechanisms->type == NODE_LIST && !mechanisms->first)
+        apply_error(p, mechanisms->line, "a user needs at least one mechanism");
+    if (!u->name || !*u->name) {
+        apply_error(p, map->line, "a user needs a name");
+        return;
+    }
+    if (u->password && !users_name_is_valid(u->name))
+        apply_error(p, map->line, "a SCRAM user name must be ASCII");
+    apply_declare(p, map->line, "user", u->name);
+}
+
+// `user` NULL: all. A `key` that is not null asks for the salts, and whether it is the stored key.
+static int describe(struct admin *a, const char *user, struct slice key,
+                    struct kp_describe_user_scram_credentials_response *r)
+{
+    struct kp_describe_user_scram_credentials_request_user_name only = {.name = slice_str(user)};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = user != NULL};
+    if (!slice_is_null(key))
+        kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_CHECK, key, &a->arena);
+    int rc = admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r->error_code ? admin_refusal(a, SLICE_LIT("users"), r->error_code, r->error_message) : ADMIN_OK;
+}
+
+static const listed_credential *find_credential(const struct kp_describe_user_scram_credentials_response *r,
+                                                const char *user, enum scram_mechanism m)
+{
+    for (const listed_user *u = r->results; u < r->results + r->results_count; u++)
+        for (int32_t i = 0; i < u->credential_infos_count && slice_equal_str(u->user, user); i++)
+            if (u->credential_infos[i].mechanism == (int8_t)m)
+                return &u->credential_infos[i];
+    return NULL;
+}
+
+static bool has_password(struct apply *p, const struct credential *c, struct slice salt)
+{
+    uint8_t salted[SCRAM_KEY_BYTES_MAX];
+    struct scram_keys keys;
+    struct kp_describe_user_scram_credentials_response r;
+    if (!scram_salt_password(c->mechanism, slice_str(c->password), salt, c->iterations, salted) ||
+        !scram_derive_keys(c->mechanism, salted, &keys) ||
+        !apply_check(p, describe(p->a, c->user, slice_of(keys.stored_key, keys.len), &r)))
+        return false;
+    const listed_credential *now = find_credential(&r, c->user, c->mechanism);
+    struct slice answer = now ? kp_tag_get(&now->unknown_tags, KP_TAG_SCRAM_CHECK) : SLICE_NULL;
+    return answer.len > 0 && answer.data[0] == 1;
+}
+
+static int send_credential(struct admin *a, const void *request, bool validate_only)
+{
+    const struct credential *c = request;
+    (void)validate_only;
+    json_t *rows = json_array();
+    int status = users_alter(a, slice_str(c->user), c->mechanism, c->password, c->iterations, rows);
+    json_decref(rows);
+    return status;
+}
+
+static void add(struct apply *p, int line, const char *action, const struct credential *c, const char *detail,
+                bool unverifiable)
+{
+    struct arena *arena = &p->a->arena;
+    apply_add_change(p, action, "user", c->user,
+                     arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
+    apply_add_step(p, (struct apply_step){.send = send_credential,
+                                          .request = arena_dup(arena, c, sizeof *c),
+                                          .unverifiable = unverifiable,
+                                          .line = line});
+}
+
+static void compare_credential(struct apply *p, const struct user *u, enum scram_mechanism m,
+                               const listed_credential *now)
+{
+    int iterations = u->iterations ? u->iterations : now ? now->iterations : SCRAM_ITERATIONS_MIN;
+    const struct credential c = {u->name, m, u->password, iterations};
+    struct slice check = now ? kp_tag_get(&now->unknown_tags, KP_TAG_SCRAM_CHECK) : SLICE_NULL;
+    if (!u->password) {
+        apply_locate(p, u->line);
+        (void)apply_check(
+            p, now && now->iterations == iterations
+                   ? ADMIN_OK
+                   : admin_refused(p->a, "to %s the %s credential of %s, add passwordFile or passwordEnv",
+                                   now ? "change" : "create", scram_mechanism_name(m), u->name));
+    } else if (!now) {
+        add(p, u->line, "create", &c, "", false);
+    } else if (now->iterations != iterations) {
+        add(p, u->line, "change", &c,
+            arena_printf(&p->a->arena, ", iterations: %d -> %d", now->iterations, iterations), false);
+    } else if (check.len == 0) {
+        add(p, u->line, "change", &c, ", password set again because this broker cannot compare it", true);
+    } else if (!has_password(p, &c, slice_of(check.data + 1, check.len - 1))) {
+        add(p, u->line, "change", &c, ", new password", false);
+    }
+}
+
+// Without `mechanisms`, a password is for both, and an entry without one is content with what exists.
+static unsigned mechanisms_of(const struct user *u,
+                              const struct kp_describe_user_scram_credentials_response *r)
+{
+    unsigned existing = 0;
+    for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+        existing |= find_credential(r, u->name, m) ? 1u << m : 0;
+    if (u->mechanisms)
+        return u->mechanisms;
+    return !u->password && existing ? existing : 1u << SCRAM_SHA_256 | 1u << SCRAM_SHA_512;
+}
+
+static void plan_users(struct apply *p, void *entries, size_t count)
+{
+    struct kp_describe_user_scram_credentials_response r;
+    if (!apply_check(p, describe(p->a, NULL, SLICE_LIT(""), &r)))
+        return;
+    json_t *wanted = json_object(); // name -> mechanisms
+    for (const struct user *u = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; u++) {
+        unsigned mechanisms = mechanisms_of(u, &r);
+        json_object_set_new(wanted, u->name, json_integer(mechanisms));
+        for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+            if (mechanisms & 1u << m)
+                compare_credential(p, u, m, find_credential(&r, u->name, m));
+    }
+    const char *own = kclient_login_name(p->a->client->opts.security);
+    for (int32_t i = 0; p->prune[APPLY_USERS] && i < r.results_count; i++) {
+        const char *name = apply_string(p->a, r.results[i].user);
+        json_int_t kept = json_integer_value(json_object_get(wanted, name));
+        if (!kept && own && strcmp(own, name) == 0)
+            (void)apply_check(
+                p, admin_refused(p->a, "--prune would delete your own user; add %s to the file", name));
+        for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+            if (!(kept & 1 << m) && find_credential(&r, name, m))
+                add(p, 0, "delete", &(struct credential){.user = name, .mechanism = m}, "", false);
+    }
+    json_decref(wanted);
+}
+
+static int export_users(struct admin *a, json_t *entries)
+{
+    struct kp_describe_user_scram_credentials_response r;
+    int status = describe(a, NULL, SLICE_NULL, &r);
+    for (int32_t i = 0; status == ADMIN_OK && i < r.results_count; i++) {
+        const listed_user *u = &r.results[i];
+        json_t *mechanisms = json_array();
+        int32_t iterations = 0; // if the credentials agree
+        for (int32_t k = 0; k < u->credential_infos_count; k++) {
+            const listed_credential *c = &u->credential_infos[k];
+            if (c->mechanism == SCRAM_SHA_256 || c->mechanism == SCRAM_SHA_512)
+                json_array_append_new(mechanisms,
+                                      json_string(scram_mechanism_name((enum scram_mechanism)c->mechanism)));
+            iterations = k == 0 || iterations == c->iterations ? c->iterations : 0;
+        }
+        json_array_append_new(entries,
+                              json_pack("{s:o, s:o, s:o*}", "name", admin_text(u->user), "mechanisms",
+                                        mechanisms, "iterations",
+                                        iterations > SCRAM_ITERATIONS_MIN ? json_integer(iterations) : NULL));
+    }
+    return status;
+}
+
+const struct apply_section apply_users = {
+    .name = "users",
+    .keys = (const char *const[]){"name", "passwordFile", "passwordEnv", "mechanisms", "iterations", NULL},
+    .entry_size = sizeof(struct user),
+    .read = read_user,
+    .plan = plan_users,
+    .export = export_users};
