@@ -65,7 +65,10 @@ static const struct config_key keys[] = {
      .value = "2000",
      .valid = "[0,...]",
      .kind = CONFIG_KIND_BROKER,
-     .type = CONFIG_INT},
+     .type = CONFIG_INT,
+     .flags = CONFIG_OBEYED,
+     .doc = "Timeout for a fetch of the metadata log. Raising it turns quick controller elections off, "
+            "unless kraft.failover.silence.ms is set."},
     {.name = "controller.quorum.request.timeout.ms",
      .value = "2000",
      .valid = "[0,...]",
