@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The parts of the table of keys, each sorted by name; for core/config only.
+// The parts of the table of keys, each sorted by name; for core/config and its manual only.
 #ifndef KRAFT_CONFIG_TABLE_H
 #define KRAFT_CONFIG_TABLE_H
 

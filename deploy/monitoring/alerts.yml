@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alert rules for Kraft. They need the job name and the cluster label of prometheus.yml.
-# The runbook is in docs/operations.md, under "Alerts".
+# tools/generate/alerts_manual.py makes docs/alerts.md from each description and runbook.
 groups:
   - name: kraft
     rules:
@@ -10,6 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} does not answer scrapes'
+          description: A node has not answered scrapes for 1 minute.
           runbook: Run `kraft-admin brokers list`. If the node is down, read the end of its log and start it. If it is up, check `http.listener` and the network.
 
       - alert: KraftNodeRestarting
@@ -17,6 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} restarts again and again'
+          description: A node started three times in 15 minutes.
           runbook: Read the last ERROR line before each start, and check for memory kills and failing liveness probes. `kraft-admin brokers list` shows whether it is in sync again.
 
       - alert: KraftNoActiveController
@@ -25,6 +27,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The cluster has {{ $value }} active controllers'
+          description: There has not been exactly one active controller for 1 minute.
           runbook: Start controllers until a majority runs, then check `kraft-admin quorum describe`. Two active ones mean that two clusters share a `kafka_cluster` label.
 
       - alert: KraftControllerUnstable
@@ -33,6 +36,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The active controller keeps changing'
+          description: Elections have kept happening for 5 minutes.
           runbook: Look for a lagging voter with `kraft-admin quorum describe`, then check its disk latency, processor and network.
 
       - alert: KraftBrokerFenced
@@ -41,6 +45,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} registered brokers are down'
+          description: A registered broker has been down for 1 minute.
           runbook: Find it with `kraft-admin brokers list` and start it. If it is gone for good, replace it.
 
       - alert: KraftOfflinePartitions
@@ -49,6 +54,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} partitions have no leader'
+          description: A partition has had no leader for 30 seconds.
           runbook: Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for one of them. Start the broker that it names.
 
       - alert: KraftUnderMinIsr
@@ -57,6 +63,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} partitions reject acks=all'
+          description: A partition has rejected `acks=all` for 30 seconds.
           runbook: Run `kraft-admin topics describe --unhealthy` and bring a replica back. Lowering `min.insync.replicas` restores writes but risks records.
 
       - alert: KraftUnderReplicated
@@ -65,6 +72,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} partitions have a replica out of sync'
+          description: A replica has been out of sync for 5 minutes.
           runbook: Restart no other broker. Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for the cause.
 
       - alert: KraftUncleanElection
@@ -72,6 +80,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'An election may have lost records'
+          description: A leader was elected that may lack records.
           runbook: The log of the controller names the partitions. Tell their owners, and check consumer positions with `kraft-admin groups describe`.
 
       - alert: KraftCommittedRecordsSetAside
@@ -79,6 +88,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} holds committed records that its leader has lost'
+          description: A replica holds committed records that its leader has lost.
           runbook: List the files with `kraft-admin log-dirs`, produce their records again with `kraft-admin replay`, then delete them with `kraft-admin log-dirs remove`.
 
       - alert: KraftUnconfirmedRecordsSetAside
@@ -92,6 +102,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has set aside records that may have been committed'
+          description: A replica has set aside records that may have been committed, and an election was unclean.
           runbook: If the election concerned their partition, replay them.
 
       - alert: KraftClockAhead
@@ -100,6 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The clock of {{ $labels.instance }} is {{ $value }} seconds ahead of the other nodes'
+          description: A broker's clock has been over a minute ahead of the other nodes for 5 minutes.
           runbook: Correct the wrong clock. Meanwhile the broker applies retention to replicated partitions by the other nodes' time.
 
       - alert: KraftIsrShrinking
@@ -108,6 +120,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Followers of {{ $labels.instance }} keep falling behind'
+          description: Followers have kept falling out of sync for 5 minutes.
           runbook: Find the slow follower with `kraft-admin partitions explain`, then check its disk and network. Lower the throttle of a running move.
 
       - alert: KraftLeaderImbalance
@@ -116,6 +129,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} partitions are not led by their preferred replica'
+          description: Leaders have been away from their preferred brokers for 30 minutes.
           runbook: Run `kraft-admin topics elect` once all replicas are in sync.
 
       - alert: KraftLogDirOffline
@@ -123,6 +137,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'A log directory of {{ $labels.instance }} has failed'
+          description: A log directory has failed.
           runbook: Find it with `kraft-admin log-dirs`, then repair or replace the disk.
 
       - alert: KraftReplicaDamaged
@@ -131,6 +146,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
+          description: A replica has been damaged for 5 minutes.
           runbook: The log of the broker names the partitions and offsets. Start their other replicas, then run `kraft-admin partitions verify`. Do not delete the damaged files.
 
       - alert: KraftDamageFound
@@ -139,6 +155,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} found damage in a log'
+          description: A broker found damage in the last hour.
           runbook: Repair is automatic. Check the disk and memory of the machine, and run `kraft-admin partitions verify` to find any other damage.
 
       - alert: KraftDiskFull
@@ -146,6 +163,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} refuses writes'
+          description: A log directory refuses writes.
           runbook: Free space with `kraft-admin topics trim` or a shorter retention.
 
       - alert: KraftDiskFilling
@@ -154,6 +172,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} will soon be full'
+          description: Under 10% is free, or the disk will be full in 4 hours.
           runbook: Find the largest topics with `kraft-admin brokers describe`. Shorten their retention, or add a broker.
 
       - alert: KraftBrokerBusy
@@ -162,6 +181,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The data loops of {{ $labels.instance }} are almost saturated'
+          description: The data loops have been over 70% busy for 5 minutes.
           runbook: Check the spread with `kraft-admin rebalance --plan`. If it is even, have producers send larger batches or add a broker.
 
       - alert: KraftMemoryFilling
@@ -170,6 +190,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The memory for {{ $labels.use }} on {{ $labels.instance }} is running short'
+          description: Groups, transactional ids or producers have used over 60% of their share of memory for 15 minutes.
           runbook: Delete unused groups with `kraft-admin groups delete`, or find the application that keeps creating groups, transactional ids or producers. If the use is real, give the node more memory or raise `kraft.memory.budget.bytes`.
 
       - alert: KraftMemoryRefusals
@@ -177,6 +198,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is refusing clients for lack of memory for {{ $labels.use }}'
+          description: A node refused or dropped something for lack of memory in the last 15 minutes.
           runbook: The `use` label names the share. For `requests`, the log names the client. Fix the client, or give the node more memory or raise `kraft.memory.budget.bytes`.
 
       - alert: KraftProduceSlow
@@ -185,6 +207,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Produce requests to {{ $labels.instance }} are slow'
+          description: The 95th percentile has been over 100 ms for 5 minutes.
           runbook: See the produce stages on the dashboard. Local time points to this broker; remote time to a flush, a follower or a move (`kraft-admin rebalance --status`).
 
       - alert: KraftConsumerLagging
@@ -193,6 +216,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
+          description: A group has been over 5 minutes behind for 15 minutes.
           runbook: Run `kraft-admin groups describe`. Start or add consumers, or remove an abandoned group with `kraft-admin groups delete`.
 
       - alert: KraftShareGroupLagging
@@ -201,6 +225,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Share group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
+          description: A share group's oldest unfinished record has been over 5 minutes old for 15 minutes.
           runbook: Run `kraft-admin groups describe`, which names the member that holds the oldest record. Start or add workers, or delete an abandoned group.
 
       - alert: KraftDeadLettersBlocked
@@ -209,6 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The dead letters of share group {{ printf "%q" $labels.group }} for {{ $labels.topic }} cannot be written'
+          description: A share group's dead letters could not be written for 2 minutes.
           runbook: The log of the partition's leader has the reason. Create or repair the dead-letter topic; the records are kept meanwhile.
 
       - alert: KraftTopicSilent
@@ -217,6 +243,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.topic }} receives no records'
+          description: A topic that you name in the rule has received nothing for 15 minutes.
           runbook: Check the producers of the topic, `kraft_produce_refused_total` and `kraft-admin topics describe`.
 
       - alert: KraftCertificateExpiring
@@ -225,6 +252,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
+          description: A certificate expires within 14 days, or its replacement was refused.
           runbook: Replace the key store. The log of the node says why a new one was refused.
 
       - alert: KraftOAuthKeysStale
@@ -233,6 +261,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} has no current OAuth keys'
+          description: A listener has no OAuth keys, or has not fetched them for three hours.
           runbook: Check the provider and `sasl.oauthbearer.jwks.endpoint.url`. The log of the node has the reason.
 
       - alert: KraftTierFailing
@@ -241,6 +270,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Tiered storage fails on {{ $labels.instance }}'
+          description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes.
           runbook: Run `kraft-admin tier status` for the error, and `kraft-admin tier check` on that broker. Until it works, the disks fill up and readers of old records wait.
 
       - alert: KraftTierUploadsLate
@@ -249,6 +279,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.topic }} has waited {{ $value | humanizeDuration }} for an upload on {{ $labels.instance }}'
+          description: An upload has been due for 20 minutes.
           runbook: Run `kraft-admin tier status`. Check the store, the network and `remote.log.manager.copy.max.bytes.per.second`, and watch the free disk space.
 
       - alert: KraftTierReadsSlow
@@ -257,4 +288,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'A read from the object store takes {{ $value | humanizeDuration }} on {{ $labels.instance }}'
+          description: Reads from the object store have averaged over 2 seconds for 10 minutes.
           runbook: Check the load of the store and the network. `kraft-admin tier check` on that broker times each kind of request.

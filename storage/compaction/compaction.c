@@ -8,6 +8,10 @@
 //
 // Outputs are swapped in oldest first. A pass that stops early thus never leaves a value whose tombstone is
 // gone, or transactional data whose marker is.
+//
+// The flush comes first so that a power failure cannot take a new value after the old one is gone. A key
+// takes 24 bytes in the map; growth and the bitmap of surviving offsets add at most a quarter to its limit.
+// If the map fills up, the pass compacts up to that offset and a later one continues from there.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"

@@ -5,6 +5,14 @@
 //   2. remove the log's `checksums` file and sync the directory
 //   3. rename the files to *.swap, the last piece first; the first piece's .log commits the swap
 //   4. log_files_list removes the old segment and strips .swap, as it would after a crash
+//
+// Each message, compressed or not, becomes one batch with the same codec. Replicas that convert separately
+// thus keep the same batch boundaries, which replication and truncation rely on. A converted batch has no
+// producer, and the last leader epoch in front of it, or 0: a Kafka follower refuses a batch without one.
+// Records from v0 have the timestamp -1.
+//
+// The result is split at 1 GiB and wherever an offset would not fit. The first piece keeps the segment's name
+// even if it is empty, and all get the old file's modification time.
 #include "storage/log/log_convert.h"
 
 #include "core/base/mem.h"

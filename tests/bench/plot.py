@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the plots of docs/benchmarks.md from its tables.
+"""Draws the plots of docs/benchmarks.md from tables of results.
 
-benchmarks.svg shows the rows that end in a factor, such as "2.5×". latency.svg shows the rows of L3, which have the load, Kraft's p50
-and p99, and Kafka's: "| L3 | 20 MB/s | 0.4 ms | 2.1 ms | overloaded | |".
+benchmarks.svg shows the rows of that page that end in a factor, such as "2.5×". latency.svg shows the rows of L3 in README.md beside
+this file, which begin with the load and Kraft's p50 and p99: "| L3 | 20 MB/s | 0.4 ms | 2.1 ms |".
 """
 import html
 import math
@@ -11,8 +11,8 @@ import re
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / 'docs'
-LEFT, DECADE, ROW, TOP = 430, 130, 22, 56  # pixels
-CURVES = [('Kraft p50', '#2a6f97', 'none'), ('Kraft p99', '#2a6f97', '6 4'), ('Kafka p50', '#c8553d', 'none'), ('Kafka p99', '#c8553d', '6 4')]
+LEFT, DECADE, ROW, TOP = 400, 420, 22, 56  # pixels
+CURVES = [('Kraft p50', '#2a6f97', 'none'), ('Kraft p99', '#2a6f97', '6 4')]
 MILLISECONDS = {'µs': 0.001, 'ms': 1, 's': 1000}
 
 
@@ -25,11 +25,11 @@ def write_svg(name, height, title, elements):
 
 
 def draw_factors(page):
-    rows = re.findall(r'^\| \w+ \| ([^|]+) \|.*\| ([\d.]+)× \|$', page, re.M)
+    rows = re.findall(r'^\| ([^|]+) \|.*\| ([\d.]+)× \|$', page, re.M)
     bottom, svg = TOP + ROW * len(rows), []
-    for power in range(4):
-        x = LEFT + DECADE * power
-        svg += [f'<path d="M{x} {TOP - 4}V{bottom}" stroke="#ccc"/>', f'<text x="{x}" y="{TOP - 10}" text-anchor="middle">{10 ** power}×</text>']
+    for factor in 1, 2, 5, 10:
+        x = LEFT + round(DECADE * math.log10(factor))
+        svg += [f'<path d="M{x} {TOP - 4}V{bottom}" stroke="#ccc"/>', f'<text x="{x}" y="{TOP - 10}" text-anchor="middle">{factor}×</text>']
     for i, (label, factor) in enumerate(rows):
         y, width = TOP + ROW * i, round(DECADE * math.log10(float(factor)))
         svg += [f'<text x="{LEFT - 30}" y="{y + 13}" text-anchor="end">{html.escape(label)}</text>',
@@ -42,7 +42,7 @@ def read_curves(page):
     """For each of CURVES, its (MB/s, ms) points."""
     curves = [[] for _ in CURVES]
     for load, cells in re.findall(r'^\| L3 \| ([\d.]+) MB/s \|(.*)\|$', page, re.M):
-        for points, cell in zip(curves, cells.split('|'), strict=True):
+        for points, cell in zip(curves, cells.split('|')[:len(CURVES)], strict=True):
             if found := re.fullmatch(r'([\d.,]+) (µs|ms|s)', cell.strip()):
                 points.append((float(load), float(found[1].replace(',', '')) * MILLISECONDS[found[2]]))
     return curves
@@ -58,8 +58,7 @@ def draw_latency(curves):
     loads, times = (sorted(set(values)) for values in zip(*(point for points in curves for point in points), strict=True))
     ticks = [10.0 ** power for power in range(math.floor(math.log10(times[0])), math.floor(math.log10(times[-1])) + 2)]
     x, y = log_scale(loads[0] / 1.2, loads[-1] * 1.2, left, right), log_scale(ticks[0], ticks[-1], bottom, top)
-    svg = [f'<text x="{(left + right) // 2}" y="{bottom + 38}" text-anchor="middle">offered load in MB/s; a line ends at the '
-           'highest load that the cluster kept up with</text>']
+    svg = [f'<text x="{(left + right) // 2}" y="{bottom + 38}" text-anchor="middle">offered load in MB/s</text>']
     for load in loads:
         svg += [f'<path d="M{x(load)} {top}V{bottom}" stroke="#eee"/>',
                 f'<text x="{x(load)}" y="{bottom + 18}" text-anchor="middle">{load:g}</text>']
@@ -75,9 +74,8 @@ def draw_latency(curves):
 
 
 def main():
-    page = (DOCS / 'benchmarks.md').read_text()
-    draw_factors(page)
-    if any(curves := read_curves(page)):
+    draw_factors((DOCS / 'benchmarks.md').read_text())
+    if any(curves := read_curves(Path(__file__).with_name('README.md').read_text())):
         draw_latency(curves)
 
 

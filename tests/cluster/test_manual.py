@@ -1,11 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The manual's links lead to files and headings that exist, and so do the source paths that it names."""
+"""The manual stays true and short: its commands exist and run, its links lead somewhere, and the guide keeps to tasks.
+
+The programs that it prints run in tests/clients, and the steps of the security page in test_docker.py.
+"""
+import functools
+import os
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import kraft
 
 TOP = Path(kraft.TOP)
+DOCS = TOP / 'docs'
+INDEX = DOCS / 'README.md'
+MANUAL = [TOP / 'README.md', *sorted(DOCS.glob('**/*.md'))]
+GUIDE_WORDS_MAX, MANUAL_WORDS_MAX = 30_000, 70_000
+LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
+
+
+def guide():
+    """The README, the index and the pages that it lists under "Guide"."""
+    section = INDEX.read_text().split('## Guide')[1].split('\n## ')[0]
+    return [TOP / 'README.md', INDEX, *(DOCS / path for path, _ in re.findall(LINK, section))]
+
+
+def found_in_guide(pattern):
+    return [f'{page.name}: {hit}' for page in guide() for hit in re.findall(pattern, re.sub(LINK, ']', page.read_text()))]
 
 
 def anchors(page):
@@ -14,17 +36,88 @@ def anchors(page):
 
 def test_no_link_is_dead():
     dead = []
-    for page in [TOP / 'README.md', TOP / 'raft/README.md', *TOP.glob('docs/**/*.md')]:
-        for path, anchor in re.findall(r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)', page.read_text()):
+    for page in [*MANUAL, TOP / 'raft/README.md', *TOP.glob('tests/*/README.md')]:
+        for path, anchor in re.findall(LINK, page.read_text()):
             target = page.parent / path if path else page
             if not target.exists() or (anchor and anchor not in anchors(target)):
                 dead.append(f'{page.name}: {path}#{anchor}')
     assert dead == []
 
 
+def test_the_index_lists_every_page():
+    listed = {(DOCS / path).resolve() for path, _ in re.findall(LINK, INDEX.read_text())}
+    assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
+
+
+def test_the_pages_and_headings_that_released_programs_name_exist():
+    named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'alerts'}, 'docker': {'files-that-name-zookeeper'},
+             'recovery': set(), 'migrating': set(), 'upgrading': set(), 'configuration': set(), 'security': set(), 'kubernetes': set()}
+    assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named
+
+
+def test_the_manual_keeps_its_word_limits():
+    def words(pages):
+        return sum(len(page.read_text().split()) for page in pages)
+    assert words(guide()) <= GUIDE_WORDS_MAX
+    assert words(MANUAL) <= MANUAL_WORDS_MAX
+
+
+def test_the_guide_names_no_source_file():
+    """Users run the files in deploy/ and tests/run.sh, so the guide may name those."""
+    assert found_in_guide(r'(?<![\w/.-])(?:core|net|raft|storage|tools/(?!generate/alerts)|tests/(?!run\.sh))(?:/|(?<=/))[\w/.-]+') == []
+    assert found_in_guide(r'\b\w+\.[ch]\b(?!\.)|\btest_\w+\.py') == []
+
+
+def test_the_guide_names_no_benchmark_row():
+    codes = set(re.findall(r'\b[A-Z]\d{1,2}[a-z]?\b', (TOP / 'tests/bench/README.md').read_text())) - {'S3'}  # also the object store
+    assert len(codes) > 50
+    assert found_in_guide(rf'--rows\b|\b(?:{"|".join(codes)})\b') == []
+
+
 def test_source_files_that_the_internals_name_exist():
     """A path may start at any folder, as each page says."""
     sources = [path for folder in ('core', 'net', 'raft', 'storage', 'tools') for path in (TOP / folder).rglob('*.[ch]')]
-    named = {name for page in TOP.glob('docs/internals/*.md') for name in re.findall(r'`(\w+/[\w/]+\.[ch])`', page.read_text())}
+    named = {name for page in DOCS.glob('internals/*.md') for name in re.findall(r'`(\w+/[\w/]+\.[ch])`', page.read_text())}
     assert named
     assert [name for name in named if not any(str(path).endswith(f'/{name}') for path in sources)] == []
+
+
+def test_the_alerts_page_follows_the_rules():
+    page = subprocess.run([sys.executable, TOP / 'tools/generate/alerts_manual.py'], stdout=subprocess.PIPE, text=True, check=True).stdout
+    assert (DOCS / 'alerts.md').read_text() == page
+
+
+@functools.cache
+def help_of(program, *words):
+    done = subprocess.run([kraft.tool(program), *words, '--help'], capture_output=True, text=True, timeout=60, check=False)
+    return done.stdout if done.returncode == 0 else ''
+
+
+def test_every_command_and_option_exists():
+    """Covers the commands in blocks and in running text."""
+    wrong, seen = [], 0
+    for page in MANUAL:
+        text = page.read_text().replace('\\\n', ' ')
+        lines = [line for block in re.findall(r'```(?:sh|console)\n(.*?)```', text, re.S) for line in block.splitlines()]
+        for line in lines + re.findall(r'`(kraft-[^`\n]*)`', text):
+            for program, rest in re.findall(r'(?<!tools/)\b(kraft-(?:admin|format|server|dump)) ([^|#)]*)', re.sub(r"'[^']*'|\$\([^)]*\)", 'X', line)):
+                seen += 1
+                words = re.match(r'(?:[a-z][a-z-]*(?: |$)){0,2}', re.sub(r'^-[PF] \S+ ', '', rest))[0].split()
+                usage = help_of(program, *words)
+                unknown = [option for option in re.findall(r'(?<!\S)--?[a-zA-Z][\w-]*', rest) if not re.search(rf'(?<![\w-]){option}(?![\w-])', usage)]
+                if not usage or unknown:
+                    wrong.append(f'{page.name}: {program} {rest} {unknown}')
+    assert seen > 150
+    assert wrong == []
+
+
+def test_the_commands_of_the_concepts_page_do_what_it_says(cluster):
+    node = cluster.single(extra={'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1})
+    script = ''.join(re.findall(r'```sh\n(.*?)```', (DOCS / 'concepts.md').read_text(), re.S))
+    path = f'{Path(kraft.tool("kraft-admin")).parent}:{os.environ["PATH"]}'
+    out = subprocess.run(['bash', '-eo', 'pipefail', '-c', script], env={'PATH': path, 'KRAFT_BOOTSTRAP_SERVER': node.address},
+                         stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout
+    values = re.findall(r'^(?:tea|milk|bread|jam)$', out, re.M)
+    assert values[3:] == ['jam']
+    assert [value for value in values[:3] if value != 'milk'] == ['tea', 'bread']
+    assert ', lag 1 ' in out

@@ -125,8 +125,6 @@ def test_the_alerts_and_the_dashboard_use_existing_names(busy):
     used = set(re.findall(r'\b(?:kafka|kraft|process)_\w+', alerts + (MONITORING / 'dashboard.json').read_text()))
     unused = ('kraft_tls_', 'kraft_oauth_', 'kraft_share_group_', 'kraft_tier_', f'{TOPICS}remote')  # features that this cluster does not use
     assert {name for name in used - set(Metrics(*busy.all).series) if not name.startswith(unused)} == {'kafka_cluster'}
-    runbook = Path(kraft.TOP, 'docs', 'operations.md').read_text()
-    assert re.findall(r'alert: (\w+)', alerts) == re.findall(r'^\| `(Kraft\w+)`', runbook, re.M)
 
 
 def test_the_names_of_existing_dashboards_are_exported(busy):

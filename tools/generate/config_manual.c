@@ -4,10 +4,67 @@
 #include <string.h>
 
 #include "core/config/key.h"
+#include "core/config/table.h"
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static const char *const types[] = {"",     "boolean", "string", "int",   "short",
                                     "long", "double",  "list",   "class", "password"};
-static const char *const dynamics[] = {"file only", "one broker", "cluster or one broker"};
+static const char *const dynamics[] = {"", "‡", "†"};
+
+static const char *const common[] = {
+    "process.roles",
+    "node.id",
+    "listeners",
+    "advertised.listeners",
+    "controller.listener.names",
+    "controller.quorum.bootstrap.servers",
+    "log.dirs",
+    "broker.rack",
+    "default.replication.factor",
+    "min.insync.replicas",
+    "num.partitions",
+    "auto.create.topics.enable",
+    "log.retention.hours",
+    "http.listener",
+    "kraft.memory.budget.bytes",
+};
+
+static const struct {
+    const char *title;
+    const struct config_table *table;
+} subjects[] = {
+    {"Node", &config__broker_node},
+    {"Listeners and requests", &config__broker_listeners},
+    {"Controller quorum", &config__broker_quorum},
+    {"Logs", &config__broker_log},
+    {"Replication and failover", &config__broker_replication},
+    {"Consumer groups", &config__broker_groups},
+    {"Share groups", &config__broker_share},
+    {"Transactions", &config__broker_transactions},
+    {"Security", &config__broker_security},
+    {"Tiered storage", &config__broker_tiered},
+    {"Object store", &config__broker_store},
+    {"HTTP and metrics", &config__broker_http},
+};
+
+// Keys for which Kraft chooses a value when they are not set. Their table has Kafka's default, which
+// DescribeConfigs reports.
+static const struct {
+    const char *name, *value;
+} chosen[] = {
+    {"num.io.threads", "by cores"},
+    {"num.network.threads", "by cores"},
+    {"num.recovery.threads.per.data.dir", "by cores"},
+    {"num.replica.fetchers", "by cores"},
+    {"kraft.network.loops", "by cores"},
+    {"remote.log.reader.threads", "`16`"},
+    {"socket.receive.buffer.bytes", "the kernel's"},
+    {"socket.send.buffer.bytes", "the kernel's"},
+    {"offsets.topic.replication.factor", "up to 3"},
+    {"share.coordinator.state.topic.replication.factor", "up to 3"},
+    {"transaction.state.log.replication.factor", "up to 3"},
+};
 
 static const char intro[] =
     "# Configuration\n"
@@ -17,7 +74,12 @@ static const char intro[] =
     "Kraft reads Kafka's `server.properties` with Kafka's keys. Environment variables override the file,\n"
     "and `--override key=value` overrides both. `kraft-server --check-config FILE` validates the result.\n"
     "\n"
-    "Listeners are open to everyone until you [secure them](security.md).\n"
+    "A key marked † can also [change at run time](#dynamic-configs), for the cluster or one broker, and one\n"
+    "marked ‡ for one broker. Kafka 4 lacks `kraft.*`, `rsm.config.*`, `http.listener` and\n"
+    "`leader.imbalance.per.broker.percentage`. Broker keys that only give the default of a\n"
+    "[topic key](#topic-keys) or [group key](#group-keys) are listed with that key.\n";
+
+static const char rules[] =
     "\n"
     "## The file and the environment\n"
     "\n"
@@ -70,75 +132,148 @@ static const char intro[] =
     "An unknown dynamic broker key is stored but has no effect. The active controller logs a warning,\n"
     "and DescribeConfigs hides the value. [Log levels](tools.md#log-levels) also change at run time.\n";
 
-static void print_value(const char *value)
+static const struct config_key *broker_key(const char *name)
 {
-    if (!value) {
-        fputs("-", stdout);
-    } else if (!*value) {
-        fputs("empty", stdout);
-    } else if (strcmp(value, "9223372036854775807") == 0) {
-        fputs("no limit", stdout);
-    } else {
-        printf("`%s`", value);
+    return config_find(CONFIG_KIND_BROKER, slice_str(name));
+}
+
+static bool same_text(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+// The broker key that differs from this topic or group key only by its name; NULL if there is none.
+static const struct config_key *twin_of(const struct config_key *k)
+{
+    const struct config_key *b =
+        k->broker_keys[0] && !k->broker_keys[1] ? broker_key(k->broker_keys[0]) : NULL;
+    return b && same_text(b->value, k->value) && same_text(b->valid, k->valid) ? b : NULL;
+}
+
+static bool is_twin_in(const struct config_table *table, const struct config_key *broker)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        if ((table->keys[i].flags & CONFIG_OBEYED) && twin_of(&table->keys[i]) == broker) {
+            return true;
+        }
     }
+    return false;
 }
 
 // Kafka marks its dynamic-only keys, such as the throttle rates, as internal too. Users need those.
 static bool is_listed(const struct config_key *k)
 {
     bool settable = k->kind == CONFIG_KIND_BROKER && k->dynamic != CONFIG_READ_ONLY;
-    return (k->flags & CONFIG_OBEYED) && (settable || !(k->flags & CONFIG_INTERNAL));
+    return (k->flags & CONFIG_OBEYED) && (settable || !(k->flags & CONFIG_INTERNAL)) &&
+           !is_twin_in(&config__topic, k) && !is_twin_in(&config__group, k);
 }
 
-static void print_obeyed(enum config_kind kind, const char *title)
+static void print_name(const struct config_key *k)
 {
-    bool broker = kind == CONFIG_KIND_BROKER;
-    printf("\n## %s\n\n| key | type | default | allowed | %s | meaning |\n|---|---|---|---|---|---|\n", title,
-           broker ? "update mode" : "default from");
-    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
-        if (!is_listed(k)) {
-            continue;
+    bool dynamic = k->kind == CONFIG_KIND_BROKER && !(k->flags & (CONFIG_AT_START | CONFIG_FILE_WINS));
+    printf("`%s`%s", k->name, dynamic ? dynamics[k->dynamic] : "");
+}
+
+static void print_default(const struct config_key *k)
+{
+    for (size_t i = 0; i < COUNT(chosen); i++) {
+        if (strcmp(k->name, chosen[i].name) == 0) {
+            fputs(chosen[i].value, stdout);
+            return;
         }
-        printf("| `%s` | %s | ", k->name, types[k->type]);
-        if (k->flags & CONFIG_REQUIRED) {
-            fputs("required", stdout);
-        } else {
-            print_value(k->value);
-        }
-        printf(" | %s | ", k->valid ? k->valid : "");
-        if (broker) {
-            fputs(dynamics[k->flags & (CONFIG_AT_START | CONFIG_FILE_WINS) ? CONFIG_READ_ONLY : k->dynamic],
-                  stdout);
-        }
+    }
+    if (k->flags & CONFIG_REQUIRED) {
+        fputs("required", stdout);
+    } else if (!k->value || !*k->value) {
+        fputs(k->value ? "empty" : "unset", stdout);
+    } else if (same_text(k->value, "9223372036854775807") || same_text(k->value, "2147483647") ||
+               same_text(k->value, "1.7976931348623157E308")) {
+        fputs("unlimited", stdout);
+    } else {
+        printf("`%s`", k->value);
+    }
+}
+
+static void print_heading(const char *title, enum config_kind kind)
+{
+    printf("\n## %s\n\n%s", title,
+           kind == CONFIG_KIND_BROKER ? "| key | default | meaning |\n|---|---|---|\n"
+                                      : "| key | default | broker's key | meaning |\n|---|---|---|---|\n");
+}
+
+static void print_row(const struct config_key *k)
+{
+    const struct config_key *twin = k->kind == CONFIG_KIND_GROUP ? twin_of(k) : NULL;
+    fputs("| ", stdout);
+    print_name(k);
+    fputs(" | ", stdout);
+    print_default(k);
+    if (k->kind != CONFIG_KIND_BROKER) {
+        fputs(" |", stdout);
         for (int b = 0; b < CONFIG_BROKER_KEYS_MAX && k->broker_keys[b]; b++) {
-            printf("%s`%s`", b ? ", " : "", k->broker_keys[b]);
+            fputs(b ? ", " : " ", stdout);
+            print_name(broker_key(k->broker_keys[b]));
         }
-        printf(" | %s%s |\n", k->doc, k->flags & CONFIG_OURS ? " Kafka 4 has no such key." : "");
+    }
+    printf(" | %s", (twin ? twin : k)->doc);
+    if (k->valid) {
+        printf(" `%s`", k->valid);
+    } else if (!k->value && k->type != CONFIG_STRING) { // elsewhere the default shows the type
+        printf(" (%s)", types[k->type]);
+    }
+    puts(" |");
+}
+
+static void print_table(const char *title, const struct config_table *table)
+{
+    print_heading(title, table->keys[0].kind);
+    for (size_t i = 0; i < table->count; i++) {
+        if (is_listed(&table->keys[i])) {
+            print_row(&table->keys[i]);
+        }
     }
 }
 
 static void print_idle(enum config_kind kind, const char *title)
 {
-    const char *separator = "";
-    printf("\n### %s\n\n", title);
+    bool any = false;
     for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
         if (!(k->flags & (CONFIG_OBEYED | CONFIG_INTERNAL))) {
-            printf("%s`%s`", separator, k->name);
-            separator = ",\n";
+            if (!any) {
+                printf("\n**%s:**", title);
+            }
+            printf("%s\n`%s`", any ? "," : "", k->name);
+            any = true;
         }
     }
-    puts("");
+    fputs(any ? "\n" : "", stdout);
 }
 
 int main(void)
 {
     fputs(intro, stdout);
-    print_obeyed(CONFIG_KIND_BROKER, "Node keys");
-    print_obeyed(CONFIG_KIND_TOPIC, "Topic keys");
-    print_obeyed(CONFIG_KIND_GROUP, "Group keys");
-    fputs("\n## Accepted keys without effect\n\nKraft validates, stores and describes these keys but does "
-          "not act on them. At startup a node logs which of them it was given.\n",
-          stdout);
+    print_heading("Keys that most clusters set", CONFIG_KIND_BROKER);
+    for (size_t i = 0; i < COUNT(common); i++) {
+        print_row(broker_key(common[i]));
+    }
+    puts("\nListeners are open to everyone until you [secure them](security.md).");
+    fputs(rules, stdout);
+    size_t covered = 0;
+    for (size_t i = 0; i < COUNT(subjects); i++) {
+        print_table(subjects[i].title, subjects[i].table);
+        covered += subjects[i].table->count;
+    }
+    if (covered != config_key_count(CONFIG_KIND_BROKER)) {
+        fputs("config-manual: a table of broker keys is missing from subjects[]\n", stderr);
+        return 1;
+    }
+    print_table("Topic keys", &config__topic);
+    print_table("Group keys", &config__group);
+    fputs(
+        "\n## Accepted keys without effect\n\nKraft validates, stores and describes these keys but does "
+        "not act on them. At startup a node logs\nwhich of them it was given, as `known keys without effect "
+        "in this release`.\n",
+        stdout);
     print_idle(CONFIG_KIND_BROKER, "Node");
     print_idle(CONFIG_KIND_TOPIC, "Topic");
     print_idle(CONFIG_KIND_GROUP, "Group");

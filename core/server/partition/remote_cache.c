@@ -7,6 +7,15 @@
 //
 // A long scan would push out everything else, and have its chunks written to the disk for nothing. So what it
 // leaves behind goes early, and its prefetches stay in their download buffers as far as the memory allows.
+//
+// Eviction is by last use, but spares a chunk for 10 seconds before its first read and for 2 seconds between
+// reads. A reader that has taken 32 MiB in sequence is a scan, and what scans have read takes at most an
+// eighth of the cache. Prefetches cover four times what a reader has taken in sequence, up to 64 MiB or 32
+// chunks. They use at most half of the cache, leave one thread free, and pause while any reader waits for
+// room or for the fetch rate.
+//
+// Once a second the broker drops what was idle for five minutes, and all chunks in a directory that is
+// offline, cordoned or nearly full. While no directory has room, 80 MiB of memory stand in.
 #include "core/server/partition/remote_cache_priv.h"
 
 #include "core/base/mem.h"

@@ -6,6 +6,18 @@
 // applies the throttle, reads the settings and notices a shutdown.
 //
 // The state belongs to that loop, or to the job while it is on the pool. Only `lock`'s fields are shared.
+//
+// The first pass begins 30 seconds after the start, unless the last one began within the interval; a pass
+// that takes longer is followed by the next at once. The position is saved every 30 seconds and at shutdown.
+// The thread starts once the broker has a replica.
+//
+// A step reads half a second's allowance, at most 4 MiB plus the batches at both ends, without the
+// partition's locks. It checks the segments that were closed when it reached the replica. A log that has not
+// been used since the start is loaded, checked whole and unloaded again, unless it was used meanwhile or is
+// damaged. A load counts as 256 KiB against the rate.
+//
+// VerifyReplicas uses the same thread. A request reads at most 64 MiB and begins no step after 250 ms; the
+// client keeps the position. At most eight requests wait or run, and more get THROTTLING_QUOTA_EXCEEDED.
 #include "core/server/partition/scrubber.h"
 
 #include <stdlib.h>

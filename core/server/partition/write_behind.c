@@ -1,5 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The write-behind queue of one log directory and the job that empties it.
+//
+// A partition is written when it has 256 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
+// partial page are left to the kernel and not counted. Partitions take turns with up to 2 MiB each, and no
+// write starts while 4 MiB are in flight, so reads and syncs find a short queue. Above a quarter of
+// kraft.log.dir.backlog.bytes, the whole backlog is due at once.
+//
+// The background flush of a rolled segment waits until write-behind has passed it, and does not touch the
+// active segment. The cleaner, log moves, repairs and cutoff copies write on their own threads and wait for
+// the disk as they go.
 #include "core/server/partition/write_behind.h"
 
 #include "core/base/mem.h"

@@ -7,6 +7,10 @@
 // 4. The batch is appended here, or produced to the leader, with acks=all.
 // Steps 2 and 3 are repeated for a while if the new topic or the source record has yet to arrive. Any other
 // failure ends the attempt. The caller keeps the records and tries again, so a letter may be written twice.
+//
+// A batch of letters has up to 1 MiB, and each loop runs eight attempts at a time. To copy a record, the
+// broker decompresses its batch up to 144 MiB, and no record above 16 MiB; a larger max.message.bytes of the
+// dead-letter topic raises both. A record beyond these limits gets a letter without key and value.
 #include "core/server/share/dead_letters.h"
 
 #include "core/base/mem.h"
