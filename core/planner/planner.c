@@ -1,5 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // The planner's phases: required changes, racks, replica counts, bytes, leaders.
+//
+// Every plan has the first and the last phase. A rebalance has all, and a drain evens out counts if they were
+// even before.
+// - Required changes: a new replica goes to the rack that has fewest of the partition, then to the emptiest
+//   broker. A shrinking partition drops out-of-sync replicas first.
+// - Racks: replicas that share one are spread out, if every broker has a rack. No later phase makes that
+//   worse.
+// - Counts: brokers end within one of each other. The candidate that best spreads its topic moves, then the
+//   one whose size fits best.
+// - Bytes: brokers that differ by more than 20 % and 64 MiB swap replicas.
+// - Leaders: preferred leaders are evened out like counts, which copies nothing.
 #include "core/planner/planner_layout.h"
 
 #define RANK_KEYS 5

@@ -3,6 +3,10 @@
 //
 // Clients can raise suspicions, so the work is bounded: a partition has at most one in the queue, the broker
 // runs one step at a time with a pause after each, and a partition is left alone for a while after a check.
+//
+// A step reads 4 MiB, at 64 MiB/s at most, and the rest after a check lasts 1 to 60 seconds, depending on how
+// much it read. A check that a replica's fetch waits for covers only that response's first batch, and is
+// exempt from the rate if it passes.
 #include "core/server/partition/partition_damage.h"
 
 #include "core/base/mem.h"

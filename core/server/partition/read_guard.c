@@ -4,6 +4,10 @@
 // No checksum covers a batch's base offset, length or leader epoch. A follower compares each batch with the
 // next one, and leaves a surprising last batch for its next fetch (core/replica/follower.c). That leaves the
 // first batch of a response, which is checked here.
+//
+// The leader ends each response to a follower with the leader epoch, and compares the first batch header with
+// its epoch history. If that header has another epoch or follows a gap, the batch is verified before it is
+// sent, also for a repair. With a peer that runs Kafka or Kraft 0.1, the conversation is Kafka's.
 #include "core/server/partition/read_guard.h"
 
 #include "core/record/batch.h"

@@ -10,6 +10,15 @@
 //   - a write fails: its acknowledgements fail and are rolled back, and the next write comes a little later;
 //   - the state was reset or deleted, or another broker leads: the share partition is retired;
 //   - dead letters fail: their records stay in the window, and the attempt is repeated.
+//
+// A write carries the start offset that results, so acknowledgements in order store no ranges; after a
+// failure the next one repeats the whole window. A session that adds the partition has the stored state read
+// again, to notice a reset, and so does a dead letter that fails. Locks are kept if the leader epoch rises by
+// one and the broker still leads. A window that no session has used for 30 s, with nothing unfinished, is
+// unloaded.
+//
+// Offsets that are missing from a log that was never compacted, or before the only batch of a read, wait
+// until that range is verified, because a damaged batch header looks the same.
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/security/audit.h"
