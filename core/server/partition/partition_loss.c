@@ -46,17 +46,10 @@ static bool is_readmitted(const struct partition *p)
            partition_state_in_isr(s, s->self);
 }
 
-// Once is enough: by now the fetcher has the new log end.
-static void report_again(struct partition *p)
-{
-    partition_report_loss_locked(p, p->loss.former_end);
-    p->loss.unrefilled = false;
-}
-
 void partition_loss_rejoined_locked(struct partition *p)
 {
     if (!p->loss.pending && is_readmitted(p)) {
-        report_again(p);
+        partition_report_loss_locked(p, p->loss.former_end);
     }
 }
 
@@ -96,7 +89,7 @@ void partition_loss_taken_locked(struct partition *p, const struct loss_report *
     p->loss.taken_epoch = report->partition_epoch;
     p->loss.unrefilled = p->loss.unrefilled && !report->was_last;
     if (is_readmitted(p)) {
-        report_again(p);
+        partition_report_loss_locked(p, p->loss.former_end);
         return;
     }
     p->loss.unrefilled = p->loss.unrefilled && p->state.role != REPLICA_LEADER;

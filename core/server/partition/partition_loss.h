@@ -16,7 +16,7 @@ bool partition_has_successor_locked(const struct partition *p);
 void partition_report_loss_locked(struct partition *p, log_offset end);
 // The replica holds every committed record again.
 void partition_clear_loss_locked(struct partition *p);
-// The ISR has changed. Reports the loss once more if the replica is back in it without having caught up.
+// The ISR has changed. Reports the loss again whenever the replica is back in it without having caught up.
 void partition_loss_rejoined_locked(struct partition *p);
 // The controller has made this replica the leader, possibly before it learned of a loss.
 void partition_loss_elected_locked(struct partition *p);

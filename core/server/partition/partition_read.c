@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
+#include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/read_guard.h"
 #include "core/server/request/error_map.h"
@@ -97,6 +98,25 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
     return err;
 }
 
+// A compacted log that was cut back can end in a gap. A follower learns the log end only from a batch, and
+// cannot join the ISR without it, so it gets an empty one at the last offset.
+static void read_log_end(struct partition *p, time_ms now, struct partition_read *out)
+{
+    out->memory = chunk_alloc(BATCH_HEADER_BYTES);
+    out->range = (struct plog_range){.len = BATCH_HEADER_BYTES, .next_offset = p->state.log_end};
+    uint8_t *b = memset(out->memory->data, 0, BATCH_HEADER_BYTES);
+    batch_set_base_offset(b, p->state.log_end - 1);
+    batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+    batch_set_leader_epoch(b, plog_epoch_of(p->log, p->state.log_end - 1));
+    batch_set_magic(b, BATCH_MAGIC);
+    batch_set_base_timestamp(b, now);
+    batch_set_max_timestamp(b, now);
+    batch_set_producer_id(b, -1);
+    batch_set_producer_epoch(b, -1);
+    batch_set_base_sequence(b, -1);
+    batch_seal(b);
+}
+
 static void read_bytes(struct partition *p, const struct partition_read_args *args, time_ms now,
                        struct partition_read *out)
 {
@@ -106,6 +126,12 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
     int err = find_range(p, args, out);
     if (err == ERR_AGAIN) {
         out->cold = true;
+        return;
+    }
+    if (err == 0 && out->range.len == 0 && args->replica >= 0 && args->min_one && !args->repair &&
+        !plog_is_damaged(p->log)) {
+        plog_range_release(&out->range);
+        read_log_end(p, now, out);
         return;
     }
     if (err == 0 && out->range.len > 0) {

@@ -31,7 +31,11 @@ static void note(void *state, const struct sim_note *n)
         return;
     for (broker_id id = 1; id <= (broker_id)sim_cluster_count(s->cluster); id++) {
         const struct partition *r = sim_node_replica(sim_broker(s, id), n->topic_id, n->partition);
-        if (r && replica_set_must_hold(&p->replicas, id) && plog_end_offset(r->log) < n->offset + n->count)
+        // An idle log joins the ISR unread. Once it has found a loss, it refuses to lead until it is
+        // refilled.
+        bool resigns = r && (r->loss.pending || r->loss.unrefilled);
+        if (r && !resigns && replica_set_must_hold(&p->replicas, id) &&
+            plog_end_offset(r->log) < n->offset + n->count)
             sim_fail(s, REPLICATED,
                      "%s-%d: offset %lld was %s, but broker %d may lead and its log ends at %lld", n->topic,
                      n->partition, (long long)(n->offset + n->count - 1), acked ? "acknowledged" : "read", id,

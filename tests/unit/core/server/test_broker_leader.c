@@ -13,11 +13,13 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/produce_response.h"
+#include "core/record/batch.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/produce_window.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
+#include "storage/small_file.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define TOPIC "copied" // replicas 1 and 2
@@ -653,8 +655,31 @@ static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(
             partition_loss_taken_locked(p, &report);
         assert_int_equal(partition_loss_is_due_locked(p), c->due_again);
         assert_int_equal(try_produce(), c->serves ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER);
+        if (c->after == leave_and_rejoin) { // the leader may act on the same old fetch any number of times
+            report = partition_loss_report_locked(p);
+            partition_loss_taken_locked(p, &report);
+            fixture_change(&f, leave_and_rejoin);
+            assert_true(partition_loss_is_due_locked(p));
+        }
         partition_unref(p);
     }
+}
+
+static void a_follower_reaches_a_log_end_that_lies_in_a_gap(void **state)
+{
+    produce(0, 1);
+    struct vfs *fs = world_host_fs(f.host);
+    assert_int_equal(small_file_write(fs, "/data/" TOPIC "-0/00000000000000000005.log", SLICE_LIT(""), NULL),
+                     0);
+    assert_int_equal(small_file_write(fs, "/data/" TOPIC "-0/gap-limit", SLICE_LIT("5\n"), NULL), 0);
+    fixture_restart(&f, false);
+    open_session(&follower, 1, FOLLOWER);
+    struct slice end = fetch_from(&follower, 1)->records.bytes;
+    assert_int_equal(end.len, BATCH_HEADER_BYTES);
+    assert_int_equal(batch_check_crc(end.data, NULL), 0);
+    assert_int_equal(batch_count(end.data), 0);
+    assert_int_equal(batch_next_offset(end.data), 5);
+    assert_int_equal(fetch_from(&follower, 5)->high_watermark, 5);
 }
 
 static void lead_alone(struct record_list *l, int32_t eligible_count)
@@ -748,6 +773,7 @@ int main(void)
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
         LEADER_TEST(a_replica_that_is_back_in_the_isr_without_its_records_reports_again),
+        LEADER_TEST(a_follower_reaches_a_log_end_that_lies_in_a_gap),
         LEADER_TEST(a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election),
         LEADER_TEST(a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
