@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import subprocess
 import threading
 from pathlib import Path
@@ -13,14 +14,15 @@ import pytest
 from confluent_kafka.admin import AdminClient
 
 import kraft
+import monitoring
 import quorum
 import replicated
 import steady_load
 import wire
 
-FIRST_RELEASE, SECOND_RELEASE = 'cb9acf6', 'ba40852'
+FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = 'cb9acf6', 'ba40852', '63702d9'
 STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
-STORED_SECOND = STORED.with_name(f'kraft-{SECOND_RELEASE}')
+STORED_THIRD = STORED.with_name(f'kraft-{THIRD_RELEASE}')
 ELR = 'eligible.leader.replicas.version=1'
 
 
@@ -82,12 +84,14 @@ def committed_offsets(bootstrap, group):
     return sorted([p.topic, p.partition, p.offset] for p in answer.topic_partitions)
 
 
-@pytest.mark.skipif(not STORED_SECOND.is_dir(), reason=f'{STORED_SECOND} is missing; set KRAFT_SHARED')
-def test_the_second_releases_directories_open_whole(cluster):
-    unpack(cluster, 'state', STORED_SECOND)
+@pytest.mark.skipif(not STORED_THIRD.is_dir(), reason=f'{STORED_THIRD} is missing; set KRAFT_SHARED')
+@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
+def test_a_later_releases_directories_open_whole(cluster, release):
+    stored = STORED.with_name(f'kraft-{release}')
+    unpack(cluster, 'state', stored)
     start_all(cluster.nodes)
     brokers = replicated.Brokers(cluster.nodes)
-    expected = json.loads((STORED_SECOND / 'state.json').read_text())
+    expected = json.loads((stored / 'state.json').read_text())
 
     def admin(*args):
         return kraft.admin(brokers.bootstrap, *args, '--output', 'json').stdout
@@ -109,6 +113,20 @@ def test_the_second_releases_directories_open_whole(cluster):
     assert all(f'"{user}"' in admin('users', 'list') for user in expected['users'])
     assert '123456' in admin('quotas', 'list')
     assert [row['broker'] for row in json.loads(admin('brokers', 'list')) if row['drained']] == [4]
+    if 'queue' in expected:
+        assert sorted(row['committed_offset'] for row in json.loads(admin('groups', 'describe', 'queue'))['partitions']) == expected['queue']
+
+
+@pytest.mark.skipif(not STORED_THIRD.is_dir(), reason=f'{STORED_THIRD} is missing; set KRAFT_SHARED')
+def test_the_third_releases_options_and_routes_are_still_there(cluster):
+    surface = json.loads((STORED_THIRD / 'surface.json').read_text())
+    for command in (name for name in surface if name.startswith('kraft-')):
+        program, *words = command.split()
+        text = subprocess.run([kraft.tool(program), *words, '--help'], capture_output=True, text=True, check=True).stdout
+        assert not set(surface[command]) - set(re.findall(r'--?[\w-]+', text)), command
+    node = monitoring.single(cluster)
+    kraft.admin(node.address, 'topics', 'create', 't')
+    assert not [route for route in surface['routes'] if monitoring.status(node.http_port, route) == 404]
 
 
 def test_a_removed_controller_can_be_unregistered(cluster):
@@ -260,8 +278,9 @@ def wait_in_sync(brokers):
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
-def test_rolling_upgrade_under_load(cluster, monkeypatch):
-    previous = release_tools(SECOND_RELEASE, 'KRAFT_PREVIOUS_TOOLS')
+@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
+def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
+    previous = release_tools(release, 'KRAFT_PREVIOUS_TOOLS' if release == SECOND_RELEASE else 'KRAFT_0_2_TOOLS')
     settings = {**replicated.SETTINGS, 'min.insync.replicas': 2, 'group.initial.rebalance.delay.ms': 0,
                 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3}
     with monkeypatch.context() as patch:
