@@ -4,6 +4,7 @@ storage_sources = files(
   'file_cache.c',
   'layout.c',
   'small_file.c',
+  'vfs_memory.c',
   'vfs_posix.c',
   'vfs_watch.c',
 )

@@ -37,6 +37,7 @@ struct vfs_stat {
 };
 
 struct vfs;
+struct vfs_memory;
 struct vfs_file {
     struct rope_file rope; // counted handle: refs, fd, read; first member, so that a file range can be sent
     struct vfs *fs;        // whose file this is
@@ -85,6 +86,9 @@ struct vfs_ops {
                 struct vfs_file **out); // creates and flocks; ERR_LOCKED; unlocked by vfs_file_unref
     int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes,
                  uint64_t *total_bytes); // for this process; ERR_UNSUPPORTED if unknown
+    // The memory of this name (vfs_memory.h), as the last process left it. Returns NULL if another process
+    // has it or the system offers none. May be NULL itself.
+    struct vfs_memory *(*open_memory)(struct vfs *fs, const char *name, size_t bytes_max);
 };
 
 struct vfs {

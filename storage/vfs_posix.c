@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The real disk behind vfs.h: the one file of storage/ that makes system calls.
+// The real disk behind vfs.h: with vfs_memory.c, all that makes system calls in storage/.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +21,7 @@
 #include "core/base/cpu_yield.h"
 #include "core/base/mem.h"
 #include "storage/vfs.h"
+#include "storage/vfs_memory.h"
 
 #define SYS_CACHESTAT 451      // cachestat(2), Linux 6.5; the same number on every architecture
 #define IOV_CALL_MAX 1024      // IOV_MAX of Linux
@@ -512,6 +513,7 @@ static const struct vfs_ops posix_ops = {
     .list = posix_list,
     .lock = posix_lock,
     .space = posix_space,
+    .open_memory = vfs_posix_open_memory,
 };
 
 static const struct vfs posix_vfs = {.ops = &posix_ops};

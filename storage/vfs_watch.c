@@ -277,6 +277,12 @@ static int watch_dirty_bytes(struct vfs *fs, uint64_t *out)
     return inner->ops->dirty_bytes(inner, out);
 }
 
+static struct vfs_memory *watch_open_memory(struct vfs *fs, const char *name, size_t bytes_max)
+{
+    struct vfs *inner = watch_of(fs)->inner;
+    return inner->ops->open_memory(inner, name, bytes_max);
+}
+
 struct listing {
     struct vfs_watch *watch;                                // whose
     uint16_t dir;                                           // that is listed
@@ -304,7 +310,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 25 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 26 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -332,7 +338,8 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .unlink = watch_unlink,
                             .rmdir = watch_rmdir,
                             .stat = watch_stat,
-                            .space = watch_space};
+                            .space = watch_space,
+                            .open_memory = inner->open_memory ? watch_open_memory : NULL};
 }
 
 struct vfs_watch *vfs_watch_create(struct vfs *inner, const char *const *dirs, unsigned count)

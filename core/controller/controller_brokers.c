@@ -2,8 +2,8 @@
 // Registration of brokers and controllers, and their removal.
 //
 // One node id, one live process. A registration under an id whose process still has a session is refused,
-// unless the new process shows the same log directories at the same endpoints: directories are locked by
-// their process, so the old one is gone although its session has not run out.
+// unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
+// disk has the directories but no such evidence. A process that has been replaced never gets the id back.
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
@@ -16,6 +16,9 @@
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "core/protocol/gen/unregister_controller_request.h"
 #include "core/protocol/gen/unregister_controller_response.h"
+#include "core/protocol/kraft_tags.h"
+
+#define SIGN_OF_LIFE_US 1000000 // for a running broker to find a new controller, or a dead one's last request
 
 // Copies the features of a registration request into its record and marks a stock node (release.h). A macro
 // because the four generated structs are distinct types with the same fields.
@@ -140,29 +143,65 @@ static bool same_dirs(const struct image_broker *b, const struct kp_broker_regis
     return false;
 }
 
-static struct refusal check_duplicate(struct controller *c, const struct kp_broker_registration_request *in,
-                                      const struct image_broker *old)
+// Whether the process that holds the registration has ended, or is given up.
+static bool is_vacant(struct controller *c, const struct kp_broker_registration_request *in,
+                      const struct image_broker *old, const struct controller_session *session)
 {
-    bool same_process = old && uuid_equal(old->incarnation, in->incarnation_id);
-    if (!old || same_process || old->in_controlled_shutdown)
-        return NO_REFUSAL;
     if (!uuid_is_zero(in->incarnation_id) && uuid_equal(in->incarnation_id, c->opts->local_broker))
-        return NO_REFUSAL; // this process leads the quorum under that id
-    if (old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
+        return true; // the newcomer leads the quorum under that id
+    if (old->in_controlled_shutdown || (old->fenced && !session->contacted) ||
+        !controller_session_valid(c->sessions, old->id, old->epoch, c->now, c->opts->session_timeout_ms))
+        return true;
+    if (!same_dirs(old, in))
+        return false;
+    if (in->previous_broker_epoch == old->epoch)
+        return true; // only its end makes that epoch known to a successor
+    return same_endpoints(old, in) && (session->contacted ? session->disconnected >= session->heard
+                                                          : c->now >= c->sessions->started + SIGN_OF_LIFE_US);
+}
+
+// Whether the holder has sent a heartbeat well after the newcomer first asked, and so is not its predecessor.
+static bool outlives_contest(struct controller *c, struct uuid newcomer, struct controller_session *session)
+{
+    if (!uuid_equal(session->contender, newcomer)) {
+        session->contender = newcomer;
+        session->contested = c->now;
+    }
+    return session->contacted && session->heard > session->contested + SIGN_OF_LIFE_US &&
+           session->heard > session->disconnected;
+}
+
+static struct refusal check_duplicate(struct controller *c, const struct kp_broker_registration_request *in,
+                                      const struct image_broker *old,
+                                      struct kp_broker_registration_response *out)
+{
+    if (!old || uuid_equal(old->incarnation, in->incarnation_id))
         return NO_REFUSAL;
-    if (!controller_session_valid(c->sessions, old->id, old->epoch, c->now, c->opts->session_timeout_ms))
+    struct controller_session *session = controller_session_of(c->sessions, old->id, old->epoch);
+    // A registration with the same directories and endpoints may be a late request of a dead predecessor.
+    bool replaced = !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN)) &&
+                    in->previous_broker_epoch < old->epoch &&
+                    !(same_dirs(old, in) && same_endpoints(old, in));
+    if (!replaced && is_vacant(c, in, old, session))
         return NO_REFUSAL;
-    if (same_dirs(old, in) && same_endpoints(old, in))
-        return NO_REFUSAL;
-    return controller__refuse(
-        c, KE_DUPLICATE_BROKER_REGISTRATION,
-        "Another running process is registered as broker %d: stop it, or give this one a different node.id.",
-        in->broker_id);
+    if (!replaced && !outlives_contest(c, in->incarnation_id, session))
+        return controller__refuse(c, KE_DUPLICATE_BROKER_REGISTRATION,
+                                  "Another running process is registered as broker %d: stop it, or give this "
+                                  "one a different node.id.",
+                                  in->broker_id);
+    struct refusal no = controller__refuse(
+        c, KE_DUPLICATE_BROKER_REGISTRATION, "Another process is broker %d, at " SLICE_FMT ":%d, and %s.",
+        old->id, SLICE_ARG(old->endpoints_count > 0 ? old->endpoints[0].host : SLICE_LIT("")),
+        old->endpoints_count > 0 ? (int)old->endpoints[0].port : 0,
+        same_dirs(old, in) ? "one of the two runs on a copy of the other's disk" : "has replaced this one");
+    kp_tag_add(&out->unknown_tags, KP_TAG_ID_TAKEN, no.text, c->arena);
+    return no;
 }
 
 static struct refusal check_registration(struct controller *c,
                                          const struct kp_broker_registration_request *in,
-                                         const struct image_broker *old)
+                                         const struct image_broker *old,
+                                         struct kp_broker_registration_response *out)
 {
     if (in->broker_id < 0)
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not a broker id.", in->broker_id);
@@ -174,7 +213,7 @@ static struct refusal check_registration(struct controller *c,
     if (in->is_migrating_zk_broker)
         return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED,
                                   "Brokers cannot be migrated from ZooKeeper.");
-    struct refusal no = check_duplicate(c, in, old);
+    struct refusal no = check_duplicate(c, in, old, out);
     if (no.code == KE_NONE)
         no = check_features(c, in);
     if (no.code == KE_NONE)
@@ -217,15 +256,32 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
     }
 }
 
-// Takes away what an earlier process with this id held. One that knows its previous epoch has stopped
-// cleanly and kept all its records.
+static void give_up_leaders(struct controller *c, broker_id id, struct record_list *records)
+{
+    struct image_walk w = {0};
+    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
+           image_walk_next(c->image, IMAGE_SET_LEADER, id, &w)) {
+        struct partition_change b;
+        partition_change__init(&b, c, w.topic, w.index, w.partition);
+        b.removed = id;
+        b.election = ELECTION_ONLINE;
+        (void)partition_change__finish(&b, records);
+    }
+}
+
+// Takes away what an earlier process with this id held. One that knows its previous epoch has kept all its
+// records. If this controller never heard from it, the whole cluster may have died at once: it then stays in
+// its ISRs, so that no partition depends on the brokers that have not returned yet.
 static void retire_predecessor(struct controller *c, const struct kp_broker_registration_request *in,
                                const struct image_broker *old, struct record_list *records)
 {
     bool clean = old && in->previous_broker_epoch == old->epoch;
     struct stage stage;
     controller__stage_begin(c, &stage, records);
-    controller__remove_from_isrs(c, in->broker_id, controller__elr_enabled(c->image) && !clean, records);
+    if (clean && !old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
+        give_up_leaders(c, old->id, records);
+    else
+        controller__remove_from_isrs(c, in->broker_id, controller__elr_enabled(c->image) && !clean, records);
     if (old && old->log_dirs_count > 0 && !same_dirs(old, in)) {
         controller__staged(c, &stage, records);
         controller__lose_unassigned(c, in->broker_id, records);
@@ -243,7 +299,7 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
 {
     kp_broker_registration_response_init(out);
     const struct image_broker *old = image_broker(c->image, in->broker_id);
-    struct refusal no = check_registration(c, in, old);
+    struct refusal no = check_registration(c, in, old, out);
     if (no.code != KE_NONE) {
         out->error_code = (int16_t)no.code;
         c->why = no.text;

@@ -8,6 +8,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/types.h"
+#include "core/base/uuid.h"
 #include "core/controller/forced_removal.h"
 #include "core/controller/log_survey.h"
 #include "core/controller/roll_call.h"
@@ -22,6 +23,8 @@ struct controller_session {
     mono_us unfenced;           // when it was last unfenced (or the table's start)
     mono_us disconnected;       // when its last heartbeat connection closed; 0 never
     mono_us answered;           // when it last described a log for an election; 0 never
+    struct uuid contender;      // incarnation that was last refused this id
+    mono_us contested;          // when it first asked
     bool contacted;             // it sends heartbeats to this controller
     bool rebalancing;           // a balance run for it was cut short by the batch limit
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat

@@ -17,6 +17,10 @@
 // (int64; -1: it had none).
 #define KP_TAG_CLEAN_MARKS 10000
 #define KP_CLEAN_MARK_BYTES 24
+// BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`. Empty.
+#define KP_TAG_REGISTERS_AGAIN 10001
+// BrokerRegistration response that refuses: waiting will not free the id. Says who holds it, as UTF-8.
+#define KP_TAG_ID_TAKEN 10000
 // BrokerHeartbeat request: the ids (int32 each) of the brokers that are silent towards the sender.
 #define KP_TAG_SILENT_BROKERS 10000
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).

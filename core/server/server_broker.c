@@ -22,9 +22,14 @@
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
+#include "storage/layout.h"
+#include "storage/log/log_dir_losses.h"
+#include "storage/log/log_witness.h"
+#include "storage/small_file.h"
 
-#define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
-#define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
+#define METADATA_FILES_MAX 16           // descriptors kept open for a metadata directory of its own
+#define REQUEST_TIMEOUT_MS 30000        // request.timeout.ms
+#define REPLACED_NAME ".kraft-replaced" // in a log directory: its broker id has gone to another one
 
 // ---- what the data path asks for (broker_ops) -----------------------------------------------------------
 static void op_auto_create(struct broker *b, struct request *rq, const struct slice *names, unsigned count,
@@ -174,6 +179,13 @@ static bool holds_own_registration(struct server *s, const struct image *image)
     return b && s->lifecycle && uuid_equal(b->incarnation, broker_lifecycle_incarnation(s->lifecycle));
 }
 
+// The assignments of such an image are meant for that other process.
+static bool holds_later_registration(struct server *s, const struct image *image)
+{
+    const struct image_broker *b = image_broker(image, s->config->id);
+    return b && !holds_own_registration(s, image) && b->epoch > broker_lifecycle_epoch(s->lifecycle);
+}
+
 static bool somebody_stops(const struct image *image, broker_id self)
 {
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
@@ -283,7 +295,8 @@ void server_broker_image(struct server *s, struct image *newest)
     if (!server_history_admits(s->history, image))
         return;
     roll_call_client_update(s->roll_call, image);
-    if (s->lifecycle && (s->published || holds_own_registration(s, image))) {
+    if (s->lifecycle &&
+        (s->published ? !holds_later_registration(s, image) : holds_own_registration(s, image))) {
         server_history_check_start(s->history, image);
         image_applier_submit(s->applier, image);
     }
@@ -401,6 +414,48 @@ static void on_registered(void *data, broker_epoch epoch)
 {
     struct server *s = data;
     atomic_store(&s->broker.epoch, epoch);
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        if (replica_manager_dir(s->broker.replicas, i))
+            log_witness_set_epoch(replica_manager_dir(s->broker.replicas, i), epoch);
+}
+
+// A supervisor would start this process again until it meets a restart of the holder, so the directories are
+// marked. A new machine with empty ones goes on waiting for the holder to be stopped.
+static void on_id_taken(void *data, const char *reason)
+{
+    struct server *s = data;
+    bool blank = broker_lifecycle_epoch(s->lifecycle) < 0;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
+        struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
+        blank = blank && (!d || log_dir_is_blank(d));
+    }
+    if (blank)
+        return;
+    char path[LAYOUT_PATH_BYTES];
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
+            layout_join(path, s->config->log_dirs[i], REPLACED_NAME))
+            (void)small_file_replace(s->opts.fs, path, slice_str(reason), true, NULL);
+    node_stop(s->node,
+              "%s To use this machine as another broker, empty its log directories and format them with a "
+              "new node.id",
+              reason);
+}
+
+static void refuse_replaced_dirs(struct server *s)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
+            layout_join(path, s->config->log_dirs[i], REPLACED_NAME) &&
+            s->opts.fs->ops->stat(s->opts.fs, path, &st) == 0)
+            node_stop(
+                s->node,
+                "another machine has taken over as broker %d. If this one is to be that broker again, "
+                "stop the other and delete %s; otherwise empty the log directories and format them with "
+                "a new node.id",
+                s->config->id, path);
 }
 
 // Unfencing can make this broker a leader, so the controller must first know which logs it has lost.
@@ -474,19 +529,15 @@ static uint32_t list_online_dirs(struct server *s)
     return count;
 }
 
-// Epoch of the last clean stop: known only where every directory was stopped cleanly in the same
-// registration.
+// Epoch of the last process, if every directory is known to hold all that it wrote.
 broker_epoch server_previous_epoch(struct server *s)
 {
     broker_epoch epoch = -1;
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         const struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
-        if (!d)
+        if (!d || (i > 0 && log_witness_intact_epoch(d) != epoch))
             return -1;
-        bool clean = log_dir_was_clean(d) && (i == 0 || log_dir_previous_epoch(d) == epoch);
-        if (!clean)
-            return -1;
-        epoch = log_dir_previous_epoch(d);
+        epoch = log_witness_intact_epoch(d);
     }
     return epoch;
 }
@@ -506,6 +557,7 @@ static void watch_other_brokers(struct server *s)
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
+    refuse_replaced_dirs(s);
     s->heartbeats =
         server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_heartbeat_line);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);
@@ -546,6 +598,7 @@ void server_broker_start(struct server *s)
                                       .controlled_shutdown = c->controlled_shutdown,
                                       .may_unfence = may_unfence,
                                       .list_missed = server_failover_missed,
+                                      .id_taken = on_id_taken,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);

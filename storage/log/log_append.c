@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_witness.h"
 #include "storage/log/log_prepare.h"
 
 // ---- roll -------------------------------------------------------------------------------------------------
@@ -194,6 +195,7 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
     log_offset next = batch_next_offset(batches[count - 1].data);
     plog__hint(log, next, s->base, s->size);
     plog__store(&log->end, next);
+    log_witness__note(log, batch_leader_epoch(batches[count - 1].data));
 }
 
 // ---- append -----------------------------------------------------------------------------------------------

@@ -11,6 +11,7 @@
 #include "storage/format/clean_mark.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_witness.h"
 #include "storage/small_file.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)
@@ -108,6 +109,7 @@ static void go_offline(struct log_dir *d, const char *reason)
 void log_dir_abandon(struct log_dir *d, const char *reason)
 {
     if (!atomic_exchange(&d->reason_set, true)) {
+        log_witness__void(d);
         atomic_store(&d->abandoned, true);
         (void)err_set(&d->reason, ERR_OFFLINE, "%s", reason);
     }
@@ -117,7 +119,8 @@ void log_dir_abandon(struct log_dir *d, const char *reason)
 void log_dir_offline(struct log_dir *d, const char *fmt, ...)
 {
     if (atomic_exchange(&d->reason_set, true))
-        return; // the first reason counts
+        return;           // the first reason counts
+    log_witness__void(d); // before a call that the disk may hold up
     va_list ap;
     va_start(ap, fmt);
     (void)vsnprintf(d->reason.text, sizeof(d->reason.text), fmt, ap);
@@ -347,6 +350,7 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
 
 static void dir_free(struct log_dir *d)
 {
+    log_witness__close(d);
     if (d->lock)
         vfs_file_unref(d->lock);
     log_dir__map_clear(&d->saved);
@@ -374,6 +378,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->fs = opts->fs;
     d->path = mem_strdup(opts->path);
     d->files = opts->files;
+    d->witnessed = -1;
     d->offline = opts->offline;
     d->data = opts->data;
     d->reserve_bytes = opts->reserve_bytes;
@@ -441,6 +446,7 @@ void log_dir__attach(struct log_dir *d, struct partition_log *log)
 {
     mutex_lock(&d->mutex);
     list_add_tail(&d->logs, &log->link);
+    log_witness__add(log);
     mutex_unlock(&d->mutex);
 }
 

@@ -48,30 +48,32 @@ struct log_dir {
     struct vfs_file *lock;    // held while the directory is open
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
     void *data;
-    struct mutex mutex;        // around the lists and maps below
-    struct list logs;          // open logs
-    struct hmap saved;         // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;        // the same, as logs were closed
-    struct hmap held;          // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;          // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap losses;        // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;       // since their file was written
-    bool rewritten;            // the checkpoint files are no longer those of the start
-    bool was_clean;            // the clean-stop mark was there
-    bool was_blank;            // no server had used it before this start
-    bool has_manifest;         // `saved` has what its partitions hold: no need to look at them
-    bool in_doubt;             // the page cache may hold what the disk never got
-    bool checkpoint_bad;       // the recovery points could not be read
-    bool used_by_others;       // Kafka or an older release has written a checkpoint
-    bool loaded;               // log_dir_loaded was called
-    bool close_unsynced;       // closed logs wrote files that were not synced
-    bool close_failed;         // a log was not closed cleanly
-    struct mutex writer;       // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;     // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;     // of the mark; -1 none
-    struct errmsg warning;     // what was wrong with the files at the start; "" nothing
-    uint64_t reserve_bytes;    // size of the reserve file; 0 none
-    atomic_bool reserve_there; // it exists
+    struct mutex mutex;     // around the lists and maps below
+    struct list logs;       // open logs
+    struct hmap saved;      // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;     // the same, as logs were closed
+    struct hmap held;       // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;       // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap losses;     // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;    // since their file was written
+    bool rewritten;         // the checkpoint files are no longer those of the start
+    bool was_clean;         // the clean-stop mark was there
+    bool was_blank;         // no server had used it before this start
+    bool has_manifest;      // `saved` has what its partitions hold: no need to look at them
+    bool in_doubt;          // the page cache may hold what the disk never got
+    bool checkpoint_bad;    // the recovery points could not be read
+    bool used_by_others;    // Kafka or an older release has written a checkpoint
+    bool loaded;            // log_dir_loaded was called
+    bool close_unsynced;    // closed logs wrote files that were not synced
+    bool close_failed;      // a log was not closed cleanly
+    struct mutex writer;    // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;  // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;  // of the mark; -1 none
+    broker_epoch witnessed; // whose crash lost nothing (log_witness.h); -1 none
+    struct vfs_memory *_Atomic witness;    // may be NULL
+    struct errmsg warning;                 // what was wrong with the files at the start; "" nothing
+    uint64_t reserve_bytes;                // size of the reserve file; 0 none
+    atomic_bool reserve_there;             // it exists
     struct budget_share *producers_budget; // NULL: no limit
     uint64_t keep_free_bytes;              // free space that appends leave; 0 no limit
     _Atomic int64_t room;                  // bytes that may be appended before the file system is asked again

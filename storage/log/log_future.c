@@ -8,6 +8,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_witness.h"
 #include "storage/format/partition_metadata.h"
 
 #define NAME_BYTES_MAX 255 // of a file name
@@ -115,8 +116,12 @@ static int rename_into_place(struct partition_log *future, struct errmsg *msg)
     int rc = fs->ops->rename(fs, from, to);
     if (rc == 0)
         rc = fs->ops->sync_dir(fs, log_dir_path(future->dir));
-    if (rc == 0)
+    if (rc == 0) {
+        mutex_lock(&future->dir->mutex);
+        log_witness__add(future);
+        mutex_unlock(&future->dir->mutex);
         return 0;
+    }
     (void)err_set(msg, rc, "cannot rename %s: %s", from, err_text(rc));
     return plog__failed(future, ERR_IO, msg, "cannot complete the move");
 }
@@ -135,6 +140,7 @@ void plog_future_release(struct partition_log *future)
 {
     char name[LOG_DIR_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s-%d", future->topic, future->partition);
+    log_witness__remove(future);
     log_dir__detach(future->dir, future);
     log_dir__note_gone(future->dir, name);
     plog__free(future);

@@ -86,6 +86,7 @@ struct partition_log {
     struct log_loaded *loaded;        // NULL while idle
     struct log_loan *loan;            // while idle and a thread works on a copy; else NULL
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
+    struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct list_node link;            // in the directory's list
     leader_epoch last_epoch;          // while not loaded: of the manifest
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known

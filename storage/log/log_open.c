@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_witness.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/small_file.h"
 
@@ -369,6 +370,7 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     char name[300];
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
+    log_witness__remove(log);
     log_dir__detach(d, log);
     plog__free(log);
     if (on_disk)

@@ -6,6 +6,7 @@
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_witness.h"
 
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
 static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
@@ -151,6 +152,7 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     if (plog__load(&log->watermark) > end)
         plog__store(&log->watermark, end);
     epoch_cache_truncate_end(&l->epochs, end);
+    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1));
     txn_index_truncate(&l->aborted, end);
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
@@ -245,6 +247,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         producer_states_clear(l->producers);
     plog__store(&log->start, offset);
     plog__store(&log->end, offset);
+    log_witness__note(log, -1);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
     l->unflushed_since = -1;

@@ -46,6 +46,7 @@ storage_sources += files(
   'log_truncate.c',
   'log_txn.c',
   'log_visit.c',
+  'log_witness.c',
   'log_write_back.c',
   'segment.c',
   'segment_list.c',

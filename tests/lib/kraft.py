@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real Kraft processes for tests: format, start, stop, kill, and what to ask them."""
 import contextlib
+import glob
 import itertools
 import os
 import random
@@ -193,6 +194,13 @@ class Node:
             self.process.wait()
             self.process = None
 
+    def reboot(self):
+        """Takes from a stopped node what a reboot of its machine takes: the notes with which it proves that a crash lost nothing."""
+        for directory in str(self.extra.get('log.dirs') or self.data).split(','):
+            with contextlib.suppress(OSError, IndexError), open(os.path.join(directory, 'meta.properties'), errors='replace') as f:
+                for path in glob.glob(f'/dev/shm/kraft-{glob.escape(f.read().split("directory.id=")[1].split()[0])}-*'):
+                    os.unlink(path)
+
     def signal(self, number):
         self.process.send_signal(number)
         if number == signal.SIGSTOP:  # the threads stop one by one; one that waits for a disk stops later
@@ -231,6 +239,7 @@ class Cluster:
         """Kills the nodes and removes the directory; a failed test's logs are shown, or kept with KRAFT_KEEP."""
         for node in self.nodes:
             node.kill()
+            node.reboot()
         if failed and os.environ.get('KRAFT_KEEP'):
             print(f'--- kept: {self.root}')
             return

@@ -59,7 +59,8 @@ EXTRA = {}
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
           'stdbool.h', 'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h', 'strings.h', 'nmmintrin.h', 'immintrin.h',
           'x86intrin.h', 'cpuid.h', 'endian.h', 'sys/types.h', 'sys/uio.h', 'arm_acle.h'}
-SYSTEM_FILES = {'storage/vfs_posix.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c', 'core/base/cpu_yield.c'}
+SYSTEM_FILES = {'storage/vfs_posix.c', 'storage/vfs_memory.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c',
+                'core/base/cpu_yield.c'}
 PTHREAD_FILES = {'core/base/mutex.h'}
 
 CALL = r'(?<![\w.>])(%s)\s*\('

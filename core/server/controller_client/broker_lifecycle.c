@@ -107,7 +107,9 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     }
     q.log_dirs = arena_dup(&arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
-    if (!lc->ever_registered)
+    if (lc->ever_registered)
+        kp_tag_add(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, SLICE_LIT(""), &arena);
+    else
         kp_tag_add(&q.unknown_tags, KP_TAG_CLEAN_MARKS, clean_marks(&lc->opts, &arena), &arena);
     lc->in_doubt = true;
     int err = kp_broker_registration_request_encode(&q, out, version);
@@ -154,12 +156,17 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
         a.error_code = KE_UNKNOWN_SERVER_ERROR;
     else if (err != 0)
         a.error_code = err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_REQUEST_TIMED_OUT;
+    struct errmsg taken = {""};
+    if (a.error_code == KE_DUPLICATE_BROKER_REGISTRATION)
+        (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a.unknown_tags, KP_TAG_ID_TAKEN)));
     arena_fini(&arena);
     if (a.error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     lc->in_flight = false;
     if (lc->state == LC_STOPPED || err == ERR_CANCELED)
         return CHANNEL_DONE;
+    if (taken.text[0])
+        lc->opts.id_taken(lc->opts.data, taken.text);
     if (a.error_code != KE_NONE) {
         registration_refused(lc, a.error_code);
         return CHANNEL_DONE;

@@ -42,6 +42,7 @@ struct broker_lifecycle_opts {
     uint32_t registration_timeout_ms;                   // initial.broker.registration.timeout.ms
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
+    void (*id_taken)(void *data, const char *reason);   // another process keeps the id; may end the node
     void (*stopped)(void *data);                        // controlled shutdown is over
     // Fills in the brokers that this one misses, at most `max`, and returns their number.
     uint32_t (*list_missed)(void *data, broker_id *ids, uint32_t max);

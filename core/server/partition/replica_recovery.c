@@ -7,6 +7,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_witness.h"
 #include "storage/log/log_future.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum
@@ -174,6 +175,10 @@ static void finish(struct dir_recovery *d, mono_us began)
         return;
     log_dir_find_losses(d->dir);
     log_dir_loaded(d->dir);
+    const char *doubt = log_witness_start(d->dir);
+    if (d->recovered > 0 && doubt)
+        log_warn(d->m->broker->log, "log", "the last stop may have lost records that were not flushed",
+                 "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt);
     if (d->recovered > 0)
         log_info(d->m->broker->log, "log", "recovered a log directory", "dir=%s logs=%u ms=%llu",
                  log_dir_path(d->dir), atomic_load(&d->recovered),

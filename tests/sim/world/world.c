@@ -505,6 +505,7 @@ static void drop_list(struct world *w, struct world_event *list, size_t *count)
 static void machine_crash(struct world_host *h)
 {
     vfs_faulty_crash(h->disk, world_random(h->w));
+    world_disk_forget_memories(h);
     mono_us clock = world_host_clock(h);
     h->mono_origin = clock > 1000000 ? clock - 1000000 : 0;
 }
@@ -596,6 +597,7 @@ void world_free(struct world *w)
     }
     for (unsigned i = 0; i < w->hosts_count; i++) {
         vfs_faulty_free(w->hosts[i]->disk);
+        world_disk_forget_memories(w->hosts[i]);
         world_release(w, w->hosts[i]);
     }
     mem_set_hooks(NULL);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The disk of a simulated host: the faulty disk, with its memory kept out of the node's heap, its open files
 // given back at a crash, and crashes that fall on its calls.
+#include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "storage/vfs_memory.h"
 #include "tests/sim/world/world_priv.h"
 
 static struct world_host *host_of(struct vfs *fs)
@@ -314,6 +316,51 @@ static int d_dirty_bytes(struct vfs *fs, uint64_t *out)
     return 0;
 }
 
+// ---- memory that outlives a process
+// -------------------------------------------------------------------------
+#define MEMORY_BYTES (64U << 10)
+
+struct world_memory {
+    struct vfs_memory memory;
+    struct world_memory *next;
+    uint64_t name;
+    uint64_t words[MEMORY_BYTES / sizeof(uint64_t)];
+};
+
+static bool memory_grow(struct vfs_memory *m, size_t bytes)
+{
+    return bytes <= m->size;
+}
+
+static void memory_remove(struct vfs_memory *m)
+{
+    memset(m->base, 0, m->size);
+}
+
+static struct vfs_memory *d_open_memory(struct vfs *fs, const char *name, size_t bytes_max)
+{
+    struct world_host *h = host_of(fs);
+    uint64_t key = hash_bytes(name, strlen(name));
+    struct world_memory *m = h->memories;
+    while (m && m->name != key)
+        m = m->next;
+    if (!m) {
+        m = calloc(1, sizeof *m);
+        MUST(m != NULL);
+        m->memory = (struct vfs_memory){m->words, MEMORY_BYTES, memory_grow, memory_remove};
+        m->name = key;
+        m->next = h->memories;
+        h->memories = m;
+    }
+    return &m->memory;
+}
+
+void world_disk_forget_memories(struct world_host *h)
+{
+    for (struct world_memory *m; (m = h->memories) != NULL; free(m))
+        h->memories = m->next;
+}
+
 static const struct vfs_ops disk_ops = {
     .name = "world",
     .open = d_open,
@@ -338,6 +385,7 @@ static const struct vfs_ops disk_ops = {
     .list = d_list,
     .lock = d_lock,
     .space = d_space,
+    .open_memory = d_open_memory,
 };
 
 void world_disk_init(struct world_host *h)

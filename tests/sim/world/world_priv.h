@@ -175,10 +175,11 @@ struct world_host {
     bool stuck;                        // disk answers nothing
     struct vfs_file *open[WORLD_FILES_MAX];
     unsigned open_count;
-    mono_us clock_at, clock_base; // its clock said `base` at world time `at` ...
-    int32_t clock_ppm;            // ... and has run that much faster since
-    mono_us mono_origin;          // what its clock said when the machine started
-    int64_t wall_jump_ms;         // sum of the jumps
+    struct world_memory *memories; // that outlive its processes
+    mono_us clock_at, clock_base;  // its clock said `base` at world time `at` ...
+    int32_t clock_ppm;             // ... and has run that much faster since
+    mono_us mono_origin;           // what its clock said when the machine started
+    int64_t wall_jump_ms;          // sum of the jumps
 };
 
 struct world_link {
@@ -255,6 +256,7 @@ void world_host_end(struct world_host *h, enum world_death how, bool machine, bo
 void world_disk_init(struct world_host *h);
 mono_us world_disk_us(struct world_host *h, mono_us at); // how long its disk takes for a sync then; drawn
 mono_us world_job_us(struct world_host *h, mono_us at);  // and a pool for a job
+void world_disk_forget_memories(struct world_host *h);   // the machine has stopped
 void world_disk_drop(struct world_host *h);              // gives back what the dead node held open
 
 // ---- links and clocks

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
 
 static int start(void **state)
@@ -76,6 +77,64 @@ static void a_restarted_process_shows_its_directories_and_is_let_in_at_once(void
     in->listeners[0].host = SLICE_LIT("elsewhere");
     (void)cluster_beat(k, 2, false, false);
     assert_int_equal(cluster_register(k, in), KE_DUPLICATE_BROKER_REGISTRATION);
+}
+
+// Returns why the id is taken for good; NULL if the newcomer may try again.
+static const char *refuse(struct cluster *k, const struct kp_broker_registration_request *in)
+{
+    struct kp_broker_registration_response out;
+    controller_register_broker(cluster_op(k), in, 4, &out, &k->records);
+    assert_int_equal(out.error_code, KE_DUPLICATE_BROKER_REGISTRATION);
+    assert_int_equal(k->records.count, 0);
+    struct slice why = kp_tag_get(&out.unknown_tags, KP_TAG_ID_TAKEN);
+    return slice_is_null(why) ? NULL : arena_printf(&k->arena, SLICE_FMT, SLICE_ARG(why));
+}
+
+static void a_clone_is_sent_away_once_the_holder_has_outlived_its_start(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *clone = cluster_registration(k, 2, 902, "r2");
+    k->c.now = 5000000;
+    (void)cluster_beat(k, 2, false, false);
+    assert_null(refuse(k, clone));
+    k->c.now += 2000000;
+    assert_null(refuse(k, clone));
+    (void)cluster_beat(k, 2, false, false);
+    assert_non_null(strstr(refuse(k, clone), "at host2:9092, and one of the two runs on a copy"));
+    controller_sessions_reset(&k->sessions, k->c.now); // another controller becomes active
+    assert_null(refuse(k, clone));
+    clone->previous_broker_epoch = image_broker(k->img, 2)->epoch; // a successor after all
+    assert_int_equal(cluster_register(k, clone), KE_NONE);
+}
+
+static void a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *old = cluster_registration(k, 2, 102, "r2");
+    struct kp_broker_registration_request *replacement = cluster_registration(k, 2, 902, "r2");
+    old->previous_broker_epoch = image_broker(k->img, 2)->epoch;
+    kp_tag_add(&old->unknown_tags, KP_TAG_REGISTERS_AGAIN, SLICE_LIT(""), &k->arena);
+    replacement->log_dirs[0] = uuid_number(77);
+    k->c.now = 9000000;
+    assert_int_equal(cluster_register(k, replacement), KE_NONE);
+    k->c.now *= 3;
+    assert_non_null(strstr(refuse(k, old), "has replaced this one"));
+}
+
+static void a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs(void **state)
+{
+    struct cluster *k = *state;
+    cluster_create_on(k, "t", (int32_t[]){1, 2, 3}, 3);
+    controller_sessions_reset(&k->sessions, k->c.now);
+    k->c.now += 1000000;
+    struct kp_broker_registration_request *intact = cluster_registration(k, 1, 901, "r1");
+    intact->previous_broker_epoch = image_broker(k->img, 1)->epoch;
+    assert_int_equal(cluster_register(k, intact), KE_NONE);
+    assert_int_equal(cluster_register(k, cluster_registration(k, 2, 902, "r2")), KE_NONE);
+    const struct image_partition *p = topic_partition(image_topic_named(k->img, SLICE_LIT("t")), 0);
+    assert_true(partition_in_isr(p, 1));
+    assert_false(partition_in_isr(p, 2));
+    assert_int_equal(p->leader, 3);
 }
 
 static void the_same_process_may_register_again_and_stays_as_it_is(void **state)
@@ -325,6 +384,9 @@ int main(void)
         T(a_broker_of_another_cluster_is_refused),
         T(a_second_live_process_under_one_id_is_refused),
         T(a_restarted_process_shows_its_directories_and_is_let_in_at_once),
+        T(a_clone_is_sent_away_once_the_holder_has_outlived_its_start),
+        T(a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down),
+        T(a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs),
         T(the_same_process_may_register_again_and_stays_as_it_is),
         T(a_broker_that_lacks_a_finalized_level_is_refused),
         T(directories_must_be_there_and_be_ones_own),

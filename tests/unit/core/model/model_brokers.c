@@ -105,13 +105,14 @@ static broker_epoch some_epoch(const struct trial *t, const struct known *b)
     return b->epochs[(b->epochs_count - 1 - pick(kept)) % EPOCHS_MAX];
 }
 
-// One id, one live process: another one is let in when it shows the directory and the address of the old one,
-// or when that is gone.
+// One id, one live process: another one is let in when the old one is gone, or when it shows the directory
+// and the address of one that is not connected.
 static enum kafka_error expected_of(const struct trial *t, const struct known *b, uint64_t incarnation,
-                                    uint64_t dir, uint64_t host)
+                                    uint64_t dir, uint64_t host, bool hung_up)
 {
+    bool connected = b->contacted ? !hung_up : t->k.c.now < t->k.sessions.started + 1000000;
     if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) &&
-        (b->contacted || !b->fenced) && (t->nameless || b->dir != dir || b->host != host))
+        (b->contacted || !b->fenced) && (t->nameless || b->dir != dir || b->host != host || connected))
         return KE_DUPLICATE_BROKER_REGISTRATION;
     for (unsigned i = 0; i < BROKERS && !t->nameless; i++)
         if (&t->b[i] != b && t->b[i].registered && t->b[i].dir == dir)
@@ -134,7 +135,10 @@ static void registers(struct trial *t, broker_id id)
     struct kp_broker_registration_request *in = cluster_registration(&t->k, id, incarnation, NULL);
     in->log_dirs[0] = uuid_number(5000 + dir);
     in->listeners[0].host = slice_str(arena_printf(&t->k.arena, "host%llu", (unsigned long long)host));
-    enum kafka_error expected = expected_of(t, b, incarnation, dir, host);
+    bool hung_up = pick(2) || b->heard == 0;
+    if (b->registered)
+        controller_session_of(&t->k.sessions, id, b->epoch)->disconnected = hung_up ? t->k.c.now : 0;
+    enum kafka_error expected = expected_of(t, b, incarnation, dir, host, hung_up);
     lm_note(run, "broker %d registers: process %llu, directory %llu, host %llu", id,
             (unsigned long long)incarnation, (unsigned long long)dir, (unsigned long long)host);
     log_offset before = image_offset(t->k.img);

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// The notes of log ends: a header and one slot for each log, in memory that outlives the process.
+#include "storage/log/log_witness.h"
+
+#include <stdio.h>
+#include "core/base/hash.h"
+#include "storage/log/log_impl.h"
+#include "storage/vfs_memory.h"
+
+#define WITNESS_MAGIC 0x315449574652414bULL // a new layout needs a new one
+#define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
+
+// The process can die between any two stores, so their order matters and each is atomic.
+struct witness_slot {
+    _Atomic uint64_t key;       // of the log; 0: the slot is free
+    _Atomic int64_t end;        // log end offset
+    _Atomic leader_epoch epoch; // of the last batch; -1 not known
+    uint32_t next_free;         // number of the next free slot, from 1; 0 none
+};
+
+struct witness_table {
+    uint64_t magic;
+    _Atomic int64_t epoch; // broker epoch; -1: the notes prove nothing yet
+    _Atomic uint32_t count;
+    _Atomic uint32_t is_void;
+    uint32_t first_free;
+    struct witness_slot slots[];
+};
+
+static size_t table_bytes(uint32_t count)
+{
+    return sizeof(struct witness_table) + (size_t)count * sizeof(struct witness_slot);
+}
+
+static struct witness_table *table_of(struct log_dir *d)
+{
+    struct vfs_memory *memory = atomic_load(&d->witness);
+    return memory ? memory->base : NULL;
+}
+
+static uint64_t key_of(const struct partition_log *log)
+{
+    return hash_bytes_seeded(log->topic, strlen(log->topic), (uint64_t)log->partition) | 1;
+}
+
+// ---- the previous process
+// ----------------------------------------------------------------------------------- Two logs that have the
+// same leader epoch at an offset have the same records up to it.
+static bool reaches(const struct partition_log *log, const struct witness_slot *noted)
+{
+    if (!log)
+        return noted->end == 0;
+    log_offset end = plog__load(&log->end);
+    if (end < noted->end || atomic_load(&log->damaged))
+        return false;
+    if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
+        return end == noted->end || noted->end <= plog__load(&log->start);
+    return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
+}
+
+static const char *check(struct log_dir *d, const struct vfs_memory *memory)
+{
+    const struct witness_table *t = memory->base;
+    if (t->magic != WITNESS_MAGIC || t->count > SLOTS_MAX || table_bytes(t->count) > memory->size)
+        return "the machine or container was restarted";
+    if (t->is_void || d->in_doubt)
+        return "a write or sync had failed";
+    if (t->epoch < 0)
+        return "the last process had not registered";
+    struct hmap logs;
+    hmap_init(&logs, HMAP_U64);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        (void)hmap_put_u64(&logs, key_of(log), log);
+    }
+    bool whole = true;
+    for (const struct witness_slot *s = t->slots; whole && s < t->slots + t->count; s++)
+        whole = s->key == 0 || reaches(hmap_get_u64(&logs, s->key), s);
+    hmap_fini(&logs);
+    return whole ? NULL : "a log is damaged, or differs from what the last process wrote";
+}
+
+static leader_epoch last_batch_epoch(const struct partition_log *log)
+{
+    return log->loaded ? epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1) : -1;
+}
+
+const char *log_witness_start(struct log_dir *d)
+{
+    char id[UUID_TEXT_BYTES];
+    char name[UUID_TEXT_BYTES + 20];
+    uuid_format(d->id, id);
+    (void)snprintf(name, sizeof name, "%s-%llx", id,
+                   (unsigned long long)hash_bytes(d->path, strlen(d->path)));
+    struct vfs_memory *memory = NULL;
+    if (d->fs->ops->open_memory)
+        memory = d->fs->ops->open_memory(d->fs, name, table_bytes(SLOTS_MAX));
+    if (memory && !memory->grow(memory, table_bytes(0))) {
+        memory->remove(memory);
+        memory = NULL;
+    }
+    if (!memory)
+        return d->was_clean ? NULL : "/dev/shm cannot be used";
+    struct witness_table *t = memory->base;
+    const char *doubt = d->was_clean ? NULL : check(d, memory);
+    d->witnessed = d->was_clean || doubt ? -1 : t->epoch;
+    t->epoch = -1;
+    t->magic = WITNESS_MAGIC;
+    t->first_free = 0;
+    t->count = 0;
+    t->is_void = false;
+    atomic_store(&d->witness, memory);
+    if (log_dir__has_failed(d))
+        log_witness__void(d);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        log_witness__add(LIST_ENTRY(it, struct partition_log, link));
+    }
+    t->epoch = log_witness_intact_epoch(d);
+    return doubt;
+}
+
+broker_epoch log_witness_intact_epoch(const struct log_dir *d)
+{
+    return d->was_clean ? d->previous : d->witnessed;
+}
+
+// ---- this process
+// -------------------------------------------------------------------------------------------
+void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch)
+{
+    struct witness_table *t = table_of(d);
+    if (t)
+        t->epoch = epoch;
+}
+
+void log_witness__void(struct log_dir *d)
+{
+    struct witness_table *t = table_of(d);
+    if (t)
+        t->is_void = true;
+}
+
+void log_witness__add(struct partition_log *log)
+{
+    struct vfs_memory *memory = atomic_load(&log->dir->witness);
+    if (!memory || log->future || log->no_producers)
+        return;
+    struct witness_table *t = memory->base;
+    if (t->first_free > 0) {
+        log->witness = &t->slots[t->first_free - 1];
+        t->first_free = log->witness->next_free;
+    } else if (t->count < SLOTS_MAX && memory->grow(memory, table_bytes(t->count + 1))) {
+        log->witness = &t->slots[t->count];
+        log->witness->key = 0;
+        t->count++;
+    } else {
+        t->is_void = true;
+        return;
+    }
+    log_witness__note(log, last_batch_epoch(log));
+    log->witness->key = key_of(log);
+}
+
+void log_witness__remove(struct partition_log *log)
+{
+    if (!log->witness)
+        return;
+    struct witness_table *t = table_of(log->dir);
+    log->witness->key = 0;
+    mutex_lock(&log->dir->mutex);
+    log->witness->next_free = t->first_free;
+    t->first_free = (uint32_t)(log->witness - t->slots) + 1;
+    mutex_unlock(&log->dir->mutex);
+    log->witness = NULL;
+}
+
+void log_witness__note(struct partition_log *log, leader_epoch last)
+{
+    if (!log->witness)
+        return;
+    atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
+    atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
+}
+
+void log_witness__close(struct log_dir *d)
+{
+    struct vfs_memory *memory = atomic_exchange(&d->witness, NULL);
+    if (memory)
+        memory->remove(memory);
+}

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""After kill -9 of all brokers, two serve again without the third, but only if they can prove that they lost nothing."""
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+import kraft
+import quorum
+import replicated
+import wire
+
+pytestmark = pytest.mark.skipif(not os.access('/dev/shm', os.W_OK), reason='/dev/shm is not writable')
+
+
+def start(nodes):
+    for node in nodes:
+        node.start(wait=False)
+    for node in nodes:
+        node.wait_answer()
+
+
+def crash_all(cluster, min_isr, between=lambda brokers: None):
+    """Writes a record to each of three partitions, calls `between`, writes another and kills all nodes at one moment."""
+    nodes, _ = quorum.build(cluster, 3, combined=True, extra={**replicated.SETTINGS, 'min.insync.replicas': min_isr,
+                                                             'broker.session.timeout.ms': 3000})
+    start(nodes)
+    brokers = replicated.Brokers(nodes)
+    kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(node.port)) == 3 for node in nodes))
+    brokers.create_topic('t', [[3, 1, 2], [1, 2, 3], [2, 3, 1]])
+    for step in between, lambda _: None:
+        for index in range(3):
+            brokers.produce('t', wire.batch(), index)
+        step(brokers)
+    with kraft.frozen(*nodes):
+        for node in nodes:
+            node.process.kill()
+    for node in nodes:
+        node.kill()
+    return brokers
+
+
+@pytest.mark.parametrize('min_isr', [1, 2])
+def test_two_brokers_serve_without_the_third(cluster, min_isr):
+    brokers = crash_all(cluster, min_isr)
+    start(brokers.nodes[:2])
+    for index in range(3):
+        brokers.wait_isr('t', [1, 2], index)
+        assert brokers.produce('t', wire.batch(), index) == 2
+
+
+def copy_disks(brokers):
+    for node in brokers.nodes[:2]:
+        with kraft.frozen(node):
+            shutil.copytree(node.data, node.data + '.copy')
+
+
+def put_back_the_logs(node):
+    for index in range(3):
+        shutil.copytree(f'{node.data}.copy/t-{index}', f'{node.data}/t-{index}', dirs_exist_ok=True, copy_function=cut_to_size)
+
+
+def cut_to_size(old, new):
+    """Leaves the inode as it is, like a snapshot of the block device."""
+    os.truncate(new, os.path.getsize(old))
+
+
+@pytest.mark.parametrize(('lose', 'reason'), [(kraft.Node.reboot, 'the machine or container was restarted'),
+                                              (put_back_the_logs, 'differs from what the last process wrote'),
+                                              (lambda node: Path(node.data, '.kraft-doubt').touch(), 'a write or sync had failed')],
+                         ids=['reboot', 'old-copy', 'failed-sync'])
+def test_brokers_without_a_proof_wait_for_the_third(cluster, lose, reason):
+    brokers = crash_all(cluster, 2, copy_disks)
+    for node in brokers.nodes[:2]:
+        lose(node)
+    start(brokers.nodes[:2])
+    kraft.wait_for('fencing of the third', lambda: [p.leader for p in replicated.partitions(brokers[1], 't')] == [-1] * 3)
+    assert all(reason in Path(node.log_path).read_text() for node in brokers.nodes[:2])
+    brokers[3].start()
+    for index in range(3):
+        brokers.wait_isr('t', [1, 2, 3], index)
+        assert brokers.produce('t', wire.batch(), index) == 2
