@@ -59,7 +59,8 @@ static bool needs_node_known(enum plan_kind k) // the active one cannot be meant
 
 static int draw_target(struct plan_maker *m, struct stream *s)
 {
-    if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE || plan_kind_is_of_store(s->kind))
+    if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE || s->kind == PLAN_CLONE ||
+        plan_kind_is_of_store(s->kind))
         return plan_maker_broker(m);
     if (s->kind == PLAN_RECOVER)
         return (int)plan_between(&m->random, 0, m->p->controllers - 1);
@@ -213,7 +214,8 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
 // How long it lasts; 0 for what happens at once.
 static uint64_t draw_for(struct plan_maker *m, enum plan_kind k, uint64_t typical)
 {
-    bool at_once = k == PLAN_RESET || k == PLAN_CLOCK_JUMP || k == PLAN_RECOVER || !plan_kind_is_fault(k);
+    bool at_once = k == PLAN_RESET || k == PLAN_CLONE || k == PLAN_CLOCK_JUMP || k == PLAN_RECOVER ||
+                   !plan_kind_is_fault(k);
     if (at_once)
         return 0;
     uint64_t n = plan_scaled(&m->random, (typical + 3) / 4, typical * 2);
@@ -267,6 +269,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_VOTER_ADD:
     case PLAN_VOTER_REMOVE:
         return p->dynamic && p->controllers + p->observers > 1;
+    case PLAN_CLONE:
+        return p->brokers > 0 && !p->tiered;
     case PLAN_LEADER_MOVE:
         return p->controllers > 1;
     case PLAN_TOPIC_CREATE:
@@ -305,7 +309,7 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
         bool of_store = plan_kind_is_of_store((enum plan_kind)k);
         // The fixed seeds keep their other faults.
-        bool apart = k == PLAN_DAMAGE || k == PLAN_CLOCK_WRONG || of_store;
+        bool apart = k == PLAN_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOCK_WRONG || of_store;
         uint32_t percent = of_store ? STORE_FAULT_PERCENT : fault ? share : operations;
         bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, percent);
         bool named = f->only && (fault || operator_named);

@@ -570,8 +570,15 @@ static void run_fault(struct run *r, const struct plan_event *e)
         skip(r, e, "the node is down and stays so");
         return;
     }
+    const char *no_clone = e->kind == PLAN_CLONE ? run_clone(r, e, n) : NULL;
+    if (no_clone) {
+        skip(r, e, no_clone);
+        return;
+    }
     done(r, e, n);
     switch (e->kind) {
+    case PLAN_CLONE:
+        break;
     case PLAN_CRASH:
     case PLAN_POWER:
         crash(r, e, n);
@@ -646,6 +653,7 @@ void run_event(struct run *r, const struct plan_event *e)
 
 void run_heal(struct run *r)
 {
+    run_clone_end(r);
     world_heal(r->sim.world);
     sim_store_heal(r->sim.store);
     set_clock_right(r);

@@ -130,7 +130,8 @@ static void on_down(struct run *r, const struct sim_note *note)
     case CAUSE_STOPPED_ITSELF:
         if (n->superseded && strstr(note->text, "kraft-format rejoin"))
             break;
-        if (!was_taken_for_wiped(r, note) && !is_explained(r, n, 0) && !gave_up_waiting(r, note))
+        if (!run_clone_explains(r, n, note->text) && !was_taken_for_wiped(r, note) &&
+            !is_explained(r, n, 0) && !gave_up_waiting(r, note))
             sim_fail(&r->sim, "no-unexplained-stop", "node n%u stopped itself: %s", n->index, note->text);
         if (!x->served && is_damaged_for_good(r, x))
             break;

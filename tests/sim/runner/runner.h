@@ -86,6 +86,7 @@ struct run_voters {
     unsigned count;              // of them
 };
 
+struct run_clone;
 struct run_damage;
 struct run_later;
 struct run_recovery;
@@ -96,6 +97,7 @@ struct run {
     struct run_report *report;            // may be NULL
     struct run_later *laters;             // all that were made, for freeing
     struct run_damage *damages;           // files that events have chosen
+    struct run_clone *clone;              // NULL before the first
     struct run_recovery *recovery;        // the last one of the quorum; NULL none
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
     struct sim_node *bad_clock;  // the only node whose clock may be wrong in this run; NULL: not chosen yet
@@ -149,6 +151,15 @@ void run_damage_before_start(struct run *r, struct sim_node *n);
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_free(struct run *r);
+// clone.c: copies of running brokers.
+const char *run_clone(struct run *r, const struct plan_event *e,
+                      struct sim_node *holder);                  // why not; NULL: done
+bool run_clone_note(struct run *r, const struct sim_note *note); // true: it is the clone's and nobody else's
+// Whether a clone may have replaced this node, which stopped for `why`. If so, the operator lets it start
+// again.
+bool run_clone_explains(struct run *r, struct sim_node *n, const char *why);
+void run_clone_end(struct run *r);
+void run_clone_free(struct run *r);
 // recovery.c: a new quorum is founded.
 void run_recover(struct run *r, const struct plan_event *e);
 bool run_recovery_is_open(const struct run *r);

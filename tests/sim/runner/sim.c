@@ -343,6 +343,7 @@ static void finish(struct run *r)
     world_set_observer(s->world, NULL, NULL);
     if (s->load)
         sim_load_free(s->load);
+    run_clone_free(r);
     sim_cluster_free(s->cluster);
     sim_checks_free(s->checks);
     s->checks = NULL;

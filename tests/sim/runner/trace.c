@@ -288,7 +288,7 @@ void sim_note(struct sim *s, const struct sim_note *n)
     struct run *r = run_of(s);
     if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD) // the trace has the frames
         run_trace_note(r, n);
-    if (r->over)
+    if (r->over || run_clone_note(r, n))
         return;
     run_loss_note(r, n);
     if (s->checks)
