@@ -181,6 +181,8 @@ static size_t header_cb(char *text, size_t size, size_t count, void *data)
     keep_header(line, "content-range:", r->content_range);
     keep_header(line, "etag:", r->etag);
     keep_header(line, "x-amz-bucket-region:", r->bucket_region);
+    keep_header(line, "date:", r->date);
+    keep_header(line, "x-amz-server-side-encryption:", r->encryption);
     return line.len;
 }
 
@@ -326,4 +328,16 @@ int http_session_exchange(struct http_session *session, const struct http_reques
     curl.easy_reset(t.easy);
     curl.slist_free_all(headers);
     return explain(&t, result, msg);
+}
+
+void http_decode(struct strbuf *out, const char *text, char plus)
+{
+    for (; *text; text++) {
+        if (*text == '%' && strspn(text + 1, "0123456789abcdefABCDEF") >= 2) {
+            strbuf_add_char(out, (char)strtol((char[]){text[1], text[2], '\0'}, NULL, 16));
+            text += 2;
+        } else {
+            strbuf_add_char(out, *text == '+' ? plus : *text);
+        }
+    }
 }

@@ -7,7 +7,7 @@
 #include "core/base/strbuf.h"
 #include "core/base/types.h"
 
-#define HTTP_HEADERS_MAX 10
+#define HTTP_HEADERS_MAX 12
 #define HTTP_HEADER_BYTES 128 // of a response header's value that is kept
 
 struct http_session; // for one thread at a time
@@ -42,6 +42,7 @@ struct http_response {
     size_t len;  // of the body of a 2xx response
     // Headers that the S3 client needs; empty if they are missing.
     char content_range[HTTP_HEADER_BYTES], etag[HTTP_HEADER_BYTES], bucket_region[HTTP_HEADER_BYTES];
+    char date[HTTP_HEADER_BYTES], encryption[HTTP_HEADER_BYTES];
 };
 
 int http_session_open(struct http_session **out, struct errmsg *msg); // ERR_UNSUPPORTED: no libcurl
@@ -59,5 +60,7 @@ bool http_pause(uint64_t duration_us, struct http_cancel cancel); // sleeps; fal
 
 // Appends `text` with all but RFC 3986's unreserved characters, and those in `keep`, as %XX.
 void http_encode(struct strbuf *out, const char *text, const char *keep);
+// Appends `text` with each %XX as its byte, and each "+" as `plus`.
+void http_decode(struct strbuf *out, const char *text, char plus);
 
 #endif

@@ -9,6 +9,7 @@
 #include "core/config/key.h"
 #include "core/config/normalize.h"
 #include "core/config/server_internal.h"
+#include "core/config/store_config.h"
 
 #define SILENCE_MS_MIN 50 // below it, ordinary scheduling delays look like failures
 
@@ -93,6 +94,33 @@ static void warn_unknown(const struct config_warn *w, const struct config_entry 
     strbuf_fini(&text);
 }
 
+static void warn_unused(const struct config_warn *w, const struct config_entry *e, const char *why)
+{
+    struct strbuf text = {0};
+    strbuf_printf(&text, "key " SLICE_FMT " has no effect", SLICE_ARG(e->key));
+    name_origin(&text, e);
+    strbuf_printf(&text, ": %s", why);
+    warn(w, &text);
+    strbuf_fini(&text);
+}
+
+void server_config_warn_of_store(const struct config_values *values, const struct config_warn *w)
+{
+    for (size_t i = 0; i < values->count; i++) {
+        const struct config_entry *e = values->items[i];
+        const struct config_key *key = config_find(CONFIG_KIND_BROKER, e->key);
+        const char *why = store_config_why_unused(values, e);
+        if (!store_config_covers(e->key)) {
+            continue;
+        }
+        if (!key) {
+            warn_unknown(w, e);
+        } else if (why || !(key->flags & CONFIG_OBEYED)) {
+            warn_unused(w, e, why ? why : "Kraft loads no Java plug-in");
+        }
+    }
+}
+
 static void drop_repeats(struct server_config *c, const struct config_warn *w, const struct config_entry *e)
 {
     struct slice repeated, unique = config_list_unique(e->value, &repeated, &c->arena);
@@ -160,7 +188,7 @@ static int check_keys(struct server_config *c, const struct config_warn *w, stru
             warn_twice(w, e);
         }
         if (!key) {
-            if (!config_is_provider_setting(e->key)) {
+            if (!config_is_provider_setting(e->key) && !store_config_covers(e->key)) {
                 warn_unknown(w, e);
             }
             continue;
@@ -171,7 +199,7 @@ static int check_keys(struct server_config *c, const struct config_warn *w, stru
         } else if (key->type == CONFIG_LIST) {
             drop_repeats(c, w, e);
         }
-        if (!(key->flags & CONFIG_OBEYED)) {
+        if (!(key->flags & CONFIG_OBEYED) && !store_config_covers(e->key)) {
             strbuf_printf(&idle, "%s" SLICE_FMT,
                           idle.len ? ", " : "known keys without effect in this release: ", SLICE_ARG(e->key));
         }
@@ -180,6 +208,7 @@ static int check_keys(struct server_config *c, const struct config_warn *w, stru
         warn(w, &idle);
     }
     strbuf_fini(&idle);
+    server_config_warn_of_store(&c->values, w);
     return rc;
 }
 
@@ -519,6 +548,12 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
     warn_if_set(c, w, "client.quota.callback.class",
                 "names a Java plug-in, which Kraft cannot load: its quotas are NOT enforced. Set them with "
                 "kraft-admin quotas instead");
+    if (c->is_broker && !store_config_is_enabled(&c->values)) {
+        static const char off[] =
+            "and the other keys of the store have no effect without remote.log.storage.system.enable=true";
+        warn_if_set(c, w, "rsm.config.storage.s3.bucket.name", off);
+        warn_if_set(c, w, "rsm.config.storage.root", off);
+    }
     if (!c->is_controller && c->replication_factor != 1) {
         warn_if_set(c, w, "default.replication.factor", topic_default);
     }

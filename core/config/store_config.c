@@ -5,6 +5,8 @@
 #include "core/config/check.h"
 
 #define STORAGE "rsm.config.storage."
+#define SSE_ALGORITHM "kraft.store.sse.algorithm"
+#define SSE_KMS_KEY "kraft.store.sse.kms.key.id"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define NAME_BYTES_MAX 255
 #define PREFIX_BYTES_MAX 500 // with the longest key of Kraft, within S3's 1,024
@@ -96,6 +98,27 @@ static enum credentials_lookup read_lookup(struct reader *r)
     return LOOKUP_NONE;
 }
 
+static void read_encryption(struct reader *r, struct store_config *c)
+{
+    static const char *const algorithms[] = {"AES256", "aws:kms", "aws:kms:dsse"};
+    struct slice given = value_of(r, SSE_ALGORITHM);
+    c->sse_kms_key = read_text(r, SSE_KMS_KEY);
+    if (given.len == 0 && c->sse_kms_key)
+        given = SLICE_LIT("aws:kms");
+    for (size_t i = 0; i < sizeof algorithms / sizeof *algorithms; i++)
+        if (text_equal_fold(given, algorithms[i]))
+            c->sse_algorithm = algorithms[i];
+    if (given.len > 0 && !c->sse_algorithm)
+        refuse(r, SSE_ALGORITHM, "must be AES256, aws:kms or aws:kms:dsse");
+    if (c->sse_kms_key && c->sse_algorithm == algorithms[0])
+        refuse(r, SSE_KMS_KEY, "needs " SSE_ALGORITHM "=aws:kms");
+    if (c->sse_kms_key && c->sse_kms_key[strspn(c->sse_kms_key, NAME_CHARACTERS ":/")] != '\0')
+        refuse(r, SSE_KMS_KEY, "must be the id, alias or ARN of a key");
+    if (c->sse_algorithm && !c->bucket)
+        refuse(r, c->sse_kms_key ? SSE_KMS_KEY : SSE_ALGORITHM,
+               "needs S3: Kraft does not encrypt a directory");
+}
+
 static void read_s3(struct reader *r, struct store_config *c)
 {
     c->region = read_name(r, STORAGE "s3.region");
@@ -105,6 +128,7 @@ static void read_s3(struct reader *r, struct store_config *c)
         c->path_style = c->endpoint || strchr(c->bucket, '.');
     c->access_key = read_text(r, STORAGE "aws.access.key.id");
     c->secret_key = read_text(r, STORAGE "aws.secret.access.key");
+    c->session_token = read_text(r, STORAGE "aws.session.token");
     c->credentials_file = read_text(r, STORAGE "aws.credentials.file");
     c->lookup = read_lookup(r);
     c->lookup_endpoint = read_url(r, "kraft.store.credentials.endpoint.url");
@@ -133,6 +157,39 @@ bool store_config_is_enabled(const struct config_values *values)
     return is_true(values, "remote.log.storage.system.enable");
 }
 
+static bool starts_with(struct slice text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+bool store_config_covers(struct slice key)
+{
+    return starts_with(key, "rsm.") || starts_with(key, "rlmm.") || starts_with(key, "kraft.store.");
+}
+
+static bool is_set(const struct config_values *values, const char *key)
+{
+    return config_trim(config_values_get(values, key)).len > 0;
+}
+
+const char *store_config_why_unused(const struct config_values *values, const struct config_entry *e)
+{
+    const struct config_key *key = config_find(CONFIG_KIND_BROKER, e->key);
+    if (!store_config_covers(e->key) || !key || !(key->flags & CONFIG_OBEYED) ||
+        config_trim(e->value).len == 0)
+        return NULL;
+    bool for_s3 = starts_with(e->key, STORAGE "s3.") || starts_with(e->key, STORAGE "aws.") ||
+                  starts_with(e->key, "kraft.store.");
+    bool has_access_key = is_set(values, STORAGE "aws.access.key.id");
+    if (for_s3 && !is_set(values, STORAGE "s3.bucket.name"))
+        return STORAGE "s3.bucket.name is not set";
+    if (slice_equal_str(e->key, STORAGE "aws.credentials.file") && has_access_key)
+        return STORAGE "aws.access.key.id takes precedence";
+    if (slice_equal_str(e->key, STORAGE "aws.session.token") && !has_access_key)
+        return STORAGE "aws.access.key.id is not set";
+    return NULL;
+}
+
 int store_config_read(const struct config_values *values, struct arena *arena, struct store_config *out,
                       struct errmsg *msg)
 {
@@ -143,15 +200,18 @@ int store_config_read(const struct config_values *values, struct arena *arena, s
         out->why_none = "no store is configured: set " STORAGE "s3.bucket.name or " STORAGE "root";
         return r.err;
     }
-    if (is_true(values, "rsm.config.encryption.enabled")) {
-        out->why_none = "rsm.config.encryption.enabled is true, but Kraft does not encrypt objects: turn on "
-                        "the bucket's own encryption and remove the key";
+    struct slice encryption = value_of(&r, "rsm.config.encryption.enabled");
+    if (encryption.len > 0 && !text_equal_fold(encryption, "false")) {
+        out->why_none =
+            "rsm.config.encryption.enabled is set, but Kraft does not encrypt objects: remove the "
+            "key, and let S3 encrypt them with " SSE_ALGORITHM;
         return r.err;
     }
     if (out->root && out->bucket)
         refuse(&r, STORAGE "root", "and " STORAGE "s3.bucket.name are both set: keep one");
     out->kind = out->bucket ? STORE_KIND_S3 : STORE_KIND_DIRECTORY;
     out->prefix = read_prefix(&r);
+    read_encryption(&r, out);
     if (out->bucket)
         read_s3(&r, out);
     return r.err;

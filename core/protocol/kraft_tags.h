@@ -46,6 +46,8 @@
 // DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or
 // nothing. Its response, per credential: whether the key is that one (one byte, 0 or 1), then the salt.
 #define KP_TAG_SCRAM_CHECK 10000
+// DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
+#define KP_TAG_SKIPPED_FOLDERS 10000
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)

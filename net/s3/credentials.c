@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// Credentials from the configuration, the environment and files, and the cache in front of every source.
+// Chooses the source of credentials, and keeps what it gave in a cache.
 #include "net/s3/credentials.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/config/check.h"
+#include "net/s3/xml.h"
 
-#define FILE_BYTES_MAX ((size_t)1 << 20)
 #define SECOND_US ((uint64_t)1000000)
 #define REREAD_US (10 * SECOND_US)     // for credentials without an expiry
 #define RETRY_US (2 * SECOND_US)       // after a source has failed, or its credentials were rejected twice
+#define EXPIRED_US (60 * SECOND_US)    // for credentials that the source hands out after their expiry
 #define EARLY_US (15 * 60 * SECOND_US) // before the expiry
 #define LIFETIME_MS_MAX ((time_ms)24 * 3600 * 1000)
 #define WAIT_US 20000 // between looks at another thread's refresh
@@ -25,6 +25,7 @@ struct credentials_cache {
     const struct store_config *config;
     enum source source;
     struct strbuf path;         // of SOURCE_FILE and SOURCE_PROFILE
+    struct strbuf second_path;  // of SOURCE_PROFILE
     struct strbuf description;  // of the source
     struct mutex lock;          // guards the rest
     struct credentials current; // none while its access key is empty
@@ -40,9 +41,10 @@ const char *credentials__variable(const char *name)
     return value && *value ? value : NULL;
 }
 
-// The values go into HTTP headers.
+// The values go into HTTP headers. A Secret that was made with echo ends in a line break.
 static bool copy_word(char *out, size_t size, struct slice value)
 {
+    value = config_trim(value);
     if (value.len >= size)
         return false;
     for (size_t i = 0; i < value.len; i++) {
@@ -68,62 +70,32 @@ int credentials__set(struct credentials *out, struct slice access_key, struct sl
     return 0;
 }
 
-int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg)
+int credentials__set_expiry(struct credentials *out, const char *text, struct errmsg *msg)
 {
-    FILE *f = fopen(path, "rbe");
-    if (!f)
-        return err_set(msg, ERR_LOGIN, "%s cannot be read: %s", path, strerror(errno));
-    char piece[4096];
-    while (!feof(f) && !ferror(f) && out->len <= FILE_BYTES_MAX)
-        strbuf_add(out, piece, fread(piece, 1, sizeof piece, f));
-    int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
-    (void)fclose(f);
-    return error ? err_set(msg, ERR_LOGIN, "%s cannot be read: %s", path, strerror(error)) : 0;
+    if (text && (out->expires = xml_read_time(text)) <= 0)
+        return err_set(msg, ERR_LOGIN, "the expiration is not a time");
+    return 0;
 }
 
-static struct slice next_line(struct slice *rest)
+// The second name is an older one that some of AWS's tools still take.
+static struct slice variable_or(const char *name, const char *older)
 {
-    const uint8_t *end = memchr(rest->data, '\n', rest->len);
-    struct slice line = slice_of(rest->data, end ? (size_t)(end - rest->data) : rest->len);
-    *rest = slice_of(rest->data + line.len + (end != NULL), rest->len - line.len - (end != NULL));
-    return config_trim(line);
+    const char *value = credentials__variable(name);
+    return slice_str(value ? value : credentials__variable(older));
 }
 
-// Looks in the profile's section, and above the first section, where a properties file has its keys.
-static struct slice find_value(struct slice file, const char *profile, const char *name, const char *property)
+// A profile that the credentials file lacks may be in AWS's configuration file.
+static int read_profile(const struct credentials_cache *cache, struct credentials *out, struct errmsg *msg)
 {
-    struct slice found = SLICE_NULL;
-    for (bool inside = true; file.len > 0;) {
-        struct slice line = next_line(&file);
-        const uint8_t *equals = memchr(line.data, '=', line.len);
-        if (line.len >= 2 && line.data[0] == '[') {
-            inside = slice_equal_str(config_trim(slice_of(line.data + 1, line.len - 2)), profile);
-        } else if (inside && equals) {
-            size_t key_len = (size_t)(equals - line.data);
-            struct slice key = config_trim(slice_of(line.data, key_len));
-            if (text_equal_fold(key, name) || slice_equal_str(key, property))
-                found = config_trim(slice_of(equals + 1, line.len - key_len - 1));
-        }
+    struct errmsg second;
+    int err = credentials__from_file(cache->path.data, out, msg);
+    if (err == 0 || cache->second_path.len == 0 || access(cache->second_path.data, F_OK) != 0)
+        return err;
+    err = credentials__from_file(cache->second_path.data, out, &second);
+    if (err != 0) {
+        struct errmsg first = *msg;
+        (void)err_set(msg, err, "%s; %s: %s", first.text, cache->second_path.data, second.text);
     }
-    return found;
-}
-
-static int read_profile(const char *path, struct credentials *out, struct errmsg *msg)
-{
-    const char *profile = credentials__variable("AWS_PROFILE");
-    profile = profile ? profile : "default";
-    struct strbuf text = {0};
-    int err = credentials__read_file(path, &text, msg);
-    if (err == 0) {
-        struct slice file = strbuf_slice(&text);
-        err = credentials__set(
-            out, find_value(file, profile, "aws_access_key_id", "rsm.config.storage.aws.access.key.id"),
-            find_value(file, profile, "aws_secret_access_key", "rsm.config.storage.aws.secret.access.key"),
-            find_value(file, profile, "aws_session_token", "rsm.config.storage.aws.session.token"), msg);
-        if (err != 0)
-            err_prefix(msg, "profile %s", profile);
-    }
-    strbuf_fini(&text);
     return err;
 }
 
@@ -133,16 +105,25 @@ static int consult(const struct credentials_cache *cache, struct http_cancel can
     const struct store_config *c = cache->config;
     switch (cache->source) {
     case SOURCE_CONFIG:
-        return credentials__set(out, slice_str(c->access_key), slice_str(c->secret_key), SLICE_NULL, msg);
+        return credentials__set(out, slice_str(c->access_key), slice_str(c->secret_key),
+                                slice_str(c->session_token), msg);
     case SOURCE_LOOKUP:
         return credentials__lookup(c, cancel, out, msg);
     case SOURCE_ENVIRONMENT:
-        return credentials__set(out, slice_str(getenv("AWS_ACCESS_KEY_ID")),
-                                slice_str(getenv("AWS_SECRET_ACCESS_KEY")),
-                                slice_str(getenv("AWS_SESSION_TOKEN")), msg);
+        return credentials__set(out, variable_or("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"),
+                                variable_or("AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY"),
+                                variable_or("AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN"), msg);
     default:
-        return read_profile(strbuf_text(&cache->path), out, msg);
+        return read_profile(cache, out, msg);
     }
+}
+
+static void add_path(struct strbuf *out, const char *variable, const char *otherwise)
+{
+    const char *path = credentials__variable(variable), *home = credentials__variable("HOME");
+    path = path ? path : otherwise;
+    bool in_home = strncmp(path, "~/", 2) == 0;
+    strbuf_printf(out, "%s%s", in_home && home ? home : "", path + in_home);
 }
 
 static void choose_source(struct credentials_cache *cache)
@@ -151,24 +132,26 @@ static void choose_source(struct credentials_cache *cache)
                                           [LOOKUP_CONTAINER] = "the container lookup",
                                           [LOOKUP_INSTANCE] = "the instance lookup"};
     const struct store_config *c = cache->config;
-    const char *shared = credentials__variable("AWS_SHARED_CREDENTIALS_FILE");
-    const char *home = credentials__variable("HOME");
     if (c->access_key) {
         cache->source = SOURCE_CONFIG;
         strbuf_add_str(&cache->description, "the configuration");
     } else if (c->lookup != LOOKUP_NONE) {
         cache->source = SOURCE_LOOKUP;
         strbuf_add_str(&cache->description, lookups[c->lookup]);
-    } else if (!c->credentials_file && credentials__variable("AWS_ACCESS_KEY_ID")) {
+    } else if (!c->credentials_file && variable_or("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY").len > 0) {
         cache->source = SOURCE_ENVIRONMENT;
         strbuf_add_str(&cache->description, "the environment");
     } else {
         cache->source = c->credentials_file ? SOURCE_FILE : SOURCE_PROFILE;
-        if (c->credentials_file || shared)
-            strbuf_add_str(&cache->path, c->credentials_file ? c->credentials_file : shared);
-        else
-            strbuf_printf(&cache->path, "%s/.aws/credentials", home ? home : "");
+        if (c->credentials_file) {
+            strbuf_add_str(&cache->path, c->credentials_file);
+        } else {
+            add_path(&cache->path, "AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
+            add_path(&cache->second_path, "AWS_CONFIG_FILE", "~/.aws/config");
+        }
         strbuf_printf(&cache->description, "the file %s", cache->path.data);
+        if (cache->second_path.len > 0 && access(cache->second_path.data, F_OK) == 0)
+            strbuf_printf(&cache->description, " or %s", cache->second_path.data);
     }
 }
 
@@ -185,6 +168,7 @@ void credentials_cache_free(struct credentials_cache *cache)
 {
     mutex_fini(&cache->lock);
     strbuf_fini(&cache->path);
+    strbuf_fini(&cache->second_path);
     strbuf_fini(&cache->description);
     mem_free(cache);
 }
@@ -205,8 +189,9 @@ static uint64_t fresh_for_us(const struct credentials *c)
     if (c->expires == 0)
         return REREAD_US;
     time_ms left_ms = c->expires - wall_clock();
-    uint64_t left_us =
-        left_ms < 0 ? 0 : (uint64_t)(left_ms < LIFETIME_MS_MAX ? left_ms : LIFETIME_MS_MAX) * 1000;
+    if (left_ms <= 0)
+        return EXPIRED_US;
+    uint64_t left_us = (uint64_t)(left_ms < LIFETIME_MS_MAX ? left_ms : LIFETIME_MS_MAX) * 1000;
     uint64_t fresh_us = left_us > 2 * EARLY_US ? left_us - EARLY_US : left_us / 2;
     return fresh_us > RETRY_US ? fresh_us : RETRY_US;
 }
@@ -218,8 +203,6 @@ static int refresh(struct credentials_cache *cache, struct http_cancel cancel, s
     cache->refreshing = true;
     mutex_unlock(&cache->lock);
     int err = consult(cache, cancel, scratch, &why);
-    if (err == 0 && scratch->expires != 0 && scratch->expires <= wall_clock())
-        err = err_set(&why, ERR_LOGIN, "they have expired: check this machine's clock");
     mutex_lock(&cache->lock);
     cache->refreshing = false;
     if (err == ERR_CANCELED)
@@ -231,14 +214,14 @@ static int refresh(struct credentials_cache *cache, struct http_cancel cancel, s
     return 0;
 }
 
-static bool is_usable(const struct credentials *c)
+static bool is_current(const struct credentials *c)
 {
     return c->access_key[0] && (c->expires == 0 || c->expires > wall_clock());
 }
 
 static int explain_lack(const struct credentials_cache *cache, struct errmsg *msg)
 {
-    const char *why = cache->why.text[0] ? cache->why.text : "they have expired";
+    const char *why = cache->why.text;
     if (cache->source != SOURCE_PROFILE)
         return err_set(msg, ERR_LOGIN, "no credentials from %s: %s", cache->description.data, why);
     return err_set(msg, ERR_LOGIN,
@@ -252,23 +235,25 @@ int credentials_get(struct credentials_cache *cache, struct http_cancel cancel, 
 {
     int err = 0;
     mutex_lock(&cache->lock);
-    while (err == 0 && cache->refreshing && !is_usable(&cache->current)) {
+    while (err == 0 && cache->refreshing && !is_current(&cache->current)) {
         mutex_unlock(&cache->lock);
         err = http_pause(WAIT_US, cancel) ? 0 : ERR_CANCELED;
         mutex_lock(&cache->lock);
     }
     if (err == 0 && !cache->refreshing && http_clock() >= cache->refresh_at)
         err = refresh(cache, cancel, out);
-    if (err == 0 && !is_usable(&cache->current))
+    if (err == 0 && !cache->current.access_key[0])
         err = explain_lack(cache, msg);
     *out = cache->current;
     mutex_unlock(&cache->lock);
     return err;
 }
 
-void credentials_reject(struct credentials_cache *cache, const struct credentials *used)
+void credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg)
 {
     mutex_lock(&cache->lock);
+    if (cache->why.text[0])
+        err_prefix(msg, "the credentials could not be renewed (%s)", cache->why.text);
     mono_us now = http_clock();
     if (strcmp(cache->current.access_key, used->access_key) == 0 &&
         (cache->rejected_at == 0 || now - cache->rejected_at >= RETRY_US)) {

@@ -2,7 +2,7 @@
 // Finds S3 credentials and keeps them fresh.
 //
 // The first of these that is set is the source: the access key in the configuration, the credentials file or
-// the network lookup that the configuration names, AWS_ACCESS_KEY_ID, and the user's AWS profile file.
+// the network lookup that the configuration names, AWS_ACCESS_KEY_ID, and the user's AWS profile files.
 #ifndef KRAFT_NET_S3_CREDENTIALS_H
 #define KRAFT_NET_S3_CREDENTIALS_H
 
@@ -26,18 +26,22 @@ struct credentials_cache *credentials_cache_new(const struct store_config *confi
 void credentials_cache_free(struct credentials_cache *cache);
 const char *credentials_source(const struct credentials_cache *cache); // for messages
 
-// Any thread; may block. If a refresh fails, the old credentials serve until they expire.
-// ERR_LOGIN, ERR_CANCELED.
+// Any thread; may block. If a refresh fails, the old credentials serve. Only S3 decides that they have
+// expired: this machine's clock may be wrong, and AWS extends an instance's credentials while it cannot renew
+// them. ERR_LOGIN, ERR_CANCELED.
 int credentials_get(struct credentials_cache *cache, struct http_cancel cancel, struct credentials *out,
                     struct errmsg *msg);
-// S3 has rejected `used`, so the next call consults the source again.
-void credentials_reject(struct credentials_cache *cache, const struct credentials *used);
+// S3 has rejected `used`, so the next call consults the source again. Adds to `msg` why a refresh failed.
+void credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg);
 
 // For this folder. Errors are ERR_LOGIN and, from a lookup, ERR_CANCELED.
 int credentials__set(struct credentials *out, struct slice access_key, struct slice secret_key,
                      struct slice token, struct errmsg *msg);
-int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg); // appends
-const char *credentials__variable(const char *name);                                  // NULL if empty
+int credentials__set_expiry(struct credentials *out, const char *text, struct errmsg *msg); // NULL: none
+int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg);       // as UTF-8
+int credentials__from_file(const char *path, struct credentials *out, struct errmsg *msg);
+int credentials__from_json(struct slice text, struct credentials *out, struct errmsg *msg);
+const char *credentials__variable(const char *name); // NULL if empty
 int credentials__lookup(const struct store_config *config, struct http_cancel cancel, struct credentials *out,
                         struct errmsg *msg);
 

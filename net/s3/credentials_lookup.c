@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Temporary credentials from the network: STS for a web identity, a container's agent, or IMDSv2. Only
 // kraft.store.credentials.lookup turns these on.
-#include <jansson.h>
-
 #include "core/config/check.h"
 #include "net/s3/credentials.h"
 #include "net/s3/xml.h"
@@ -66,7 +64,6 @@ static const char *first_line(struct lookup *l)
 // Token files are rotated, so each lookup reads them again.
 static int read_token(struct lookup *l, const char *path, const char **out)
 {
-    strbuf_clear(&l->text);
     int err = credentials__read_file(path, &l->text, l->msg);
     *out = first_line(l);
     return err;
@@ -81,8 +78,8 @@ static int take_fields(struct lookup *l, const struct fields *f, struct credenti
 {
     int err = credentials__set(out, slice_str(f->access_key), slice_str(f->secret_key), slice_str(f->token),
                                l->msg);
-    if (err == 0 && f->expiration && (out->expires = xml_read_time(f->expiration)) <= 0)
-        err = err_set(l->msg, ERR_LOGIN, "the expiration is not a time");
+    if (err == 0)
+        err = credentials__set_expiry(out, f->expiration, l->msg);
     if (err != 0)
         err_prefix(l->msg, "the response is unusable");
     return err;
@@ -90,13 +87,9 @@ static int take_fields(struct lookup *l, const struct fields *f, struct credenti
 
 static int take_json(struct lookup *l, struct credentials *out)
 {
-    json_t *root = json_loadb(strbuf_text(&l->text), l->text.len, 0, NULL);
-    struct fields f = {.access_key = json_string_value(json_object_get(root, "AccessKeyId")),
-                       .secret_key = json_string_value(json_object_get(root, "SecretAccessKey")),
-                       .token = json_string_value(json_object_get(root, "Token")),
-                       .expiration = json_string_value(json_object_get(root, "Expiration"))};
-    int err = take_fields(l, &f, out);
-    json_decref(root);
+    int err = credentials__from_json(strbuf_slice(&l->text), out, l->msg);
+    if (err != 0)
+        err_prefix(l->msg, "the response is unusable");
     return err;
 }
 

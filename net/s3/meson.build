@@ -4,6 +4,7 @@ store_deps = [http_client_dep, library_dep, storage_dep, config_dep, crypto_dep,
 store_lib = static_library('store', files(
     '../store_open.c',
     'credentials.c',
+    'credentials_file.c',
     'credentials_lookup.c',
     's3_request.c',
     's3_store.c',

@@ -2,6 +2,7 @@
 // Signs and sends a request, repeats it after a brief failure, and explains a refusal to the operator.
 #include "net/s3/s3_request.h"
 
+#include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
 
@@ -11,6 +12,7 @@
 
 #define ATTEMPTS_MAX 4
 #define BACKOFF_US 100000 // longest pause before the second attempt; doubles for each further one
+#define SKEW_SECONDS 240  // S3 tolerates 15 minutes, some other servers 5
 
 // How often a request is sent before an error of this kind is returned.
 enum attempts { ONCE = 1, TWICE = 2, OFTEN = ATTEMPTS_MAX };
@@ -93,6 +95,10 @@ static struct outcome explain_refusal(const struct s3_request *r, const struct h
         strbuf_printf(&text, ": %s", advice ? advice : e.message);
     if (outcome.err == ERR_LOGIN && !advice)
         strbuf_printf(&text, "; %s, and that they grant %s", check_keys, rights[r->operation]);
+    if (outcome.err == ERR_LOGIN && !advice && r->body)
+        strbuf_add_str(&text, r->s3->config.sse_algorithm
+                                  ? " and the use of the KMS key, if there is one"
+                                  : "; a bucket that demands encryption needs kraft.store.sse.algorithm");
     if (outcome.err == ERR_LOGIN)
         strbuf_printf(&text, "; the credentials come from %s", credentials_source(r->s3->credentials));
     (void)err_set(msg, outcome.err, "%s", text.data);
@@ -170,13 +176,13 @@ static const char *encoded_path(const struct s3_request *r, struct arena *arena)
 }
 
 // Fills in the method, the URL and the headers.
-static bool sign(const struct s3_request *r, const struct credentials *credentials, struct arena *arena,
-                 struct http_request *out)
+static bool sign(const struct s3_request *r, const struct credentials *credentials, int64_t clock_offset,
+                 struct arena *arena, struct http_request *out)
 {
     static const char *const methods[STORE_OPERATIONS] = {"PUT", "GET", "GET", "DELETE"};
     char now[SIGV4_TIME_BYTES];
     struct tm parts;
-    (void)strftime(now, sizeof now, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &parts));
+    (void)strftime(now, sizeof now, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL) + clock_offset}, &parts));
     const char *payload_hash = r->body ? r->payload_hash : SIGV4_EMPTY_HASH;
     const struct sigv4_header possible[] = {
         {"content-md5", r->content_md5},
@@ -185,6 +191,8 @@ static bool sign(const struct s3_request *r, const struct credentials *credentia
         {"x-amz-content-sha256", payload_hash},
         {"x-amz-date", now},
         {"x-amz-security-token", credentials->token[0] ? credentials->token : NULL},
+        {"x-amz-server-side-encryption", r->body ? r->s3->config.sse_algorithm : NULL},
+        {"x-amz-server-side-encryption-aws-kms-key-id", r->body ? r->s3->config.sse_kms_key : NULL},
         {"x-amz-storage-class", r->body ? r->s3->config.storage_class : NULL}};
     struct sigv4_header headers[sizeof possible / sizeof *possible];
     _Static_assert(sizeof possible / sizeof *possible < HTTP_HEADERS_MAX, "room for the signature");
@@ -215,7 +223,7 @@ static bool sign(const struct s3_request *r, const struct credentials *credentia
     return ok;
 }
 
-static int exchange(const struct s3_request *r, const struct credentials *credentials,
+static int exchange(const struct s3_request *r, const struct credentials *credentials, int64_t clock_offset,
                     struct http_response *response, struct errmsg *msg)
 {
     struct s3_store *s3 = r->s3;
@@ -232,11 +240,27 @@ static int exchange(const struct s3_request *r, const struct credentials *creden
                                    .cancel = {is_canceled, r}};
     struct arena arena;
     arena_init(&arena);
-    err = sign(r, credentials, &arena, &request) ? http_session_exchange(session, &request, response, msg)
-                                                 : err_set(msg, ERR_UNSUPPORTED, "OpenSSL offers no SHA-256");
+    err = sign(r, credentials, clock_offset, &arena, &request)
+              ? http_session_exchange(session, &request, response, msg)
+              : err_set(msg, ERR_UNSUPPORTED, "OpenSSL offers no SHA-256");
     arena_fini(&arena);
     release_session(s3, session);
     return err;
+}
+
+// Servers report a wrong time with various codes, so the Date of any such refusal is compared with the
+// signature's clock. Returns true if they differ, after adopting the store's.
+static bool correct_clock(struct s3_store *s3, const struct http_response *response, int64_t used_offset)
+{
+    struct tm parts = {0};
+    if ((response->status != 400 && response->status != 401 && response->status != 403) ||
+        !strptime(response->date, "%a, %d %b %Y %H:%M:%S GMT", &parts))
+        return false;
+    int64_t offset = timegm(&parts) - time(NULL);
+    if (llabs(offset - used_offset) < SKEW_SECONDS)
+        return false;
+    s3->clock_offset = llabs(offset) < SKEW_SECONDS ? 0 : offset;
+    return true;
 }
 
 static struct outcome attempt(const struct s3_request *r, struct http_response *response, struct errmsg *msg)
@@ -245,14 +269,17 @@ static struct outcome attempt(const struct s3_request *r, struct http_response *
     int err = credentials_get(r->s3->credentials, (struct http_cancel){is_canceled, r}, &credentials, msg);
     if (err != 0)
         return (struct outcome){err, ONCE};
-    err = exchange(r, &credentials, response, msg);
+    int64_t clock_offset = r->s3->clock_offset;
+    err = exchange(r, &credentials, clock_offset, response, msg);
     if (err != 0)
         return explain_transfer(r->s3, err, msg);
     if (response->status / 100 == 2)
         return (struct outcome){0, ONCE};
     struct outcome outcome = explain_refusal(r, response, msg);
-    if (outcome.err == ERR_LOGIN)
-        credentials_reject(r->s3->credentials, &credentials);
+    if (correct_clock(r->s3, response, clock_offset))
+        outcome.attempts = OFTEN;
+    else if (outcome.err == ERR_LOGIN)
+        credentials_reject(r->s3->credentials, &credentials, msg);
     return outcome;
 }
 

@@ -18,7 +18,8 @@ struct s3_store {
     const char *prefix;         // empty, or ends with '/'
     const char *description;    // see s3_store_description
     struct credentials_cache *credentials;
-    struct mutex sessions_lock; // guards the next two
+    _Atomic int64_t clock_offset; // seconds by which the store's clock is ahead, once a refusal has shown it
+    struct mutex sessions_lock;   // guards the next two
     struct http_session *idle[S3_IDLE_SESSIONS_MAX];
     unsigned idle_count;
 };

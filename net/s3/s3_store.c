@@ -84,6 +84,9 @@ static int put(struct object_store *s, const char *key, const struct rope *body,
     // Some web servers say 200 to anything, and the caller would go on to delete its own copy.
     if (err == ERR_NOTFOUND || (err == 0 && (response.etag[0] == '\0' || response.len > 0)))
         return err_set(msg, ERR_STATE, NOT_S3);
+    if (err == 0 && r.s3->config.sse_algorithm && response.encryption[0] == '\0')
+        return err_set(msg, ERR_STATE,
+                       "the store ignores kraft.store.sse.algorithm: its response confirms no encryption");
     return err;
 }
 
@@ -155,6 +158,24 @@ static void add_entry(struct page *p, bool is_directory)
         strbuf_add(&p->entries, &entry, sizeof entry);
 }
 
+// Servers encode a space in either way or ignore encoding-type, and some say so only after the entries.
+// Kraft's own part of a key is the same in each reading, so the right one is that which gives the prefix.
+static const char *decode_key(struct page *p, const char *text)
+{
+    struct strbuf key = {0};
+    const char *found = NULL;
+    for (const char *plus = " +"; *plus && !found; plus++) {
+        strbuf_clear(&key);
+        http_decode(&key, text, *plus);
+        const char *decoded = strbuf_text(&key);
+        if (strlen(decoded) == key.len && strncmp(decoded, p->prefix, strlen(p->prefix)) == 0)
+            found = decoded;
+    }
+    found = arena_printf(&p->arena, "%s", found ? found : text);
+    strbuf_fini(&key);
+    return found;
+}
+
 static void page_element_cb(void *data, const char *path, const char *text)
 {
     static const char root[] = "ListBucketResult";
@@ -166,7 +187,7 @@ static void page_element_cb(void *data, const char *path, const char *text)
     if (*path == '\0')
         p->is_listing = true;
     else if (strcmp(path, "/Contents/Key") == 0 || strcmp(path, "/CommonPrefixes/Prefix") == 0)
-        p->reading.key = arena_printf(&p->arena, "%s", text);
+        p->reading.key = decode_key(p, text);
     else if (strcmp(path, "/Contents/Size") == 0 && config_read_long(slice_str(text), &size) && size >= 0)
         p->reading.bytes = (uint64_t)size;
     else if (strcmp(path, "/Contents/LastModified") == 0)
@@ -188,7 +209,9 @@ static int read_page(struct s3_store *s3, enum store_depth depth, const struct s
         http_encode(&query, token->data, "");
         strbuf_add_char(&query, '&');
     }
-    strbuf_printf(&query, "%slist-type=2&prefix=", depth == STORE_CHILDREN ? "delimiter=%2F&" : "");
+    // Without the encoding, another program's key with a control character would make the XML invalid.
+    strbuf_printf(&query,
+                  "%sencoding-type=url&list-type=2&prefix=", depth == STORE_CHILDREN ? "delimiter=%2F&" : "");
     http_encode(&query, page->prefix, "");
     http_encode(&query, page->directory, "");
     struct s3_request r = {.s3 = s3, .call = call, .operation = STORE_LIST, .query = query.data};
@@ -285,4 +308,9 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
 const char *s3_store_description(const struct object_store *store)
 {
     return store->ops == &s3_ops ? ((const struct s3_store *)store)->description : NULL;
+}
+
+int64_t s3_store_clock_offset(const struct object_store *store)
+{
+    return store->ops == &s3_ops ? ((const struct s3_store *)store)->clock_offset : 0;
 }

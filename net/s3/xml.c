@@ -134,5 +134,10 @@ void xml_read_error(struct slice document, struct xml_error *out)
 time_ms xml_read_time(const char *text)
 {
     struct tm parts = {0};
-    return strptime(text, "%Y-%m-%dT%H:%M:%S", &parts) ? (time_ms)timegm(&parts) * 1000 : -1;
+    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
+    if (!rest)
+        return -1;
+    struct tm zone = {0}; // UTC unless an offset follows the fraction
+    (void)strptime(rest + strspn(rest, ".0123456789"), "%z", &zone);
+    return ((time_ms)timegm(&parts) - zone.tm_gmtoff) * 1000;
 }

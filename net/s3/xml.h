@@ -21,6 +21,6 @@ struct xml_error {
 };
 void xml_read_error(struct slice document, struct xml_error *out);
 
-time_ms xml_read_time(const char *text); // "2026-01-31T12:00:00Z", to the second; -1 if it is none
+time_ms xml_read_time(const char *text); // "2026-01-31T12:00:00-05:00", to the second; -1 if it is none
 
 #endif

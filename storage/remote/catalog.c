@@ -8,6 +8,9 @@
 #include "storage/format/text_scan.h"
 #include "storage/remote/footer.h"
 
+#define FOREIGN_ENTRIES_MAX 5000 // in a folder without a topic, before it counts as another program's
+#define SKIPPED_NAMES_MAX 5
+
 // ---- topics
 
 // The last name of a listed directory; empty for an object.
@@ -27,6 +30,10 @@ struct listing {
     struct slice after;
     struct catalog_page *page;
     struct remote_place place; // has the cluster that is being listed
+    unsigned topics, others;   // entries of its folder so far
+    unsigned skipped;          // folders
+    struct strbuf names;       // of the first of them
+    struct errmsg why;         // the first was skipped
     struct errmsg *msg;
 };
 
@@ -49,11 +56,22 @@ static int add_topic(void *data, const struct store_entry *entry)
     struct catalog_topic topic = {.place = l->place};
     struct slice id = directory_name(entry);
     if (id.len != UUID_TEXT_BYTES - 1 || !uuid_parse(id, &topic.place.topic))
-        return 0;
+        return l->topics == 0 && ++l->others > FOREIGN_ENTRIES_MAX ? ERR_TOO_LARGE : 0;
+    l->topics++;
     (void)snprintf(topic.cursor, sizeof topic.cursor, "%s/%.22s", l->place.cluster, (const char *)id.data);
     if (slice_compare(slice_str(topic.cursor), l->after) > 0)
         insert_sorted(l->page, &topic);
     return 0;
+}
+
+// If the store itself fails, a restore must not choose among the topics that happened to be listed. A
+// directory store reports missing rights as ERR_IO, so there the folder's name tells whether it is a
+// cluster's.
+static bool may_skip(const struct listing *l, struct slice name, int err)
+{
+    struct uuid id;
+    return l->topics == 0 && (err == ERR_TOO_LARGE || err == ERR_LOGIN || err == ERR_STATE ||
+                              (err == ERR_IO && !uuid_parse(name, &id)));
 }
 
 static int list_cluster(void *data, const struct store_entry *entry)
@@ -64,7 +82,19 @@ static int list_cluster(void *data, const struct store_entry *entry)
         return 0;
     memset(l->place.cluster, 0, sizeof l->place.cluster);
     memcpy(l->place.cluster, name.data, name.len);
-    return store_list(l->store, entry->key, STORE_CHILDREN, add_topic, l, NULL, l->msg);
+    struct errmsg why = {"it holds many objects of another program"};
+    l->topics = l->others = 0;
+    int err = store_list(l->store, entry->key, STORE_CHILDREN, add_topic, l,
+                         &(struct store_call){.uncounted = true}, &why);
+    if (err == 0)
+        return 0;
+    if (!may_skip(l, name, err))
+        return err_set(l->msg, err, "%s", why.text);
+    if (l->skipped == 0)
+        l->why = why;
+    if (l->skipped++ < SKIPPED_NAMES_MAX)
+        strbuf_printf(&l->names, "%s%s", l->names.len > 0 ? ", " : "", entry->key);
+    return 0;
 }
 
 int catalog_list(struct object_store *s, struct slice after, struct catalog_page *out, struct errmsg *msg)
@@ -72,7 +102,14 @@ int catalog_list(struct object_store *s, struct slice after, struct catalog_page
     out->count = 0;
     out->more = false;
     struct listing l = {.store = s, .after = after, .page = out, .msg = msg};
-    return store_list(s, "", STORE_CHILDREN, list_cluster, &l, NULL, msg);
+    int err = store_list(s, "", STORE_CHILDREN, list_cluster, &l, NULL, msg);
+    out->skipped.text[0] = '\0';
+    if (l.skipped > SKIPPED_NAMES_MAX)
+        strbuf_printf(&l.names, " and %u more", l.skipped - SKIPPED_NAMES_MAX);
+    if (l.skipped > 0)
+        (void)err_set(&out->skipped, 0, "%s (%s)", l.names.data, l.why.text);
+    strbuf_fini(&l.names);
+    return err;
 }
 
 static int count_partition(void *data, const struct store_entry *entry)

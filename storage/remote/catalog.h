@@ -16,10 +16,12 @@ struct catalog_topic {
 struct catalog_page {
     struct catalog_topic topics[CATALOG_PAGE_TOPICS];
     unsigned count;
-    bool more; // others follow
+    bool more;             // others follow
+    struct errmsg skipped; // the top-level folders that were left out, and why; empty if there are none
 };
 
-// The first topic directories whose cursor is above `after`. Some may be empty.
+// The first topic directories whose cursor is above `after`. Some may be empty. A folder that the store
+// refuses to list is skipped, because it may be another program's.
 int catalog_list(struct object_store *s, struct slice after, struct catalog_page *out, struct errmsg *msg);
 
 // remote_topic_load, with partitions that were added since the topic's description was stored.

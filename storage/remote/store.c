@@ -112,6 +112,8 @@ static void count(const struct operation *op, uint64_t bytes, const struct errms
     struct object_store *s = op->store;
     struct store_counters *counters = &s->stats.operations[op->kind];
     mono_us ended = now(s);
+    if (op->call.uncounted)
+        return;
     mutex_lock(&s->lock);
     counters->calls++;
     counters->bytes += bytes;

@@ -34,6 +34,7 @@ struct object_store;
 struct store_call {
     const atomic_bool *canceled; // ends the call within 0.1 s once it is true; may be NULL
     uint64_t bytes_per_second;   // paces a put to S3; 0 = no limit
+    bool uncounted;              // left out of the statistics, so that its failure raises no alarm
 };
 
 // Stores `body` atomically and durably, replacing any object of that key. File ranges of the rope are

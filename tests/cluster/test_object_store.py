@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The object stores as `kraft-admin tier check` exercises them: S3's protocol, retries, diagnoses and credentials."""
+import calendar
+import datetime
+import email.utils
 import json
 import os
 import re
@@ -19,6 +22,7 @@ from s3_signature import ACCESS_KEY, SECRET_KEY
 
 KEY_ID, SECRET = 'rsm.config.storage.aws.access.key.id', 'rsm.config.storage.aws.secret.access.key'
 NO_KEYS = {KEY_ID: None, SECRET: None}
+ALGORITHM, KMS_KEY = 'kraft.store.sse.algorithm', 'kraft.store.sse.kms.key.id'
 STEPS = ['write', 'read', 'read a range', 'read a missing object', 'list', 'delete']
 
 
@@ -64,8 +68,9 @@ def test_a_directory_needs_no_setup(run_check, check, tmp_path):
     assert 'cannot create the directory' in check({'rsm.config.storage.root': tmp_path / 'server.properties/x'})['write']
 
 
-def test_requests_are_signed_paged_and_share_a_connection(check, s3):
-    s3.page_size = 1
+@pytest.mark.parametrize('encodes', [True, False])
+def test_requests_are_signed_paged_and_share_a_connection(check, s3, encodes):
+    s3.page_size, s3.encodes = 1, encodes
     s3.objects['other'] = b'stays'
     assert not check(s3.settings() | {'rsm.config.key.prefix': '/my data/a+b&c/', 'rsm.config.storage.s3.storage.class': 'STANDARD_IA'})
     assert s3.keys() == ['other'] and len(s3.sockets) == 1
@@ -157,6 +162,11 @@ def test_a_faulty_server_is_diagnosed(check, s3, method, pattern, response, step
     ({'rsm.config.key.prefix': 'a/../b'}, 'rsm.config.key.prefix must be'),
     ({'rsm.config.storage.s3.storage.class': 'GLACIER'}, 'archive'),
     ({'rsm.config.encryption.enabled': 'true'}, 'does not encrypt'),
+    ({'rsm.config.encryption.enabled': 'yes'}, 'does not encrypt'),
+    ({ALGORITHM: 'kms'}, 'must be AES256'),
+    ({ALGORITHM: 'AES256', KMS_KEY: 'k'}, 'needs kraft.store.sse.algorithm=aws:kms'),
+    ({KMS_KEY: 'a\\nb: c'}, 'must be the id'),
+    ({KMS_KEY: 'k', 'rsm.config.storage.s3.bucket.name': None, 'rsm.config.storage.root': '/somewhere'}, 'does not encrypt a directory'),
     ({'kraft.store.credentials.lookup': 'yes'}, 'must be none'),
     ({SECRET: None}, 'must be set together'),
     ({'rsm.config.storage.s3.bucket.name': None}, 'no store is configured'),
@@ -164,6 +174,64 @@ def test_a_faulty_server_is_diagnosed(check, s3, method, pattern, response, step
 def test_a_bad_configuration_sends_nothing(run_check, s3, change, advice):
     done = run_check(s3.settings() | change)
     assert done.returncode == 2 and advice in done.stderr and not s3.requests
+
+
+def test_settings_without_effect_are_named_wherever_they_come_from(run_check, cluster, s3):
+    settings = s3.settings() | {'rsm.config.chunk.size': 1, 'rsm.config.storage.backend.class': 'x', 'rsm.config.storage.aws.credentials.file': 'x'}
+    environment = {'KAFKA_RSM_CONFIG_COMPRESSION_ENABLED': 'true', 'KRAFT_STORE_SSE_ALGORITM': 'AES256'}
+    node = cluster.add(1, extra=settings)
+    node.write_config()
+    option = ('--override', 'rsm.config.fetch.chunk.cache.size=1')
+    server = subprocess.run([node.program, '--check-config', *option, node.config], capture_output=True, text=True, env=environment)
+    for done in (server, run_check(settings, *option, **environment)):
+        assert done.returncode == 0 and re.findall(r'warning: (?:unknown )?key (\S+)', done.stdout + done.stderr) == [
+            'rsm.config.chunk.size', 'rsm.config.storage.backend.class', 'rsm.config.storage.aws.credentials.file',
+            'rsm.config.compression.enabled', 'kraft.store.sse.algoritm', 'rsm.config.fetch.chunk.cache.size']
+    s3.requests.clear()
+    assert 'does not encrypt' in run_check(s3.settings(), KAFKA_RSM_CONFIG_ENCRYPTION_ENABLED='true').stderr and not s3.requests
+
+
+def test_a_bucket_that_demands_encryption_gets_the_headers(check, s3):
+    header, key = 'x-amz-server-side-encryption', 'arn:aws:kms:us-east-1:1:alias/a'
+    policy = s3.intercept(lambda handler: None if handler.headers[header] else error(403, 'AccessDenied'), 'PUT')
+    assert ALGORITHM in check(s3.settings())['write']
+    for change, sent in [({ALGORITHM: 'aes256'}, ('AES256', None)), ({KMS_KEY: key}, ('aws:kms', key))]:
+        s3.requests.clear()
+        assert not check(s3.settings() | change)
+        assert all((headers[header], headers[f'{header}-aws-kms-key-id']) == (sent if method == 'PUT' else (None, None))
+                   for method, _, headers in s3.requests)
+    policy.release()
+    s3.intercept(lambda handler: (200, b'', {'ETag': '"1"'}), 'PUT')
+    assert 'confirms no encryption' in check(s3.settings() | {KMS_KEY: key})['write']
+
+
+@pytest.mark.parametrize('ahead, refusal, warning', [(7200, error(403, 'RequestTimeTooSkewed'), "behind the store's"),
+                                                     (-200000, error(400, 'InvalidRequest'), "ahead of the store's")], ids=['behind', 'ahead'])
+def test_requests_are_signed_by_the_clock_of_the_store(run_check, s3, ahead, refusal, warning):
+    def judge(handler):
+        handler.date_time_string = lambda: email.utils.formatdate(time.time() + ahead, usegmt=True)
+        signed = calendar.timegm(time.strptime(handler.headers['x-amz-date'], '%Y%m%dT%H%M%SZ'))
+        if abs(signed - time.time() - ahead) < 900:
+            return None
+        refused.append(handler.path)
+        return refusal
+    refused = []
+    s3.intercept(judge)
+    done = run_check(s3.settings())
+    assert done.returncode == 0 and warning in done.stderr and len(refused) == 1
+
+
+def test_objects_of_other_programs_hide_no_topic(cluster, s3):
+    node = cluster.single(extra=s3.settings())
+    kraft.admin(node.address, 'topics', 'create', 'orders', '-c', 'remote.storage.enable=true')
+    kraft.wait_for('the topic in the store', lambda: 'orders' in kraft.admin(node.address, 'tier', 'list').stdout, 60, 0.1)
+    with s3.lock:
+        s3.objects |= dict.fromkeys(['scan\x08.pdf', 'uploads/scan\x08.pdf', 'zpayroll/march.csv', *(f'zlogs/{i}' for i in range(5002))], b'x')
+    s3.fail(403, 'AccessDenied', pattern='prefix=zpayroll')
+    done = kraft.admin(node.address, 'tier', 'list')
+    assert 'orders' in done.stdout and 'not searched for topics: zlogs/, zpayroll/ (' in done.stderr
+    s3.fail(503, 'SlowDown', pattern='prefix=uploads')
+    assert 'SlowDown' in kraft.admin(node.address, 'tier', 'list', check=False).stderr
 
 
 def test_https_verifies_the_server(check, tmp_path):
@@ -188,6 +256,25 @@ def test_credentials_come_from_the_environment_or_a_file(check, s3, tmp_path):
     assert 'control character' in check(settings, AWS_ACCESS_KEY_ID='a\r\nb: c', AWS_SECRET_ACCESS_KEY='d')['write']
 
 
+def test_credentials_are_read_as_tools_and_editors_write_them(check, s3, tmp_path):
+    s3.credentials = {'temporary': (SECRET_KEY, 'to/ken==')}
+    token, path = 'rsm.config.storage.aws.session.token', tmp_path / 'keys'
+    keys = f'aws_access_key_id = temporary\naws_secret_access_key = {SECRET_KEY}\naws_session_token = to/ken==\n'
+    document = {'AccessKeyId': 'temporary', 'SecretAccessKey': SECRET_KEY, 'SessionToken': 'to/ken=='}
+    for text in [f'[default] # comment\n{keys}[other];\naws_session_token = x', f'[profile default]\r{keys}'.replace('\n', ' ; comment\r'),
+                 f'[default]\n{keys}'.replace(' =', ':').replace('session', 'security'), json.dumps(document), json.dumps({'Credentials': document}),
+                 f'export AWS_ACCESS_KEY_ID="temporary"\nexport AWS_SECRET_ACCESS_KEY={SECRET_KEY}\nexport AWS_SESSION_TOKEN=\'to/ken==\'',
+                 f'{KEY_ID}=temporary\n{SECRET}={SECRET_KEY}\n{token}=to/ken\\=\\=']:
+        for encoding in ('utf-8-sig', 'utf-16'):
+            path.write_text(text, encoding=encoding)
+            assert not check(s3.settings() | NO_KEYS | {'rsm.config.storage.aws.credentials.file': path}), text
+    assert not check(s3.settings() | {KEY_ID: 'temporary', token: 'to/ken=='})
+    assert not check(s3.settings() | NO_KEYS, AWS_ACCESS_KEY='temporary\n', AWS_SECRET_KEY=f'{SECRET_KEY}\r\n', AWS_SECURITY_TOKEN='to/ken==\n')
+    path.write_text(f'[profile a]\n{keys}[profile b]\ncredential_process = x\n')
+    assert not check(s3.settings() | NO_KEYS, AWS_CONFIG_FILE='~/keys', AWS_DEFAULT_PROFILE='a')
+    assert 'does not support credential_process' in check(s3.settings() | NO_KEYS, AWS_CONFIG_FILE=path, AWS_PROFILE='b')['write']
+
+
 def test_a_rotated_credentials_file_is_read_again(check, s3, tmp_path):
     def rotate(handler):
         s3.credentials = {'next': ('its secret', None)}
@@ -203,14 +290,14 @@ class Issuer(LoopbackServer):
 
     def __init__(self, s3):
         super().__init__()
-        self.s3, self.issued, self.lifetime = s3, 0, 3600
+        self.s3, self.issued, self.lifetime, self.zone = s3, 0, 3600, datetime.UTC
 
     def issue(self, token_name):
         self.issued += 1
         key = f'issued-{self.issued}'
         self.s3.credentials[key] = (SECRET_KEY, f'token of {key}')
         return {'AccessKeyId': key, 'SecretAccessKey': SECRET_KEY, token_name: f'token of {key}',
-                'Expiration': time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + self.lifetime))}
+                'Expiration': datetime.datetime.fromtimestamp(time.time() + self.lifetime, self.zone).isoformat().replace('+00:00', 'Z')}
 
     def serve(self, handler):
         request, form = (handler.command, handler.path), dict(urllib.parse.parse_qsl(handler.body.decode()))
@@ -253,13 +340,18 @@ def test_a_lookup_runs_only_on_request_and_again_after_a_rejection(check, s3, is
 def test_a_failed_lookup_is_explained(check, issuer):
     assert 'HTTP 403 AccessDenied' in check(issuer.settings('container'))['write']
     assert 'AWS_ROLE_ARN' in check(issuer.settings('web-identity'))['write']
-    issuer.lifetime = -60
-    assert 'expired' in check(issuer.settings('instance'))['write']
+
+
+def test_only_the_store_decides_that_credentials_have_expired(check, s3, issuer):
+    issuer.lifetime = -180
+    assert not check(issuer.settings('instance')) and issuer.issued == 1
+    s3.fail(400, 'ExpiredToken')
+    assert 'has expired' in check(issuer.settings('instance'))['write']
 
 
 @pytest.mark.extended
 def test_credentials_are_refreshed_before_they_expire(check, s3, issuer):
-    issuer.lifetime = 20
+    issuer.lifetime, issuer.zone = 20, datetime.timezone(datetime.timedelta(hours=5, minutes=30))
     s3.intercept(lambda handler: time.sleep(11), 'PUT', times=1)
     assert not check(issuer.settings('instance'))
     assert 'Credential=issued-2/' in s3.requests[1][2]['authorization']

@@ -125,6 +125,7 @@ class S3Mock(LoopbackServer):
         self.requests = []  # (method, URL, headers)
         self.delay = 0.0  # seconds before each response
         self.page_size = 1000
+        self.encodes = True  # obeys encoding-type=url
         self.rules, self.lock = [], threading.Lock()
 
     def settings(self):
@@ -229,7 +230,8 @@ class S3Mock(LoopbackServer):
             raise Refusal(400, 'BadDigest')
         with self.lock:
             self.objects[key], self.modified[key] = handler.body, time.time()
-        return 200, b'', {'ETag': f'"{digest.hex()}"'}
+        encryption = {name: value for name, value in handler.headers.items() if name.startswith('x-amz-server-side-encryption')}
+        return 200, b'', {'ETag': f'"{digest.hex()}"', **encryption}
 
     def read(self, key, wanted):
         data = self.objects.get(key)
@@ -244,17 +246,18 @@ class S3Mock(LoopbackServer):
         return 206, part, {'Content-Range': f'bytes {first}-{first + len(part) - 1}/{len(data)}'}
 
     def list(self, query):
-        prefix, after = query.get('prefix', ''), query.get('continuation-token', '').removeprefix(TOKEN_MARK)
+        prefix, after = query.get('prefix', ''), urllib.parse.unquote(query.get('continuation-token', '').removeprefix(TOKEN_MARK))
         with self.lock:
             sizes = {key: len(data) for key, data in self.objects.items() if key.startswith(prefix)}
         names = {prefix + ''.join(key[len(prefix):].partition('/')[:2]) for key in sizes} if 'delimiter' in query else sizes
         rest = sorted(name for name in names if name > after)
         page, more = rest[:self.page_size], len(rest) > self.page_size
-        body = elements(Prefix=prefix, IsTruncated=str(more).lower()) + (elements(NextContinuationToken=TOKEN_MARK + page[-1]) if more else '')
+        show = urllib.parse.quote_plus if self.encodes and query.get('encoding-type') == 'url' else str
+        body = elements(Prefix=show(prefix), IsTruncated=str(more).lower()) + (elements(NextContinuationToken=TOKEN_MARK + urllib.parse.quote(page[-1])) if more else '')
         for name in page:
             if name in sizes:
                 modified = time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime(self.modified.get(name, 0)))
-                body += f'<Contents>{elements(Key=name, LastModified=modified, Size=sizes[name])}</Contents>'
+                body += f'<Contents>{elements(Key=show(name), LastModified=modified, Size=sizes[name])}</Contents>'
             else:
-                body += f'<CommonPrefixes>{elements(Prefix=name)}</CommonPrefixes>'
+                body += f'<CommonPrefixes>{elements(Prefix=show(name))}</CommonPrefixes>'
         return 200, f'<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{body}</ListBucketResult>'.encode(), {}

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin tier check: tries the object store of a broker's configuration. It needs no cluster.
+#include <stdlib.h>
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "core/config/server_config.h"
 #include "core/config/store_config.h"
 #include "net/s3/s3_store.h"
 #include "net/store_open.h"
@@ -28,13 +30,20 @@ static int read_settings(struct admin *a, struct config_values *values)
     return err != 0 ? err : config_providers_resolve(values, &a->err);
 }
 
+static void warn_cb(void *data, const char *text)
+{
+    (void)admin_refused(data, "warning: %s", text);
+}
+
 static int open_store(struct admin *a, struct object_store **out)
 {
     struct config_values values;
     config_values_init(&values);
     int err = read_settings(a, &values);
-    if (err == 0)
+    if (err == 0) {
+        server_config_warn_of_store(&values, &(struct config_warn){.warn = warn_cb, .data = a});
         err = store_open(&values, STORE_OWNER_TOOL, out, &a->err);
+    }
     if (err == 0 && args_flag(&a->args, "config") && !store_config_is_enabled(&values))
         (void)admin_refused(
             a, "warning: a broker uses the store only with remote.log.storage.system.enable=true");
@@ -72,6 +81,10 @@ static int tier_check(struct admin *a)
     json_t *report = json_pack(
         "{s:o, s:o, s:b, s:O}", "location", admin_text(slice_str(store_location(store))), "access",
         admin_text(slice_str(access ? access : "a directory")), "usable", usable, "steps", progress.steps);
+    long long minutes = s3_store_clock_offset(store) / 60;
+    if (minutes != 0)
+        (void)admin_refused(a, "warning: this machine's clock is %lld minutes %s the store's", llabs(minutes),
+                            minutes > 0 ? "behind" : "ahead of");
     store_close(store);
     (void)admin_print(a, report, &view);
     status = admin_flush(a);

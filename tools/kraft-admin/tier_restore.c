@@ -7,6 +7,7 @@
 #include "core/protocol/gen/describe_remote_topics_response.h"
 #include "core/protocol/gen/restore_topic_request.h"
 #include "core/protocol/gen/restore_topic_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/protocol/remote_head.h"
 #include "tools/kraft-admin/tier.h"
 #include "tools/kraft-admin/topics.h"
@@ -79,6 +80,10 @@ static int read_catalog(struct admin *a, struct catalog *c)
         }
         for (int32_t i = 0; i < page.topics_count; i++)
             c->topics[c->count++] = page.topics[i];
+        struct slice skipped = kp_tag_get(&page.unknown_tags, KP_TAG_SKIPPED_FOLDERS);
+        if (skipped.len > 0 && request.after.len == 0)
+            (void)admin_refused(a, "warning: these folders were not searched for topics: " SLICE_FMT,
+                                SLICE_ARG(skipped));
         c->location = page.location;
         request.after = page.next;
     }

@@ -8,6 +8,7 @@
 #include "core/protocol/gen/describe_remote_topics_request.h"
 #include "core/protocol/gen/describe_remote_topics_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/fan_out.h"
@@ -68,6 +69,9 @@ static void tell_list(struct describe *d, struct kp_describe_remote_topics_respo
     for (size_t i = 0; i < d->count; i++)
         if (d->items[i].err != ERR_NOTFOUND) // what a deleted topic has left
             tell_topic(d->rq, &d->page.topics[i].place, &d->items[i], &out->topics[out->topics_count++]);
+    if (d->page.skipped.text[0])
+        kp_tag_add(&out->unknown_tags, KP_TAG_SKIPPED_FOLDERS, slice_str(d->page.skipped.text),
+                   &d->rq->arena);
     if (d->page.more)
         out->next = slice_str(d->page.topics[d->count - 1].cursor);
 }
