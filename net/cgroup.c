@@ -33,9 +33,11 @@ static uint64_t memory_v1(const char *dir)
     return read_number(dir, "memory.limit_in_bytes", 0);
 }
 
+// Above memory.high, the kernel slows the process down instead of killing it.
 static uint64_t memory_v2(const char *dir)
 {
-    return read_number(dir, "memory.max", 0);
+    uint64_t max = read_number(dir, "memory.max", 0), high = read_number(dir, "memory.high", 0);
+    return high > 0 && (max == 0 || high < max) ? high : max;
 }
 
 static uint64_t cores_of(uint64_t quota, uint64_t period)

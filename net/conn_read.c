@@ -150,6 +150,8 @@ static void malformed(struct node_conn *c, uint32_t length)
         hint = " hint=\"the peer speaks TLS to a plain listener\"";
     else if (length == 0x47455420 || length == 0x504f5354) // "GET ", "POST"
         hint = " hint=\"the peer speaks HTTP\"";
+    else if (length < 0x20000000) // larger ones are text of another protocol
+        hint = " hint=\"after any login, the limit for a request is socket.request.max.bytes\"";
     net_count(n, NET_MALFORMED, 1);
     net_log_limited(n, &n->limit_malformed, LOG_LEVEL_WARN, "frame length out of bounds",
                     "peer=%s:%u length=%d max=%u%s", host, port, (int32_t)length, c->limits.frame_bytes_max,

@@ -340,12 +340,13 @@ static int posix_sync_fs(struct vfs *fs, const char *path)
     return rc;
 }
 
-// Overlay file systems and kernels before 5.8 drop writeback errors, and FUSE may not sync at all.
+// Overlay file systems drop writeback errors, kernels before 5.17 drop the error of the journal's commit, and
+// FUSE may not sync at all.
 static bool syncfs_is_reliable(int fd)
 {
     struct utsname kernel;
     struct statfs st;
-    if (uname(&kernel) != 0 || strverscmp(kernel.release, "5.8") < 0 || fstatfs(fd, &st) != 0)
+    if (uname(&kernel) != 0 || strverscmp(kernel.release, "5.17") < 0 || fstatfs(fd, &st) != 0)
         return false;
     uint32_t type = (uint32_t)st.f_type;
     return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC ||

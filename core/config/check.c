@@ -9,6 +9,7 @@
 //   non-empty string                         anything but ""
 #include "core/config/check.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <stdlib.h>
@@ -188,12 +189,39 @@ static int refuse(const struct config_key *key, struct slice value, const char *
                    SLICE_ARG(value), key->name, why, what);
 }
 
+// For a number with a unit, or one that its type cannot hold.
+static void add_number_advice(const struct config_key *key, struct slice value, int64_t high,
+                              struct errmsg *msg)
+{
+    int64_t n;
+    if (!msg || value.len == 0 || !isdigit(value.data[0]))
+        return;
+    struct errmsg first = *msg;
+    bool has_unit = isalpha(value.data[value.len - 1]);
+    if (config_read_long(value, &n))
+        (void)err_set(msg, 0, "%s; the largest is %lld", first.text, (long long)high);
+    else if (has_unit && (strstr(key->name, "bytes") || strstr(key->name, "throttled.rate") ||
+                          strstr(key->name, "buffer.size")))
+        (void)err_set(
+            msg, 0,
+            "%s; write a number of bytes. Only kraft-admin takes units, spelled like 500MB, 10GB or 10GiB",
+            first.text);
+    else if (has_unit && (strstr(key->name, ".ms") || strstr(key->name, ".seconds") ||
+                          strstr(key->name, ".minutes") || strstr(key->name, ".hours")))
+        (void)err_set(
+            msg, 0,
+            "%s; write a plain number. Only kraft-admin takes units, spelled like 500ms, 45s, 30m, 12h or 7d",
+            first.text);
+}
+
 static int check_number(const struct config_key *key, struct slice value, int64_t low, int64_t high,
                         const char *what, struct errmsg *msg)
 {
     int64_t n;
     if (!config_read_long(value, &n) || n < low || n > high) {
-        return refuse(key, value, "Not a number of type ", what, msg);
+        int err = refuse(key, value, "Not a number of type ", what, msg);
+        add_number_advice(key, value, high, msg);
+        return err;
     }
     // As integers first: a double cannot tell the largest of them apart.
     if (key->valid && is_range(key->valid) && !in_range(key->valid, (double)n)) {

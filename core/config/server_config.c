@@ -541,8 +541,6 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
 {
     static const char policy[] = "names a Java plug-in, which Kraft cannot load: the policy is NOT enforced. "
                                  "Restrict these requests with ACLs instead";
-    static const char topic_default[] = "on a broker applies only to automatically created topics: set it in "
-                                        "the controllers' files too";
     warn_if_set(c, w, "create.topic.policy.class.name", policy);
     warn_if_set(c, w, "alter.config.policy.class.name", policy);
     warn_if_set(c, w, "client.quota.callback.class",
@@ -553,12 +551,6 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
             "and the other keys of the store have no effect without remote.log.storage.system.enable=true";
         warn_if_set(c, w, "rsm.config.storage.s3.bucket.name", off);
         warn_if_set(c, w, "rsm.config.storage.root", off);
-    }
-    if (!c->is_controller && c->replication_factor != 1) {
-        warn_if_set(c, w, "default.replication.factor", topic_default);
-    }
-    if (!c->is_controller && c->num_partitions != 1) {
-        warn_if_set(c, w, "num.partitions", topic_default);
     }
 }
 

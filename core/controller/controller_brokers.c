@@ -4,6 +4,7 @@
 // One node id, one live process. A registration under an id whose process still has a session is refused,
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
 // disk has the directories but no such evidence. A process that has been replaced never gets the id back.
+#include "core/base/bytes.h"
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
@@ -317,6 +318,10 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
+    uint8_t defaults[KP_TOPIC_DEFAULTS_BYTES];
+    bytes_store_be32(defaults, (uint32_t)c->opts->num_partitions);
+    bytes_store_be32(defaults + 4, (uint32_t)c->opts->replication_factor);
+    kp_tag_add(&out->unknown_tags, KP_TAG_TOPIC_DEFAULTS, slice_of(defaults, sizeof defaults), c->arena);
 }
 
 void controller_unregister_broker(struct controller *c, const struct kp_unregister_broker_request *in,

@@ -6,6 +6,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
+#include "core/base/unicode.h"
 #include "core/monitor/reply.h"
 #include "core/record/builder.h"
 
@@ -52,7 +53,7 @@ static void fold_case(uint8_t *to, const uint8_t *from, size_t len)
         to[i] = from[i] >= 'A' && from[i] <= 'Z' ? from[i] | 0x20 : from[i];
 }
 
-static bool find_in(const struct scan *s, const char *part, struct slice bytes, struct match *out)
+static bool find_plain(const struct scan *s, struct slice bytes, size_t *position)
 {
     uint8_t window[SEARCH_WINDOW_BYTES];
     size_t len = s->query->search.len;
@@ -61,11 +62,79 @@ static bool find_in(const struct scan *s, const char *part, struct slice bytes, 
         fold_case(window, bytes.data + at, filled);
         const uint8_t *found = memmem(window, filled, s->needle, len);
         if (found) {
-            *out = (struct match){part, bytes, at + (size_t)(found - window)};
+            *position = at + (size_t)(found - window);
             return true;
         }
     }
     return false;
+}
+
+// The value of "\uXXXX" at this position; -1 if something else is there.
+static int32_t escaped_unit(struct slice bytes, size_t at)
+{
+    char digits[5] = "";
+    if (at + 6 > bytes.len || bytes.data[at] != '\\' || bytes.data[at + 1] != 'u')
+        return -1;
+    memcpy(digits, bytes.data + at + 2, 4);
+    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? (int32_t)strtol(digits, NULL, 16) : -1;
+}
+
+// Appends the text from `at` with JSON's escapes resolved, until `out` has `len` bytes. Returns where it
+// stopped.
+static size_t unescape(struct slice bytes, size_t at, size_t len, struct strbuf *out)
+{
+    static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
+    while (at < bytes.len && out->len < len) {
+        size_t plain = (size_t)smaller((int64_t)(bytes.len - at), (int64_t)(len - out->len));
+        const uint8_t *backslash = memchr(bytes.data + at, '\\', plain);
+        plain = backslash ? (size_t)(backslash - bytes.data) - at : plain;
+        strbuf_add(out, bytes.data + at, plain);
+        at += plain;
+        if (!backslash)
+            break;
+        int32_t unit = escaped_unit(bytes, at), low = unit >> 10 == 0x36 ? escaped_unit(bytes, at + 6) : -1;
+        const char *letter = at + 1 < bytes.len ? memchr(letters, backslash[1], sizeof letters - 1) : NULL;
+        if (low >> 10 == 0x37) { // a surrogate pair
+            unicode_add(out, (uint32_t)(0x10000 + ((unit & 0x3ff) << 10 | (low & 0x3ff))));
+            at += 12;
+        } else if (unit >= 0) {
+            unicode_add(out, (uint32_t)unit);
+            at += 6;
+        } else {
+            strbuf_add_char(out, letter ? meanings[letter - letters] : '\\');
+            at += letter ? 2 : 1;
+        }
+    }
+    return at;
+}
+
+// JSON has several spellings of one text.
+static bool find_escaped(const struct scan *s, struct slice bytes, size_t *position)
+{
+    struct strbuf text = {0};
+    bool found = false;
+    for (size_t at = 0; at < bytes.len && !found;) {
+        size_t start = at, offset;
+        strbuf_clear(&text);
+        at = unescape(bytes, start, SEARCH_WINDOW_BYTES, &text);
+        (void)unescape(bytes, at, text.len + s->query->search.len, &text); // overlaps the next window
+        found = find_plain(s, strbuf_slice(&text), &offset);
+        strbuf_clear(&text);
+        if (found)
+            *position = unescape(bytes, start, offset, &text);
+    }
+    strbuf_fini(&text);
+    return found;
+}
+
+static bool find_in(const struct scan *s, const char *part, struct slice bytes, struct match *out)
+{
+    size_t position;
+    if (!find_plain(s, bytes, &position) &&
+        !(bytes.len > 0 && memchr(bytes.data, '\\', bytes.len) && find_escaped(s, bytes, &position)))
+        return false;
+    *out = (struct match){part, bytes, position};
+    return true;
 }
 
 static bool find(const struct scan *s, const struct record *r, struct match *out)

@@ -18,7 +18,9 @@
 
 #define VIEWER_SESSIONS_MAX 128
 #define VIEWER_ID_BYTES 24
-#define VIEWER_ADDRESS_SLOTS 256 // addresses that hash alike share an allowance of login attempts
+#define VIEWER_ALLOWANCE_SLOTS 2048 // those that hash alike share an allowance of login attempts
+
+enum { VIEWER_OF_USER, VIEWER_OF_ADDRESS, VIEWER_ALLOWANCES };
 #define VIEWER_AUDIT_SLOTS 128
 
 struct viewer_session {
@@ -32,10 +34,10 @@ struct viewer_session {
 // Allocated for the first viewer.
 struct viewers {
     struct viewer_session sessions[VIEWER_SESSIONS_MAX];
-    mono_us attempts_paid[VIEWER_ADDRESS_SLOTS]; // when an address has its whole allowance again
-    uint64_t seed;                               // of the keys in `audited`
-    unsigned logins;                             // in progress
-    struct log_limit failures;                   // of log lines
+    mono_us attempts_paid[VIEWER_ALLOWANCES][VIEWER_ALLOWANCE_SLOTS]; // when each is whole again
+    uint64_t seed;                                                    // of the keys in `audited`
+    unsigned logins;                                                  // in progress
+    struct log_limit failures;                                        // of log lines
     struct {
         uint64_t key; // of the viewer, the address and the resource
         mono_us time;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // /api/v1/login: checks a viewer's password or token by the SASL exchange that a client would run.
 //
-// The exchange runs on the console's pool. An attempt is charged to its address first and refunded if it
-// succeeds, so parallel guesses count too. Every failure takes the same time and gets the same text.
+// The exchange runs on the console's pool. An attempt is charged first and refunded if it succeeds, so
+// parallel guesses count too. Behind a proxy all viewers have one address, so the small allowance is that of
+// a user at an address, and the address as a whole has a larger one. Every failure takes the same time and
+// gets the same text.
 #include "core/base/address.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
@@ -11,12 +13,18 @@
 #include "core/security/audit.h"
 #include "core/security/scan.h"
 
-#define ATTEMPTS_AT_ONCE 5          // failures that an address is allowed ...
-#define ATTEMPT_US (10 * SECOND_US) // ... before it gets one attempt in this time
-#define LOGINS_MAX 16               // in progress
-#define FAILURE_US (SECOND_US / 4)  // from the request to the refusal
-#define FAILURE_LINES_MAX 20        // in ATTEMPT_US
-#define IPV6_NETWORK_BYTES 8        // one machine usually has a whole /64
+#define LOGINS_MAX 16              // in progress
+#define FAILURE_US (SECOND_US / 4) // from the request to the refusal
+#define FAILURE_LINES_MAX 20       // in FAILURE_LINES_US
+#define FAILURE_LINES_US (10 * SECOND_US)
+#define IPV6_NETWORK_BYTES 8 // one machine usually has a whole /64
+
+// So many failures are allowed at once, and then one in each interval.
+static const struct {
+    unsigned at_once;
+    mono_us interval;
+} allowances[VIEWER_ALLOWANCES] = {
+    [VIEWER_OF_USER] = {5, 10 * SECOND_US}, [VIEWER_OF_ADDRESS] = {50, SECOND_US}};
 
 struct attempt {
     struct monitor *monitor;
@@ -90,11 +98,32 @@ static void check_work(struct node_job *job)
     }
 }
 
-static mono_us *allowance_of(struct viewers *v, const struct http_call *call)
+// A token stands for its user, who is not known yet.
+static mono_us *allowance_of(const struct attempt *a, int kind)
 {
     uint8_t address[16] = {0};
-    (void)address_parse(slice_str(call->client), address);
-    return &v->attempts_paid[hash_bytes(address, IPV6_NETWORK_BYTES) % VIEWER_ADDRESS_SLOTS];
+    (void)address_parse(slice_str(a->call->client), address);
+    struct slice who = slice_is_null(a->user) ? a->secret : a->user;
+    uint64_t hash = hash_bytes(address, IPV6_NETWORK_BYTES) ^
+                    (kind == VIEWER_OF_USER ? hash_bytes(who.data, who.len) : 0);
+    return &a->monitor->viewers->attempts_paid[kind][hash % VIEWER_ALLOWANCE_SLOTS];
+}
+
+// Returns 0 after charging the attempt, or the seconds until it would be allowed.
+static int charge(const struct attempt *a)
+{
+    mono_us now = a->started;
+    for (int kind = 0; kind < VIEWER_ALLOWANCES; kind++) {
+        mono_us paid = *allowance_of(a, kind),
+                limit = now + (allowances[kind].at_once - 1) * allowances[kind].interval;
+        if (paid > limit)
+            return (int)((paid - limit) / SECOND_US) + 1;
+    }
+    for (int kind = 0; kind < VIEWER_ALLOWANCES; kind++) {
+        mono_us *paid = allowance_of(a, kind);
+        *paid = (*paid > now ? *paid : now) + allowances[kind].interval;
+    }
+    return 0;
 }
 
 static void attempt_free(struct attempt *a)
@@ -121,12 +150,13 @@ static void checked_cb(struct node_job *job)
     mono_us now = monitor_now(m), due = a->started + FAILURE_US;
     uint32_t suppressed = 0;
     if (a->accepted) {
-        *allowance_of(m->viewers, a->call) -= ATTEMPT_US;
+        for (int kind = 0; kind < VIEWER_ALLOWANCES; kind++)
+            *allowance_of(a, kind) -= allowances[kind].interval;
         viewer_begin_session(m, a->call, &a->exchange, a->image);
         attempt_free(a);
         return;
     }
-    if (log_limit_allow(&m->viewers->failures, now, ATTEMPT_US, FAILURE_LINES_MAX, &suppressed))
+    if (log_limit_allow(&m->viewers->failures, now, FAILURE_LINES_US, FAILURE_LINES_MAX, &suppressed))
         log_warn(m->server->log, "sasl", "authentication failed",
                  "listener=" HTTP_LISTENER_NAME " client=%s user=%s reason=\"%s\" suppressed=%u",
                  a->call->client, a->known_user.len > 0 ? AUDIT_TEXT(a->known_user) : "-", a->refusal,
@@ -156,18 +186,11 @@ void viewer_log_in(struct monitor *m, struct http_call *call)
     if (!viewer_may_log_in(m, call))
         return;
     struct viewers *v = viewers_of(m);
-    mono_us now = monitor_now(m), *paid = allowance_of(v, call);
-    mono_us allowed_until = now + (ATTEMPTS_AT_ONCE - 1) * ATTEMPT_US;
-    if (*paid > allowed_until || v->logins >= LOGINS_MAX) {
-        reply_error(call, 429, "throttled", "There were too many login attempts. Try again in %d s.",
-                    *paid > allowed_until ? (int)((*paid - allowed_until) / SECOND_US) + 1 : 1);
-        return;
-    }
     struct attempt *a = mem_alloc(sizeof *a);
     *a = (struct attempt){.monitor = m,
                           .call = call,
                           .image = image_ref(m->image),
-                          .started = now,
+                          .started = monitor_now(m),
                           .job = {.work = check_work, .done = checked_cb, .loop = m->loop},
                           .delay.fire = refuse_cb,
                           .refusal = "no enabled mechanism takes this kind of credential"};
@@ -178,6 +201,12 @@ void viewer_log_in(struct monitor *m, struct http_call *call)
         attempt_free(a);
         return;
     }
-    *paid = (*paid > now ? *paid : now) + ATTEMPT_US;
+    int wait_seconds = v->logins > LOGINS_MAX ? 1 : charge(a);
+    if (wait_seconds > 0) {
+        reply_error(call, 429, "throttled", "There were too many login attempts. Try again in %d s.",
+                    wait_seconds);
+        attempt_free(a);
+        return;
+    }
     node_pool_run(monitor_pool(m), &a->job);
 }

@@ -21,6 +21,9 @@
 #define KP_TAG_REGISTERS_AGAIN 10001
 // BrokerRegistration response that refuses: waiting will not free the id. Says who holds it, as UTF-8.
 #define KP_TAG_ID_TAKEN 10000
+// BrokerRegistration response: the controller's num.partitions and default.replication.factor (int32 each).
+#define KP_TAG_TOPIC_DEFAULTS 10001
+#define KP_TOPIC_DEFAULTS_BYTES 8
 // BrokerHeartbeat request: the ids (int32 each) of the brokers that are silent towards the sender.
 #define KP_TAG_SILENT_BROKERS 10000
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).

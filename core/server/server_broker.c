@@ -554,6 +554,11 @@ static void watch_other_brokers(struct server *s)
         s->presence = broker_presence_create(&o);
 }
 
+static int32_t if_set(const struct server_config *c, const char *key, int32_t value)
+{
+    return config_values_get(&c->values, key).len > 0 ? value : 0;
+}
+
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
@@ -595,6 +600,9 @@ void server_broker_start(struct server *s)
                                       .registered = on_registered,
                                       .incarnation = s->incarnation,
                                       .min_isr = c->min_insync_replicas,
+                                      .num_partitions = if_set(c, "num.partitions", c->num_partitions),
+                                      .replication_factor =
+                                          if_set(c, "default.replication.factor", c->replication_factor),
                                       .controlled_shutdown = c->controlled_shutdown,
                                       .may_unfence = may_unfence,
                                       .list_missed = server_failover_missed,

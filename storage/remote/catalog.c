@@ -84,8 +84,7 @@ static int list_cluster(void *data, const struct store_entry *entry)
     memcpy(l->place.cluster, name.data, name.len);
     struct errmsg why = {"it holds many objects of another program"};
     l->topics = l->others = 0;
-    int err = store_list(l->store, entry->key, STORE_CHILDREN, add_topic, l,
-                         &(struct store_call){.uncounted = true}, &why);
+    int err = store_explore(l->store, entry->key, add_topic, l, &why);
     if (err == 0)
         return 0;
     if (!may_skip(l, name, err))

@@ -12,6 +12,7 @@ struct operation {
     struct store_call call;
     mono_us began;
     struct errmsg why; // filled by the implementation
+    bool uncounted;
 };
 
 const char *store_operation_name(enum store_operation operation)
@@ -112,7 +113,7 @@ static void count(const struct operation *op, uint64_t bytes, const struct errms
     struct object_store *s = op->store;
     struct store_counters *counters = &s->stats.operations[op->kind];
     mono_us ended = now(s);
-    if (op->call.uncounted)
+    if (op->uncounted)
         return;
     mutex_lock(&s->lock);
     counters->calls++;
@@ -224,6 +225,7 @@ struct listing {
     store_entry_cb *each;
     void *data;
     int result; // of `each`
+    bool uncounted;
 };
 
 static int entry_cb(void *data, const struct store_entry *entry)
@@ -237,13 +239,26 @@ static int entry_cb(void *data, const struct store_entry *entry)
     return l->result;
 }
 
-int store_list(struct object_store *s, const char *directory, enum store_depth depth, store_entry_cb *each,
-               void *data, const struct store_call *call, struct errmsg *msg)
+static int list(struct object_store *s, const char *directory, enum store_depth depth, struct listing l,
+                const struct store_call *call, struct errmsg *msg)
 {
-    struct listing l = {.each = each, .data = data};
     int err = begin(&l.op, s, STORE_LIST, directory, call);
+    l.op.uncounted = l.uncounted;
     if (err == 0)
         err = s->ops->list(s, directory, depth, entry_cb, &l, &l.op.call, &l.op.why);
     err = end(&l.op, l.result != 0 ? 0 : err, 0, msg);
     return l.result != 0 ? l.result : err;
+}
+
+int store_list(struct object_store *s, const char *directory, enum store_depth depth, store_entry_cb *each,
+               void *data, const struct store_call *call, struct errmsg *msg)
+{
+    return list(s, directory, depth, (struct listing){.each = each, .data = data}, call, msg);
+}
+
+int store_explore(struct object_store *s, const char *directory, store_entry_cb *each, void *data,
+                  struct errmsg *msg)
+{
+    return list(s, directory, STORE_CHILDREN, (struct listing){.each = each, .data = data, .uncounted = true},
+                NULL, msg);
 }

@@ -34,7 +34,6 @@ struct object_store;
 struct store_call {
     const atomic_bool *canceled; // ends the call within 0.1 s once it is true; may be NULL
     uint64_t bytes_per_second;   // paces a put to S3; 0 = no limit
-    bool uncounted;              // left out of the statistics, so that its failure raises no alarm
 };
 
 // Stores `body` atomically and durably, replacing any object of that key. File ranges of the rope are
@@ -73,6 +72,10 @@ typedef int store_entry_cb(void *data, const struct store_entry *entry);
 // exist is empty. Objects whose keys are not valid were not written by Kraft and are left out.
 int store_list(struct object_store *s, const char *directory, enum store_depth depth, store_entry_cb *each,
                void *data, const struct store_call *call, struct errmsg *msg);
+// Lists the children of a directory that may be another program's. The statistics ignore it, so that a
+// refusal raises no alarm.
+int store_explore(struct object_store *s, const char *directory, store_entry_cb *each, void *data,
+                  struct errmsg *msg);
 
 // Where the objects are, for messages: "s3://bucket/prefix" or a path. Holds no secret.
 const char *store_location(const struct object_store *s);

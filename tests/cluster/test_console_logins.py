@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who may see records and ACLs in the console of a cluster with logins."""
+import concurrent.futures
 import types
 
 import certificates
@@ -125,11 +126,18 @@ def test_malformed_credentials_are_refused(site, header):
     assert Viewer(site.node, header).refusal('login') == 'malformed'
 
 
-def test_failures_are_throttled_by_address_and_logged_without_secrets(site):
+def test_failures_are_throttled_by_address_and_user_and_logged_without_secrets(site):
     viewer = Viewer(site.node, source='127.0.0.3')
     failures = [viewer.log_in('alice', 'hunter2'), viewer.log_in('hunter2', 'x'), viewer.log_in('peer', 'password'), viewer.log_in(token='hunter2'),
                 viewer.log_in('bob', '')]
-    assert failures == ['login_failed'] * 5 and viewer.log_in('bob', 'password') == 'throttled'
+    assert failures == ['login_failed'] * 5
+
+    def guess(user):
+        return Viewer(site.node, source='127.0.0.3').log_in(user, 'guess')
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        assert 'throttled' in list(pool.map(guess, ['alice'] * 12))
+        assert viewer.log_in('bob', 'password') is None
+        assert 'throttled' in list(pool.map(guess, map(str, range(200))))
     logged_in(site.node, 'bob', 'password')
     until('the log line', lambda: 'listener=HTTP client=127.0.0.3 user=alice reason="wrong password"' in site.node.log_tail(1000))
     assert 'hunter2' not in site.node.log_tail(1000)

@@ -127,6 +127,14 @@ def test_a_search_looks_at_keys_values_and_headers(site):
     assert (page['scanned'], page['next_offset']) == (12, 12)
 
 
+def test_a_search_finds_text_that_json_has_escaped(site):
+    text, escaped = 'M\u00fcller/\U0001f600 "&"', rb'm\u00FCller\/\ud83d\ude00 \"\u0026\"'
+    prefixes = [b'', rb'\u00e4\\\q', *(b'.' * padding for padding in range(16370, 16386))]
+    others = [escaped.replace(b'm', b'm\\'), escaped[:5], escaped[:-1], rb'\ud83d']
+    fill(site, 'escaped', viewing.batch([(None, value, []) for value in [*(prefix + escaped for prefix in prefixes), *others]]))
+    assert [r['match']['position'] for r in site.viewer.page('escaped', search=text)['records']] == list(map(len, prefixes))
+
+
 def test_a_search_goes_on_in_bounded_steps(site):
     fill(site, 'stack')
     viewing.produce_lines(site.node, 'stack', (b'x' * 999 + b'\n') * 5000 + b'needle\n')

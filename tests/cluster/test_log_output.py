@@ -88,6 +88,14 @@ def test_a_blocked_log_drops_audit_lines_and_rare_ones_last_and_says_how_many(pi
     assert dropped > 0 and re.findall(rb'audit: lines were dropped .* audit_lines=(\d+)', b''.join(lines)) == [b'%d' % dropped]
 
 
+def test_control_characters_do_not_reach_the_log(cluster):
+    node = cluster.add(1, extra={r'a\u001b\u007f\u009b\u00fc\u20acz': 1}, env={'KAFKA_RSM_A\udc9bZ': '1'})
+    node.format(cluster.cluster_id, '--standalone')
+    node.start().stop()
+    log = pathlib.Path(node.log_path).read_text()
+    assert 'unknown key a????\u00fc\u20acz' in log and 'unknown key rsm.a?z' in log
+
+
 def test_sighup_reopens_the_log_file(cluster, tmp_path):
     node = cluster.add(1)
     node.format(cluster.cluster_id, '--standalone')

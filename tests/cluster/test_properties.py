@@ -64,14 +64,14 @@ def test_a_plug_in_that_restricts_clients_gets_its_own_warning(check, key):
     assert "NOT enforced" not in check(BASE)
 
 
-@pytest.mark.parametrize("key", ["default.replication.factor", "num.partitions"])
-def test_a_topic_default_on_a_broker_alone_is_a_warning(cluster, check, key):
-    broker = cluster.add(2, roles="broker")
-    broker.write_config()
-    with open(broker.config) as file:
-        text = file.read()
-    assert f"warning: {key} on a broker applies only" in check(f"{text}{key}=2")
-    assert key not in check(text) + check(f"{BASE}\n{key}=2")
+def test_a_topic_default_is_a_warning_only_if_the_controller_has_another(cluster):
+    first = cluster.single(extra={"num.partitions": 3})
+    broker = cluster.add(2, roles="broker", bootstrap=first.bootstrap, extra={"num.partitions": 3, "default.replication.factor": 2})
+    broker.format(cluster.cluster_id)
+    broker.start()
+    kraft.wait_for("the registration", lambda: "lifecycle: registered" in broker.log_tail(1000))
+    assert "key=default.replication.factor broker=2 controller=1" in broker.log_tail(1000)
+    assert "num.partitions" not in broker.log_tail(1000) + first.log_tail(1000)
 
 
 def test_errors_say_where_the_value_came_from(check):

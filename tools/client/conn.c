@@ -22,9 +22,10 @@
 #include "net/tls/stream.h"
 #include "tools/client/kclient.h"
 
-#define CONNECT_MS_MAX 2000    // for one address while others are untried
-#define CANCEL_CHECK_MS 100    // between calls of is_cancelled
-#define TLS_ALERT_START 0x1503 // record type and major version
+#define CONNECT_MS_MAX 2000        // for one address while others are untried
+#define CANCEL_CHECK_MS 100        // between calls of is_cancelled
+#define LARGE_REQUEST_BYTES 100000 // hardly any server has a lower limit
+#define TLS_ALERT_START 0x1503     // record type and major version
 
 int64_t kclient_now_ns(void)
 {
@@ -138,6 +139,11 @@ static int lost(struct kclient_conn *c, int code, struct errmsg *err)
         (void)err_set(err, code, "TLS failed: %s; check the ssl.* settings", c->tls->failure);
     else if (code == ERR_TIMEOUT)
         (void)err_set(err, code, "no answer in time");
+    else if (c->request_bytes > LARGE_REQUEST_BYTES)
+        (void)err_set(err, code,
+                      "the server closed the connection after a request of %zu bytes, which may exceed its "
+                      "socket.request.max.bytes",
+                      c->request_bytes);
     else if (c->awaited == 1 && !(c->opts.security && c->opts.security->identity)) // just after ApiVersions
         (void)err_set(err, code,
                       "the server closed the connection; if this listener uses SASL, pass --command-config "
@@ -245,6 +251,7 @@ int kclient_send(struct kclient_conn *c, int api_key, int version, const void *r
     if (rc == 0)
         rc = kp_message_encode(kp_message_of_api(api_key, KP_REQUEST), request, &rope, version);
     size_t len = 4 + rope.len; // with its length in front, a small request is one packet
+    c->request_bytes = rope.len;
     uint8_t *flat = mem_alloc(len);
     bytes_store_be32(flat, (uint32_t)rope.len);
     if (rc == 0)

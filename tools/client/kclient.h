@@ -61,6 +61,7 @@ struct kclient_conn {
     int32_t next_correlation;          // of the next request
     int32_t awaited;                   // lowest correlation id that the next response may have
     int32_t in_flight;                 // requests whose response has yet to be read
+    size_t request_bytes;              // of the last request
     int64_t login_due_ms;              // when the SASL session must be renewed; 0: never
     int16_t min_version[KP_API_SLOTS]; // what the server advertises; 0 to -1 where it has no such API
     int16_t max_version[KP_API_SLOTS];

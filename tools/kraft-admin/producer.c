@@ -9,11 +9,13 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/config/check.h"
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
+#include "tools/kraft-admin/configs.h"
 
 #define PRODUCE_VERSION_MAX 12                // the last version that names topics
 #define LEADERS_MAX 64                        // contacted in one round
@@ -208,7 +210,8 @@ static int send_to(struct producer *p, int32_t leader, int *version)
     return kclient_send(conn, KP_API_PRODUCE, *version, &q, &p->a->err);
 }
 
-static void receive_from(struct producer *p, int32_t leader, int version)
+// Returns 0 or the connection's error.
+static int receive_from(struct producer *p, int32_t leader, int version)
 {
     struct kp_produce_response r;
     struct kclient_conn *conn;
@@ -216,11 +219,11 @@ static void receive_from(struct producer *p, int32_t leader, int version)
         for (int32_t i = 0; i < p->lanes_count; i++)
             if (p->lanes[i].leader == leader && p->lanes[i].batch.data)
                 take_result(p, &p->lanes[i], KE_NONE, SLICE_NULL);
-        return;
+        return 0;
     }
-    if (kclient_node(p->a->client, leader, &conn, &p->a->err) ||
-        kclient_receive(conn, KP_API_PRODUCE, version, &r, &p->a->arena, &p->a->err))
-        return;
+    int rc = kclient_node(p->a->client, leader, &conn, &p->a->err);
+    if (rc || (rc = kclient_receive(conn, KP_API_PRODUCE, version, &r, &p->a->arena, &p->a->err)) != 0)
+        return rc;
     for (int32_t i = 0; r.responses_count == 1 && i < r.responses[0].partition_responses_count; i++) {
         const struct kp_produce_response_partition_produce_response *row =
             &r.responses[0].partition_responses[i];
@@ -232,6 +235,36 @@ static void receive_from(struct producer *p, int32_t leader, int version)
         if (row->index >= 0 && row->index < p->lanes_count && p->lanes[row->index].batch.data)
             take_result(p, &p->lanes[row->index], row->error_code, message);
     }
+    return 0;
+}
+
+// A broker closes the connection without a response if a request is too long. If its limit shows that this
+// has happened, the largest batch is treated as refused for its size.
+static void check_request_limit(struct producer *p, int32_t leader)
+{
+    struct admin *a = p->a;
+    struct lane *largest = NULL;
+    int64_t bytes = 0, limit;
+    for (struct lane *l = p->lanes; l < p->lanes + p->lanes_count; l++) {
+        if (l->leader != leader || !l->batch.data)
+            continue;
+        bytes += (int64_t)l->batch.len;
+        largest = !largest || l->batch.len > largest->batch.len ? l : largest;
+    }
+    struct errmsg lost = a->err;
+    struct slice text;
+    bool muted = a->muted;
+    a->muted = true;
+    int status = configs_value(a, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", leader),
+                               "socket.request.max.bytes", &text);
+    a->muted = muted;
+    a->err = lost;
+    if (largest && status == ADMIN_OK && config_read_long(text, &limit) && bytes > limit)
+        take_result(
+            p, largest, KE_MESSAGE_TOO_LARGE,
+            slice_str(arena_printf(
+                &a->arena, "a request of %lld bytes exceeds socket.request.max.bytes=%lld of broker %d",
+                (long long)bytes, (long long)limit, leader)));
 }
 
 static void send_round(struct producer *p)
@@ -239,7 +272,7 @@ static void send_round(struct producer *p)
     struct {
         int32_t leader;
         int version;
-        bool sent;
+        int rc;
     } calls[LEADERS_MAX];
     int count = 0;
     for (int32_t i = 0; i < p->lanes_count; i++) {
@@ -252,10 +285,13 @@ static void send_round(struct producer *p)
             calls[count++].leader = l->leader;
     }
     for (int k = 0; k < count; k++)
-        calls[k].sent = send_to(p, calls[k].leader, &calls[k].version) == 0;
+        calls[k].rc = send_to(p, calls[k].leader, &calls[k].version);
     for (int k = 0; k < count; k++)
-        if (calls[k].sent)
-            receive_from(p, calls[k].leader, calls[k].version);
+        if (calls[k].rc == 0)
+            calls[k].rc = receive_from(p, calls[k].leader, calls[k].version);
+    for (int k = 0; k < count; k++)
+        if (calls[k].rc == ERR_RESET)
+            check_request_limit(p, calls[k].leader);
     arena_reset(&p->a->arena);
 }
 

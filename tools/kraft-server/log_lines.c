@@ -44,6 +44,21 @@ static bool wait_until(struct log_lines *l, pthread_cond_t *condition, mono_us d
 // A line has no control characters, so in the queue its newline can tell whether it is an audit line.
 enum { ORDINARY_END = '\n', AUDIT_END = '\r' };
 
+// A name that a client chose must not forge a line or drive a terminal. The C1 controls are U+0080 to U+009F,
+// and those bytes where they continue no character.
+static void replace_controls(unsigned char *text, size_t len)
+{
+    for (size_t i = 0, continuing = 0; i < len; i++) {
+        unsigned char c = text[i];
+        bool continues = continuing > 0 && (c & 0xc0) == 0x80;
+        continuing = continues ? continuing - 1 : (size_t)(c >= 0xc2) + (c >= 0xe0) + (c >= 0xf0);
+        if (continues && c < 0xa0 && text[i - 1] == 0xc2)
+            text[i - 1] = text[i] = '?';
+        else if (!continues && (c < ' ' || (c >= 0x7f && c < 0xa0)))
+            text[i] = '?';
+    }
+}
+
 static size_t format_line(const struct log_line *line, char buf[LINE_BYTES])
 {
     struct timespec now;
@@ -57,9 +72,7 @@ static size_t format_line(const struct log_line *line, char buf[LINE_BYTES])
     size_t len = n + (more < 0 ? 0 : (size_t)more);
     if (len > LINE_BYTES - 1)
         len = LINE_BYTES - 1;
-    for (size_t i = 0; i < len; i++) // a name that a client chose must not forge a line
-        if ((unsigned char)buf[i] < ' ')
-            buf[i] = '?';
+    replace_controls((unsigned char *)buf, len);
     buf[len] = strcmp(line->component, LOG_AUDIT_COMPONENT) == 0 ? AUDIT_END : ORDINARY_END;
     return len + 1;
 }

@@ -142,6 +142,16 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
     later(lc, RETRY_MS);
 }
 
+static void warn_if_differs(const struct broker_lifecycle *lc, const char *key, int32_t own,
+                            const uint8_t *theirs)
+{
+    if (own > 0 && own != (int32_t)bytes_load_be32(theirs))
+        log_warn(
+            lc->opts.log, "config",
+            "the controller's value differs, and this broker's applies only to automatically created topics",
+            "key=%s broker=%d controller=%d", key, own, (int32_t)bytes_load_be32(theirs));
+}
+
 static enum channel_verdict registration_answer(struct channel_request *r, int err, int16_t version,
                                                 struct slice body)
 {
@@ -159,6 +169,11 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     struct errmsg taken = {""};
     if (a.error_code == KE_DUPLICATE_BROKER_REGISTRATION)
         (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a.unknown_tags, KP_TAG_ID_TAKEN)));
+    struct slice defaults = kp_tag_get(&a.unknown_tags, KP_TAG_TOPIC_DEFAULTS);
+    if (a.error_code == KE_NONE && defaults.len == KP_TOPIC_DEFAULTS_BYTES) {
+        warn_if_differs(lc, "num.partitions", lc->opts.num_partitions, defaults.data);
+        warn_if_differs(lc, "default.replication.factor", lc->opts.replication_factor, defaults.data + 4);
+    }
     arena_fini(&arena);
     if (a.error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;

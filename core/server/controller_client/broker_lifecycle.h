@@ -27,6 +27,7 @@ struct broker_lifecycle_opts {
     struct log_sink *log;                               // may be NULL
     struct controller_channel *channel;                 // heartbeat line; outlives this
     int32_t min_isr;                                    // min.insync.replicas of this node's file
+    int32_t num_partitions, replication_factor;         // its defaults for topics; 0: not set
     node_id id;                                         // node.id
     struct uuid incarnation;                            // new at every start of the process
     bool controlled_shutdown;                           // controlled.shutdown.enable

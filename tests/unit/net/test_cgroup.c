@@ -35,8 +35,12 @@ static void the_lowest_limit_on_the_path_counts(void **state)
     assert_false(mkdir("slice", 0700) || mkdir("slice/unit", 0700) || mkdir("memory", 0700));
     put("slice/unit/memory.max", "max\n");
     assert_int_equal(limit_of("0::/slice/unit\n"), UINT64_MAX);
+    put("slice/unit/memory.high", "600\n");
+    assert_int_equal(limit_of("0::/slice/unit\n"), 600);
     put("slice/unit/memory.max", "500\n");
     assert_int_equal(limit_of("0::/slice/unit\n"), 500);
+    put("slice/unit/memory.high", "450\n");
+    assert_int_equal(limit_of("0::/slice/unit\n"), 450);
     put("slice/memory.max", "400\n");
     assert_int_equal(limit_of("0::/slice/unit\n"), 400);
     put("memory.max", "300\n");
