@@ -381,6 +381,9 @@ def test_real_servers_pass_the_check_and_are_diagnosed(check, tmp_path, kind):
         assert 'the bucket does not exist' in check(server.settings() | {'rsm.config.storage.s3.bucket.name': 'typo'})['write']
         assert 'secret' in check(server.settings() | {SECRET: 'wrong'})['write']
         assert 'access key' in check(server.settings() | {KEY_ID: 'GK' + '0' * 24})['write']
+        for encryption in ({ALGORITHM: 'AES256'}, {KMS_KEY: 'tier-key'}):
+            problems = check(server.settings() | encryption)
+            assert not problems if kind is Minio else 'confirms no encryption' in problems['write']
 
 
 @pytest.mark.extended

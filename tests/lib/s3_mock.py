@@ -253,7 +253,8 @@ class S3Mock(LoopbackServer):
         rest = sorted(name for name in names if name > after)
         page, more = rest[:self.page_size], len(rest) > self.page_size
         show = urllib.parse.quote_plus if self.encodes and query.get('encoding-type') == 'url' else str
-        body = elements(Prefix=show(prefix), IsTruncated=str(more).lower()) + (elements(NextContinuationToken=TOKEN_MARK + urllib.parse.quote(page[-1])) if more else '')
+        body = elements(Prefix=show(prefix), IsTruncated=str(more).lower())
+        body += elements(NextContinuationToken=TOKEN_MARK + urllib.parse.quote(page[-1])) if more else ''
         for name in page:
             if name in sizes:
                 modified = time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime(self.modified.get(name, 0)))

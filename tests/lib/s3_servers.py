@@ -110,7 +110,8 @@ class Minio(S3Server):
     def launch(self):
         os.makedirs(os.path.join(self.root, 'data'), exist_ok=True)
         self.spawn('server', '--quiet', '--address', f'{kraft.HOST}:{self.port}', 'data', MINIO_ROOT_USER=ACCESS_KEY,
-                   MINIO_ROOT_PASSWORD=SECRET_KEY, MINIO_UPDATE='off', MINIO_BROWSER='off', MINIO_CALLHOME_ENABLE='off')
+                   MINIO_ROOT_PASSWORD=SECRET_KEY, MINIO_UPDATE='off', MINIO_BROWSER='off', MINIO_CALLHOME_ENABLE='off',
+                   MINIO_KMS_SECRET_KEY=f'tier-key:{"A" * 43}=')
 
 
 class Garage(S3Server):
