@@ -153,6 +153,7 @@ def test_a_mistake_is_named_with_its_line_and_changes_nothing(apply):
             (2, 'users: [{name: a, password: x}]', 'passwordFile'), (2, 'users: [{name: a, passwordEnv: NONE}]', 'NONE is not set'),
             (2, 'users: [{name: a, passwordFile: none}]', 'No such file'), (2, acl + ', host: example}]', 'IP address'),
             (2, acl + ', permission: any}]', 'allow or deny'), (2, acl + 'y}]', 'unknown operation'), (2, 'acls: [{topic: t}]', 'needs a principal'),
+            (2, acl + ', host: }]', 'host needs a value'),
             (2, 'quotas: [{user: a, limits: {rate: 1}}]', 'unknown quota'), (1, acl + ', host: 10.0.0.0/8}]', '4.4-IV1'),
             (1, 'quotas: [{ip: 10.0.0.1, limits: {producer_byte_rate: 1}}]', 'INVALID_REQUEST'),
             (1, '- {name: old, partitions: 1}', 'cannot be removed'), (1, '- {name: old, replicationFactor: 3}', 'too few brokers'),

@@ -90,6 +90,16 @@ static bool check_keys(struct apply *p, const struct node *map, const char *cons
     return p->failures == failures;
 }
 
+// A blank that a template has left must not turn into the default, which for `host` is every host.
+static bool check_values(struct apply *p, const struct node *map)
+{
+    int failures = p->failures;
+    for (const struct node *n = map->first; n; n = n->next)
+        if (n->type == NODE_NULL && strcmp(n->key, "configs") != 0)
+            apply_error(p, n->line, "%s needs a value; leave the key out for the default", n->key);
+    return p->failures == failures;
+}
+
 static struct entries read_section(struct apply *p, const struct apply_section *s, const struct node *list)
 {
     struct entries e = {0};
@@ -101,7 +111,7 @@ static struct entries read_section(struct apply *p, const struct apply_section *
         e.count++;
     char *entry = e.items = arena_zalloc(&p->a->arena, e.count * s->entry_size + 1);
     for (const struct node *n = list->first; n; n = n->next, entry += s->entry_size)
-        if (check_keys(p, n, s->keys))
+        if (check_keys(p, n, s->keys) && check_values(p, n))
             s->read(p, n, entry);
     return e;
 }

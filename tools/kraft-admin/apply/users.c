@@ -31,6 +31,8 @@ static const char *read_password(struct apply *p, const struct node *map)
 {
     const char *path = apply_text(p, map, "passwordFile"), *variable = apply_text(p, map, "passwordEnv");
     const char *password = variable ? getenv(variable) : NULL;
+    if (password) // the first line, as of a file: a Secret made with echo ends in a line break
+        password = arena_printf(&p->a->arena, "%.*s", (int)strcspn(password, "\r\n"), password);
     if (!path && !variable)
         return NULL;
     int line = document_get(map, path ? "passwordFile" : "passwordEnv")->line;
@@ -45,8 +47,6 @@ static const char *read_password(struct apply *p, const struct node *map)
     else if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
         apply_error(p, line, "the password in %s must have 1 to %d bytes", path ? path : variable,
                     USERS_PASSWORD_BYTES_MAX);
-    else if (!path) // as for a file: a Secret made with echo ends in a line break
-        password = arena_printf(&p->a->arena, "%.*s", (int)strcspn(password + 1, "\r\n") + 1, password);
     return password;
 }
 
