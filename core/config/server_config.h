@@ -66,8 +66,8 @@ struct server_config {
 
     // Silent failures. The last three are `silence_ms`, or 0 where that quick path is off.
     uint32_t silence_ms;        // kraft.failover.silence.ms; 0 = no failure detector
-    uint32_t quick_isr_ms;      // ISR removal and hand-over; goes with replica.lag.time.max.ms
-    uint32_t quick_fencing_ms;  // fencing and isolation; goes with broker.session.timeout.ms
+    uint32_t quick_isr_ms;      // ISR removal; goes with replica.lag.time.max.ms
+    uint32_t quick_fencing_ms;  // fencing, hand-over, isolation; goes with broker.session.timeout.ms
     uint32_t quick_election_ms; // controller elections; goes with the quorum's election and fetch timeouts
 
     // topics

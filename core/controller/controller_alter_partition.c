@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
-#include "core/base/bytes.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/leader_fitness.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
@@ -45,7 +45,7 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
     return leader;
 }
 
-// A leader that has a damaged log or reaches no follower names another in-sync replica to lead.
+// A leader that has a damaged log names another in-sync replica to lead.
 static bool is_hand_over(const struct image_partition *p, const proposal *in, const struct proposed *isr)
 {
     return !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HAND_OVER)) && isr->count == 1 &&
@@ -60,17 +60,14 @@ static bool eligible(const struct controller *c, const struct image_partition *p
            image_broker_dir_online(b, partition_directory_of(p, id));
 }
 
-// A leader cannot tell a follower that it is cut from and one that has failed. A heartbeat that came after
-// the silence began shows the difference.
-static bool successor_is_alive(const struct controller *c, const proposal *in, broker_id id)
+// A successor with a greater handicap would only hand the partition back. Leaders of release 0.2.0 also ask
+// when their followers are silent; their heartbeats say the same, and leader_fitness.h decides.
+static bool may_take_over(struct controller *c, const struct image_topic *t, const proposal *in, broker_id id)
 {
-    struct slice within_ms = kp_tag_get(&in->unknown_tags, KP_TAG_HEARD_WITHIN);
-    if (slice_is_null(within_ms))
-        return true;
-    const struct controller_session *session =
-        controller_session_of(c->sessions, id, image_broker(c->image, id)->epoch);
-    return within_ms.len == sizeof(int32_t) && session->contacted && !session->gone &&
-           session->heard + (mono_us)bytes_load_be32(within_ms.data) * 1000 >= c->now;
+    struct partition_change b;
+    partition_change__init(&b, c, t, in->partition_index, topic_partition(t, in->partition_index));
+    return slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HEARD_WITHIN)) &&
+           leader_fitness_handicap(&b, id) <= leader_fitness_handicap(&b, b.p->leader);
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -96,8 +93,6 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
     for (int32_t i = 0; i < isr->count; i++)
         if (!eligible(c, p, isr->ids[i], isr->epochs[i]))
             return KE_INELIGIBLE_REPLICA;
-    if (is_hand_over(p, in, isr) && !successor_is_alive(c, in, isr->ids[0]))
-        return KE_INELIGIBLE_REPLICA;
     return KE_NONE;
 }
 
@@ -125,23 +120,14 @@ static void answer(struct controller *c, const struct image_partition *p,
     }
 }
 
-// Adds a change that only raises the partition epoch so far.
-static struct kp_partition_change_record *add_change(struct controller *c, const struct image_topic *t,
-                                                     partition_id index, struct record_list *records)
-{
-    struct metadata_record *m =
-        record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
-    m->body.partition_change.topic_id = topic_id(t);
-    m->body.partition_change.partition_id = index;
-    return &m->body.partition_change;
-}
-
 static void alter(struct controller *c, broker_id leader, const struct image_topic *t, const proposal *in,
                   int16_t version, verdict *out, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, in->partition_index);
     struct proposed isr = proposed_of(c, in, version);
     enum kafka_error err = judge(c, leader, p, in, &isr);
+    if (err == KE_NONE && is_hand_over(p, in, &isr) && !may_take_over(c, t, in, isr.ids[0]))
+        err = KE_INELIGIBLE_REPLICA;
     // After a refusal the leader stops waiting for the proposed member. A delayed copy of the proposal must
     // not admit that member once it is eligible again, so an empty change raises the partition epoch.
     bool refuses_retry = err == KE_INELIGIBLE_REPLICA &&
@@ -149,12 +135,12 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
     if ((err == KE_NONE || refuses_retry) && records->count >= CONTROLLER_RECORDS_MAX)
         err = KE_INVALID_UPDATE_VERSION; // asked again with the next request
     else if (refuses_retry)
-        (void)add_change(c, t, in->partition_index, records);
+        (void)partition_change__add_record(c, t, in->partition_index, records);
     out->error_code = (int16_t)err;
     if (err != KE_NONE)
         return;
     if (is_hand_over(p, in, &isr)) {
-        add_change(c, t, in->partition_index, records)->leader = isr.ids[0];
+        partition_change__add_record(c, t, in->partition_index, records)->leader = isr.ids[0];
         out->error_code = KE_NEW_LEADER_ELECTED;
         return;
     }

@@ -37,6 +37,23 @@ static void describe_brokers(struct controller *c, struct kp_describe_replicas_r
         out->brokers[out->brokers_count++] = describe_broker(c, b);
 }
 
+static void describe_removals(struct controller *c, const struct image_topic *t,
+                              const struct image_partition *p,
+                              struct kp_describe_replicas_response_partition *out)
+{
+    out->removals = arena_alloc(c->arena, (size_t)p->replicas_count * sizeof *out->removals);
+    for (const broker_id *id = partition_replicas(p); id < partition_replicas(p) + p->replicas_count; id++) {
+        if (partition_in_isr(p, *id))
+            continue;
+        struct last_removal last =
+            forced_removals_find(&c->sessions->removals, topic_id(t), out->partition_index, *id);
+        out->removals[out->removals_count++] = (struct kp_describe_replicas_response_removal){
+            .broker_id = *id,
+            .reason = last.reason != FORCED_NONE ? slice_str(forced_removal_name(last.reason)) : SLICE_NULL,
+            .age_ms = last.reason != FORCED_NONE ? (int64_t)(c->now - last.at) / 1000 : -1};
+    }
+}
+
 static void describe_partition(struct controller *c, const struct image_topic *t,
                                struct kp_describe_replicas_response_partition *out)
 {
@@ -51,6 +68,8 @@ static void describe_partition(struct controller *c, const struct image_topic *t
         else if (b && !image_broker_dir_online(b, partition_directory_of(p, b->id)))
             offline.ids[offline.count++] = b->id;
     }
+    if (suspects > 0)
+        describe_removals(c, t, p, out);
     out->leader = p->leader;
     BROKER_LIST_STORE(out, replicas, broker_list_copy(c->arena, PARTITION_LIST(p, replicas)));
     BROKER_LIST_STORE(out, isr, broker_list_copy(c->arena, PARTITION_LIST(p, isr)));

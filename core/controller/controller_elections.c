@@ -6,6 +6,7 @@
 #include "core/controller/best_log.h"
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
@@ -98,6 +99,11 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
     if (type == ELECT_PREFERRED && !preferred)
         return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
                                   "The preferred replica %d is not in sync or not available.",
+                                  partition_preferred(p));
+    if (type == ELECT_PREFERRED && p->leader != LEADER_NONE &&
+        leader_fitness_handicap(&b, partition_preferred(p)) > leader_fitness_handicap(&b, p->leader))
+        return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
+                                  "The preferred replica %d has a full disk or a broken link to the others.",
                                   partition_preferred(p));
     if (!partition_change__finish(&b, records))
         return controller__refuse(c, KE_ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica is available to lead.");

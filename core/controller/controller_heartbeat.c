@@ -12,6 +12,7 @@
 //       (fenced)      leads nothing, and every active broker has
 //                     replayed what moved its leaders
 #include "core/controller/controller_priv.h"
+#include "core/controller/leader_fitness.h"
 #include "core/controller/silent_brokers.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
@@ -196,6 +197,7 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     session->gone = false;
     session->contacted = true;
     silent_brokers_note_heartbeat(session, &in->unknown_tags);
+    leader_fitness_note_heartbeat(session, &in->unknown_tags);
     session->metadata_offset = in->current_metadata_offset;
     enum state now = state_of(b), next = next_state(c, b, in, session);
     if (next != now || now == CONTROLLED_SHUTDOWN)

@@ -118,6 +118,11 @@ void partition_change__set_directory(struct partition_change *b, broker_id id, s
 // Whether the broker may lead the partition: registered, unfenced, not shutting down, directory online, not
 // `removed`.
 bool partition_change__acceptable(const struct partition_change *b, broker_id id);
+// Adds a change that only raises the partition epoch so far.
+struct kp_partition_change_record *partition_change__add_record(struct controller *c,
+                                                                const struct image_topic *t,
+                                                                partition_id index,
+                                                                struct record_list *records);
 // Elects, completes a reassignment that is done, and appends the record if anything changes. True: a record
 // was added.
 bool partition_change__finish(struct partition_change *b, struct record_list *records);

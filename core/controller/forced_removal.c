@@ -3,8 +3,11 @@
 #include "core/controller/forced_removal.h"
 
 #include "core/base/broker_list.h"
+#include "core/base/hash.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
+
+#define REMEMBERED_MAX 500000 // removals; some tens of megabytes
 
 const char *forced_removal_name(enum forced_removal reason)
 {
@@ -36,6 +39,34 @@ enum forced_removal forced_removal_of(const struct removal_evidence *e)
         return FORCED_SHUTDOWN;
     if (b && !b->fenced && e->api == KP_API_BROKER_HEARTBEAT && !e->cut_short)
         return FORCED_LOG_DIR_OFFLINE;
-    bool election = e->api == KP_API_ELECT_LEADERS || (e->api < 0 && p->recovery == RECOVERY_RECOVERING);
-    return election ? FORCED_UNCLEAN : FORCED_FENCED;
+    bool unclean = p->leader != LEADER_NONE && !partition_in_isr(e->before, p->leader) &&
+                   p->recovery == RECOVERY_RECOVERING;
+    return e->api == KP_API_ELECT_LEADERS || (e->api < 0 && unclean) ? FORCED_UNCLEAN : FORCED_FENCED;
+}
+
+static uint64_t key_of(struct uuid topic, partition_id index, broker_id id)
+{
+    uint64_t halves[2];
+    memcpy(halves, &topic, sizeof halves);
+    return hash_u64(hash_u64(halves[0]) ^ halves[1]) ^ ((uint64_t)(uint32_t)index << 32 | (uint32_t)id);
+}
+
+// The value holds the time in milliseconds above the reason.
+void forced_removals_note(struct hmap *table, struct uuid topic, partition_id index, broker_id id,
+                          enum forced_removal reason, mono_us now)
+{
+    if (hmap_count(table) >= REMEMBERED_MAX)
+        hmap_clear(table);
+    if (reason == FORCED_NONE || reason == FORCED_REASSIGNED)
+        (void)hmap_remove_u64(table, key_of(topic, index, id));
+    else
+        (void)hmap_put_u64(table, key_of(topic, index, id), (void *)(uintptr_t)(now / 1000 << 8 | reason));
+}
+
+struct last_removal forced_removals_find(const struct hmap *table, struct uuid topic, partition_id index,
+                                         broker_id id)
+{
+    uintptr_t value = (uintptr_t)hmap_get_u64(table, key_of(topic, index, id));
+    return (struct last_removal){.reason = (enum forced_removal)(value & UINT8_MAX),
+                                 .at = (value >> 8) * 1000};
 }

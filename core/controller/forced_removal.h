@@ -3,7 +3,9 @@
 #ifndef KRAFT_CONTROLLER_FORCED_REMOVAL_H
 #define KRAFT_CONTROLLER_FORCED_REMOVAL_H
 
+#include "core/base/hmap.h"
 #include "core/base/types.h"
+#include "core/base/uuid.h"
 #include "core/metadata/fence_reason.h"
 
 struct image_broker;
@@ -33,8 +35,16 @@ struct removal_evidence {
     bool cut_short;                          // the decision filled its batch and goes on in another
     broker_id id;                            // who left
     const struct image_broker *broker;       // afterwards; NULL if it was unregistered
+    const struct image_partition *before;    // the partition
     const struct image_partition *partition; // afterwards
 };
 enum forced_removal forced_removal_of(const struct removal_evidence *e);
+
+// The last removal of each replica, in an HMAP_U64 table that owns no memory but its own. FORCED_NONE forgets
+// it. Replicas of deleted topics stay until the table reaches its limit and starts again.
+void forced_removals_note(struct hmap *table, struct uuid topic, partition_id index, broker_id id,
+                          enum forced_removal reason, mono_us now);
+struct last_removal forced_removals_find(const struct hmap *table, struct uuid topic, partition_id index,
+                                         broker_id id); // without a fence_reason
 
 #endif

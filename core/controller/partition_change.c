@@ -3,14 +3,17 @@
 // that says so.
 //
 // Order of a leader election: the current leader while it is valid; else the first in replica order that is
-// in the ISR (in the ELR where the ISR is empty) and acceptable; else the last known leader where ELR is on;
-// else, unclean only, the first acceptable one, which then is the whole ISR and has to recover. Without ELR
-// the last member never leaves the ISR: the partition goes without a leader and waits for exactly that
-// broker. A replica that lost its log (lost_logs.h) comes last, and only in an unclean election. Where no
-// replica is known to hold every record, a comparison of the logs (best_log.h) may overrule or delay all
-// this.
+// in the ISR (in the ELR where the ISR is empty), acceptable and has the least handicap (leader_fitness.h);
+// else the last known leader where ELR is on; else, unclean only, the first acceptable one, which then is the
+// whole ISR and has to recover. Without ELR the last member never leaves the ISR: the partition goes without
+// a leader and waits for exactly that broker. A replica that lost its log (lost_logs.h) comes last, and only
+// in an unclean election. Where no replica is known to hold every record, a comparison of the logs
+// (best_log.h) may overrule or delay all this.
+#include <limits.h>
+
 #include "core/controller/best_log.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
@@ -172,12 +175,19 @@ static bool valid_leader(const struct partition_change *b, broker_id id)
            log_mark_of(b->c->image, b->topic, b->index, id) == LOG_MARK_NONE;
 }
 
-static broker_id first_valid(const struct partition_change *b)
+static broker_id fittest_valid(const struct partition_change *b)
 {
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (valid_leader(b, b->replicas[i]))
-            return b->replicas[i];
-    return LEADER_NONE;
+    broker_id fittest = LEADER_NONE;
+    int least = INT_MAX;
+    for (int32_t i = 0; i < b->replicas_count && least > HANDICAP_NONE; i++) {
+        int handicap =
+            valid_leader(b, b->replicas[i]) ? (int)leader_fitness_handicap(b, b->replicas[i]) : least;
+        if (handicap < least) {
+            least = handicap;
+            fittest = b->replicas[i];
+        }
+    }
+    return fittest;
 }
 
 // The last leader of a partition whose ISR and ELR are both empty, or the last ISR member despite its mark.
@@ -209,11 +219,11 @@ static broker_id last_resort(const struct partition_change *b)
 static broker_id elect(const struct partition_change *b, bool *unclean)
 {
     *unclean = false;
-    if (b->election == ELECTION_PREFERRED && valid_leader(b, b->replicas[0]))
+    if (b->election == ELECTION_PREFERRED && fittest_valid(b) == b->replicas[0])
         return b->replicas[0];
     if (valid_leader(b, b->p->leader))
         return b->p->leader;
-    broker_id leader = first_valid(b);
+    broker_id leader = fittest_valid(b);
     if (leader != LEADER_NONE)
         return leader;
     leader = best_log_elect(b, last_resort(b));
@@ -356,16 +366,24 @@ static void write_lists(struct partition_change *b, struct kp_partition_change_r
     write_directories(b, r, replicas);
 }
 
+struct kp_partition_change_record *partition_change__add_record(struct controller *c,
+                                                                const struct image_topic *t,
+                                                                partition_id index,
+                                                                struct record_list *records)
+{
+    struct metadata_record *m =
+        record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
+    m->body.partition_change.topic_id = topic_id(t);
+    m->body.partition_change.partition_id = index;
+    return &m->body.partition_change;
+}
+
 bool partition_change__finish(struct partition_change *b, struct record_list *records)
 {
     uint32_t before = records->count;
     complete_reassignment(b);
     populate_elr(b);
-    struct metadata_record *m =
-        record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(b->c)->partition_change);
-    struct kp_partition_change_record *r = &m->body.partition_change;
-    r->topic_id = topic_id(b->topic);
-    r->partition_id = b->index;
+    struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
     try_election(b, r);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.

@@ -7,6 +7,7 @@
 void controller_sessions_init(struct controller_sessions *s, mono_us now)
 {
     hmap_init(&s->by_id, HMAP_U64);
+    hmap_init(&s->removals, HMAP_U64);
     log_surveys_init(&s->surveys);
     s->started = now;
 }
@@ -17,6 +18,7 @@ void controller_sessions_reset(struct controller_sessions *s, mono_us now)
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_id, &at)) != NULL;)
         mem_free(slot->value);
     hmap_clear(&s->by_id);
+    hmap_clear(&s->removals);
     log_surveys_clear(&s->surveys);
     s->repair = true; // the previous controller may have left elections undone
     s->started = now;
@@ -26,6 +28,7 @@ void controller_sessions_fini(struct controller_sessions *s)
 {
     controller_sessions_reset(s, 0);
     hmap_fini(&s->by_id);
+    hmap_fini(&s->removals);
     log_surveys_fini(&s->surveys);
 }
 

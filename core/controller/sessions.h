@@ -13,7 +13,8 @@
 #include "core/controller/log_survey.h"
 #include "core/controller/roll_call.h"
 
-#define SESSION_MISSED_MAX 32 // silent brokers that one heartbeat can name
+#define SESSION_MISSED_MAX 32    // silent brokers that one heartbeat can name
+#define SESSION_FULL_DIRS_MAX 64 // log.dirs has no more
 
 struct controller_session {
     broker_id id;               // whose
@@ -32,14 +33,18 @@ struct controller_session {
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
     struct last_removal last_removal; // from an ISR, by this controller
 
-    enum attendance attendance;           // at the last roll call
-    broker_id missed[SESSION_MISSED_MAX]; // brokers that its last heartbeat named as silent
-    uint32_t missed_count;                // of them
+    enum attendance attendance;                   // at the last roll call
+    broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent
+    uint32_t missed_count;                        // of them
+    struct uuid full_dirs[SESSION_FULL_DIRS_MAX]; // in its last heartbeat
+    uint32_t full_dirs_count;                     // of them
+    mono_us unfit_since; // since when one of its partitions has had a fitter replica; 0 none has
 };
 struct controller_sessions {
     struct hmap by_id;          // broker id -> struct controller_session
     mono_us started;            // when this controller became active
     bool repair;                // elections may be left over: the next tick looks for them
+    struct hmap removals;       // see forced_removals_note
     struct log_surveys surveys; // of leaderless partitions
 };
 

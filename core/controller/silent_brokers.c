@@ -31,7 +31,7 @@ static bool names(struct controller *c, const struct image_broker *witness, brok
            broker_list_has(broker_list_of(session->missed, (int32_t)session->missed_count), id);
 }
 
-static bool is_named(struct controller *c, broker_id id)
+bool silent_brokers_is_named(struct controller *c, broker_id id)
 {
     for (const struct image_broker *w = NULL; (w = image_broker_next(c->image, w)) != NULL;)
         if (names(c, w, id))
@@ -79,13 +79,13 @@ bool silent_brokers_reaches_all(struct controller *c, const struct image_broker 
            session->contacted && session->missed_count == 0;
 }
 
-// A broker that takes no part in the roll call counts unless another one misses it.
-static bool is_responsive(struct controller *c, const struct image_broker *b)
+bool silent_brokers_is_responsive(struct controller *c, const struct image_broker *b)
 {
     if (b->fenced)
         return false;
     enum attendance attendance = session_of(c, b)->attendance;
-    return attendance == ATTENDANCE_PRESENT || (attendance == ATTENDANCE_UNKNOWN && !is_named(c, b->id));
+    return attendance == ATTENDANCE_PRESENT ||
+           (attendance == ATTENDANCE_UNKNOWN && !silent_brokers_is_named(c, b->id));
 }
 
 struct census {
@@ -99,7 +99,7 @@ static struct census take_census(struct controller *c)
     int32_t count = 0, members = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         members += !b->fenced || image_set_count(c->image, IMAGE_SET_REPLICA, b->id) > 0;
-        if (is_responsive(c, b))
+        if (silent_brokers_is_responsive(c, b))
             ids[count++] = b->id;
     }
     return (struct census){broker_list_of(ids, count), members};

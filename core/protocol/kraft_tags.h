@@ -9,6 +9,12 @@
 #define KP_TAG_UNCLEANABLE_REASON 10000
 // Fetch request of a follower: its wall clock in milliseconds (int64).
 #define KP_TAG_WALL_CLOCK 10001
+// Fetch request of a follower: the partitions that its disk had no room for, each as topic id and index
+// (int32).
+#define KP_TAG_FULL_PARTITIONS 10010
+#define KP_FULL_PARTITION_BYTES 20
+// DescribeLogDirs response, per directory: it is full. Empty.
+#define KP_TAG_DIR_FULL 10010
 // ListOffsets request, per partition: a search by time ignores records below this offset (int64).
 #define KP_TAG_SEARCH_FROM_OFFSET 10000
 // AlterPartition request, per partition: an earlier copy of this proposal may still arrive (one byte, 1).
@@ -26,13 +32,14 @@
 #define KP_TOPIC_DEFAULTS_BYTES 8
 // BrokerHeartbeat request: the ids (int32 each) of the brokers that are silent towards the sender.
 #define KP_TAG_SILENT_BROKERS 10000
+// BrokerHeartbeat request: the ids (16 bytes each) of the sender's log directories that are full.
+#define KP_TAG_FULL_DIRS 10010
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).
 #define KP_TAG_FENCE_REASON 10000
 // AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
 // it is (one byte, 1).
 #define KP_TAG_HAND_OVER 10002
-// AlterPartition request, per partition: hand over only if the controller has heard from the successor within
-// this many milliseconds (int32).
+// AlterPartition request, per partition, from release 0.2.0: the hand-over is for silent followers (int32).
 #define KP_TAG_HEARD_WITHIN 10003
 // Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
 // see core/replica/repair_rules.h.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A leader's decisions about silent followers.
+// A leader's decisions about followers that are silent or have a full disk.
 #include "core/replica/isr_removal.h"
 
 #include "core/replica/partition_state.h"
@@ -10,8 +10,10 @@
 
 const char *isr_removal_reason_name(enum isr_removal_reason reason)
 {
-    static const char *const names[ISR_REMOVAL_COUNT] = {
-        [ISR_REMOVAL_NONE] = "none", [ISR_REMOVAL_LAG] = "lag", [ISR_REMOVAL_SILENT] = "silent"};
+    static const char *const names[ISR_REMOVAL_COUNT] = {[ISR_REMOVAL_NONE] = "none",
+                                                         [ISR_REMOVAL_LAG] = "lag",
+                                                         [ISR_REMOVAL_SILENT] = "silent",
+                                                         [ISR_REMOVAL_DISK_FULL] = "disk_full"};
     return (unsigned)reason < ISR_REMOVAL_COUNT ? names[reason] : "unknown";
 }
 
@@ -19,7 +21,8 @@ bool isr_has_enough_members(const struct partition_state *s)
 {
     int32_t responsive = s->isr_count;
     for (int32_t i = 0; i < s->others_count; i++)
-        responsive -= s->others[i].standing.silent && partition_state_in_isr(s, s->others[i].id);
+        responsive -= (s->others[i].standing.silent || s->others[i].disk_full) &&
+                      partition_state_in_isr(s, s->others[i].id);
     return responsive >= QUICK_ISR_MIN && responsive >= partition_state_min_isr(s);
 }
 
@@ -55,37 +58,24 @@ int32_t isr_without_silent(const struct partition_state *s, broker_id *out)
     return left;
 }
 
-bool isr_followers_are_silent(const struct partition_state *s)
+static bool is_full(const struct partition_state *s, broker_id id)
 {
-    bool any = false;
-    for (int32_t i = 0; i < s->others_count; i++) {
-        if (s->others[i].eligible && !s->others[i].standing.silent)
-            return false;
-        any |= s->others[i].eligible;
+    for (int32_t i = 0; i < s->others_count; i++)
+        if (s->others[i].id == id)
+            return s->others[i].disk_full;
+    return false;
+}
+
+int32_t isr_without_full(const struct partition_state *s, broker_id *out)
+{
+    int32_t spare = s->isr_change == ISR_SETTLED ? s->isr_count - partition_state_min_isr(s) : 0, left = 0;
+    for (int32_t i = 0; i < s->isr_count; i++) {
+        if (spare > 0 && is_full(s, s->isr[i]))
+            spare--;
+        else
+            out[left++] = s->isr[i];
     }
-    return any;
-}
-
-// A follower that has never fetched in this epoch is no candidate. Otherwise two brokers that cannot reach
-// each other would pass the partition back and forth.
-static bool may_succeed(const struct partition_state *s, const struct replica_progress *o)
-{
-    return o->eligible && o->standing.silent_ms > 0 && o->last_fetch_ms > 0 &&
-           partition_state_in_isr(s, o->id);
-}
-
-broker_id isr_successor(const struct partition_state *s, uint32_t attempt)
-{
-    uint32_t candidates = 0;
-    for (int32_t i = 0; i < s->others_count; i++)
-        candidates += may_succeed(s, &s->others[i]);
-    if (candidates == 0 || !isr_followers_are_silent(s))
-        return -1;
-    uint32_t skip = attempt % candidates;
-    for (int32_t i = 0; i < s->others_count; i++)
-        if (may_succeed(s, &s->others[i]) && skip-- == 0)
-            return s->others[i].id;
-    return -1;
+    return left;
 }
 
 void rejoin_backoff_removed(struct rejoin_backoff *b, mono_us now)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a leader does about silent followers: removes them from the ISR, delays their return, or hands over.
+// What a leader does about followers that are silent or have a full disk: removes them from the ISR and
+// delays their return.
 //
 // Pure. Each decision only leads to an AlterPartition proposal, so a wrong one cannot lose a record.
 #ifndef KRAFT_REPLICA_ISR_REMOVAL_H
@@ -11,17 +12,18 @@ struct partition_state;
 
 enum isr_removal_reason {
     ISR_REMOVAL_NONE,
-    ISR_REMOVAL_LAG,    // behind for longer than replica.lag.time.max.ms
-    ISR_REMOVAL_SILENT, // writes waited for it, and it showed no sign of life
+    ISR_REMOVAL_LAG,       // behind for longer than replica.lag.time.max.ms
+    ISR_REMOVAL_SILENT,    // writes waited for it, and it showed no sign of life
+    ISR_REMOVAL_DISK_FULL, // it has reported that it cannot write
     ISR_REMOVAL_COUNT
 };
 const char *isr_removal_reason_name(enum isr_removal_reason reason);
 
 // What the failure detector says about a follower's broker.
 struct follower_standing {
-    bool silent;       // it shows no sign of life
-    bool barred;       // it was removed for silence and must wait before it rejoins
-    int32_t silent_ms; // for how long it has certainly been silent; 0 until that justifies a hand-over
+    bool silent;   // it shows no sign of life
+    bool barred;   // it was removed for silence and must wait before it rejoins
+    bool doubtful; // the link to it may have failed, or this broker was just paused
 };
 
 // Whether the ISR has enough responsive members without the followers that are silent or barred:
@@ -30,10 +32,8 @@ bool isr_has_enough_members(const struct partition_state *s);
 // Writes to `out` (room for isr_count) the ISR without the silent followers that alone hold up writes, and
 // returns its size; isr_count if nobody is to go.
 int32_t isr_without_silent(const struct partition_state *s, broker_id *out);
-bool isr_followers_are_silent(const struct partition_state *s); // all the unfenced ones, and there is one
-// The in-sync follower to hand over to because all unfenced followers are silent; -1 none. Successive
-// `attempt`s go through the candidates, since the controller refuses one that it does not hear either.
-broker_id isr_successor(const struct partition_state *s, uint32_t attempt);
+// The same for the followers with a full disk, of which as many go as min.insync.replicas allows.
+int32_t isr_without_full(const struct partition_state *s, broker_id *out);
 
 // The wait of one follower before it rejoins any ISR of one leader. All zeros at first.
 struct rejoin_backoff {

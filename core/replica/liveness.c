@@ -7,6 +7,8 @@
 #define ROUND_TRIP_PERIODS_MAX 4      // a peer whose replies take longer is not judged
 #define ROUND_TRIP_WINDOW_US 10000000 // a slow reply is remembered for one to two of these
 #define AWAIT_PERIODS 40              // a follower that fetches no more has probably lost its last partition
+#define FIRST_CONTACT_PERIODS 8       // for a peer to learn of the observer and connect
+#define REPLY_PERIODS 4               // between the probes of a closely watched peer that is never quiet
 
 void liveness_init(struct liveness *l, uint32_t period_ms)
 {
@@ -17,6 +19,7 @@ void liveness_forget(struct liveness *l)
 {
     l->state = PEER_UNKNOWN;
     l->trusted = false;
+    l->one_way_in = 0;
 }
 
 // The threads that report events read the clock at different moments, so `now` may be slightly behind.
@@ -39,21 +42,39 @@ static int64_t patience(const struct liveness *l)
     return l->period * 3 / 4 + 2 * round_trip;
 }
 
-void liveness_heard(struct liveness *l, mono_us now)
+static void note_life(struct liveness *l, mono_us now)
 {
     if (now > l->heard)
         l->heard = now;
     l->quiet = 0;
-    // The peer lives and still owes its reply: the fault is in the probe connection.
+    l->refused = false;
+}
+
+void liveness_heard(struct liveness *l, mono_us now)
+{
+    note_life(l, now);
+    if (l->state == PEER_ONE_WAY || l->one_way_in > 0 || (l->trusted && !l->overdue))
+        return;
+    int64_t wait = l->trusted ? l->period : FIRST_CONTACT_PERIODS * l->period;
+    liveness_forget(l);
+    l->one_way_in = wait;
+    if (!l->connected && !l->asked)
+        liveness_probed(l, now);
+}
+
+// One of the peer's own connections works. If it still owes its reply, the fault is in the probe connection.
+static void note_reached(struct liveness *l, mono_us now)
+{
+    note_life(l, now);
+    l->one_way_in = 0;
     if (peer_is_missed(l->state) || l->overdue)
         liveness_forget(l);
-    l->refused = false;
 }
 
 void liveness_fetched(struct liveness *l, mono_us now)
 {
     l->awaited_until = 0;
-    liveness_heard(l, now);
+    note_reached(l, now);
 }
 
 void liveness_await_fetch(struct liveness *l, mono_us now)
@@ -78,7 +99,7 @@ static void measure_round_trip(struct liveness *l, mono_us now)
 void liveness_replied(struct liveness *l, mono_us now)
 {
     bool late = l->overdue || l->unanswered > ROUND_TRIP_PERIODS_MAX * l->period;
-    liveness_heard(l, now);
+    note_reached(l, now);
     if (l->asked && l->connected && !late) {
         measure_round_trip(l, now);
         l->trusted = true;
@@ -108,13 +129,21 @@ void liveness_refused(struct liveness *l)
     l->refused = true;
 }
 
+bool liveness_is_unsuspected(const struct liveness *l)
+{
+    if (!l->replied)
+        return l->state != PEER_ONE_WAY && l->one_way_in == 0;
+    return l->state == PEER_ALIVE && l->connected && !l->overdue;
+}
+
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely)
 {
     if (!l->connected || l->asked)
         return false;
     int64_t quiet = elapsed(l->heard, now);
     return !l->trusted || (now < l->awaited_until && quiet >= l->period / 10) ||
-           (watched_closely && quiet >= l->period) ||
+           (watched_closely &&
+            (quiet >= l->period || elapsed(l->replied, now) >= REPLY_PERIODS * l->period)) ||
            elapsed(l->replied, now) >= LIVENESS_KEEPALIVE_MS * 1000LL;
 }
 
@@ -126,10 +155,13 @@ void liveness_listen(struct liveness *l, mono_us now)
     l->listened = now;
     if (gap > l->period / 2) { // the observer was paused, and listens for a whole period before it judges
         l->quiet = -l->period / 4;
-        if (peer_is_missed(l->state))
+        if (l->state == PEER_SILENT || l->state == PEER_DEAD)
             l->state = PEER_UNKNOWN;
         return;
     }
+    if (l->one_way_in > 0 && l->one_way_in <= gap)
+        l->state = PEER_ONE_WAY;
+    l->one_way_in -= least(l->one_way_in, gap);
     l->unanswered += gap;
     l->quiet += least(gap, elapsed(l->heard, now));
     l->overdue |= l->trusted && l->unanswered >= patience(l);

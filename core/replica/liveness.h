@@ -4,9 +4,11 @@
 //   UNKNOWN --a probe's round trip is measured--> ALIVE
 //   ALIVE   --a probe stays unanswered, and nothing else is heard--> SILENT, or DEAD if dials are refused
 //   SILENT, DEAD --any sign of life, or a pause of the observer--> UNKNOWN
+//   UNKNOWN --it is heard on the observer's connection to it, but its own connections bring nothing-->
+//   ONE_WAY ONE_WAY --it fetches or replies--> UNKNOWN
 //
 // Only time in which the observer was listening counts against a peer, and the patience grows with the recent
-// round trips. A peer that cannot be probed stays UNKNOWN. Pure; `period` is kraft.failover.silence.ms.
+// round trips. A peer without a failure detector stays UNKNOWN. Pure; `period` is kraft.failover.silence.ms.
 #ifndef KRAFT_REPLICA_LIVENESS_H
 #define KRAFT_REPLICA_LIVENESS_H
 
@@ -19,6 +21,7 @@ enum peer_state {
     PEER_ALIVE,   // answers probes
     PEER_SILENT,  // shows no sign of life
     PEER_DEAD,    // the same, and its address refuses connections
+    PEER_ONE_WAY, // lives, but cannot reach the observer's listener
 };
 
 struct liveness {
@@ -31,6 +34,7 @@ struct liveness {
     mono_us listened;      // last liveness_listen since `asked`
     int64_t unanswered;    // listening time since `asked`
     int64_t quiet;         // the part of it since the last sign of life or pause
+    int64_t one_way_in;    // listening time left until PEER_ONE_WAY; 0: no such doubt
     int64_t round_trip[2]; // the longest of this window and of the one before
     mono_us window;        // when this window began
     bool overdue;          // the reply that is owed is late
@@ -41,19 +45,21 @@ struct liveness {
 
 static inline bool peer_is_missed(enum peer_state state)
 {
-    return state == PEER_SILENT || state == PEER_DEAD;
+    return state == PEER_SILENT || state == PEER_DEAD || state == PEER_ONE_WAY;
 }
 
 void liveness_init(struct liveness *l, uint32_t period_ms);
 void liveness_forget(struct liveness *l); // back to UNKNOWN, until the next round trip
 
-void liveness_heard(struct liveness *l, mono_us now);        // a sign of life outside the probe connection
-void liveness_fetched(struct liveness *l, mono_us now);      // the same, and it is the fetch that was due
+void liveness_heard(struct liveness *l, mono_us now);        // on the observer's own connection to it
+void liveness_fetched(struct liveness *l, mono_us now);      // the fetch that was due has come
 void liveness_await_fetch(struct liveness *l, mono_us now);  // a fetch was answered, so the next one is due
 void liveness_replied(struct liveness *l, mono_us now);      // it has replied to a probe, or has connected
 void liveness_disconnected(struct liveness *l, mono_us now); // the probe connection has closed
 void liveness_refused(struct liveness *l);                   // a dial to it was refused
 
+// Whether nothing suggests that the link to the peer has failed, or the peer has no failure detector.
+bool liveness_is_unsuspected(const struct liveness *l);
 // Whether a probe should leave now. A peer that is `watched_closely` is probed after one quiet period.
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely);
 void liveness_probed(struct liveness *l, mono_us now);

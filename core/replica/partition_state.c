@@ -115,7 +115,7 @@ int32_t partition_state_min_isr(const struct partition_state *s)
 
 static bool is_kept_out(const struct partition_state *s, const struct replica_progress *o)
 {
-    return o->standing.silent || (o->standing.barred && isr_has_enough_members(s));
+    return o->standing.silent || o->disk_full || (o->standing.barred && isr_has_enough_members(s));
 }
 
 static bool waits_for(const struct partition_state *s, const struct replica_progress *o, time_ms now)
@@ -272,6 +272,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     s->role = REPLICA_LEADER;
     s->epoch_start = s->log_end;
+    s->lease = (struct ack_lease){.sample_end = 0};
     rebuild_others(s, true);
     start_lag_clocks(s, now);
     (void)advance_high_watermark(s, now);
@@ -324,6 +325,14 @@ void partition_state_set_standing(struct partition_state *s, broker_id id, struc
     }
 }
 
+void partition_state_set_disk_full(struct partition_state *s, broker_id id)
+{
+    struct replica_progress *o = find_other(s, id);
+    if (o != NULL) {
+        o->disk_full = o->log_end < s->log_end;
+    }
+}
+
 bool partition_state_appended(struct partition_state *s, log_offset log_end, time_ms now)
 {
     MUST(log_end >= s->log_end);
@@ -361,6 +370,7 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
         o->kept_pace = true;
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
+    o->disk_full = o->disk_full && offset == o->log_end;
     o->epoch = epoch;
     o->log_end = offset;
     o->log_start = follower_log_start;

@@ -12,6 +12,7 @@
 
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "core/replica/ack_lease.h"
 #include "core/replica/isr_removal.h"
 
 #define PARTITION_STATE_REPLICAS_MAX                                                                         \
@@ -28,6 +29,7 @@ struct replica_progress {
     broker_id id;                   // whose
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
     bool kept_pace;                 // it has caught up since it was last fenced or restarted
+    bool disk_full;                 // it could not write what follows `log_end`
     broker_epoch epoch;             // broker epoch in its last fetch; -1 unknown
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
     log_offset log_end;             // offset of its last fetch; -1 unknown
@@ -65,7 +67,7 @@ struct partition_state {
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;            // number of them
     int32_t min_isr;                 // min.insync.replicas of the topic
-    uint32_t hand_overs;             // attempts to hand over to a silent follower
+    struct ack_lease lease;          // for acks=1
     log_offset epoch_start;          // log end when we became leader of `epoch`; -1 as follower
     log_offset log_start;            // first offset that may be read
     log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
@@ -121,6 +123,9 @@ void partition_state_set_broker(struct partition_state *s, broker_id id, bool el
 // What the failure detector says of another broker. Call partition_state_refresh afterwards.
 void partition_state_set_standing(struct partition_state *s, broker_id id, struct follower_standing standing);
 
+// A follower has no room for the next records. That holds until it fetches at another offset.
+void partition_state_set_disk_full(struct partition_state *s, broker_id id);
+
 // Whether a fetch with this broker epoch comes from a process that has since been replaced.
 bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch);
 
@@ -149,7 +154,7 @@ bool partition_state_log_start(struct partition_state *s, log_offset log_start);
 
 // May this replica be proposed for the ISR now? (not in it, no proposal under way, eligible, epoch as
 // registered, log end at or past both the high watermark and the start of this leader epoch, log start not
-// below ours, not silent, not waiting after a removal for silence unless the ISR needs it)
+// below ours, not silent or full, not waiting after a removal for silence unless the ISR needs it)
 bool partition_state_may_expand(const struct partition_state *s, broker_id id);
 // Writes to `out` (room for isr_count) the ISR without those that have not caught up within lag_ms; answers
 // how many are left, isr_count when nobody is to go or a proposal is under way.

@@ -296,6 +296,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .fetch_sessions_max = c->fetch_sessions_max,
                                            .request_partitions_max = c->request_partitions_max,
                                            .replica_lag_time_ms_max = c->replica_lag_time_ms_max,
+                                           .ack_lease = {c->quick_fencing_ms, c->broker_session_ms},
                                            .log_retention_check_ms = c->log_retention_check_ms,
                                            .high_watermark_checkpoint_ms = c->high_watermark_checkpoint_ms,
                                            .recovery_point_checkpoint_ms = c->recovery_point_checkpoint_ms,

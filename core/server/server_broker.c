@@ -93,6 +93,35 @@ static void op_dir_offline(struct broker *b, const struct uuid *dir)
     node_loop_post(s->broker_loop, &n->task);
 }
 
+static void space_changed_task(struct node_task *t)
+{
+    struct server *s = LIST_ENTRY(t, struct server, space_task);
+    atomic_store(&s->space_task_posted, false);
+    if (s->lifecycle)
+        broker_lifecycle_hurry(s->lifecycle);
+}
+
+// The checkpoints of a closing directory are written after the loops have ended.
+static void op_space_changed(struct broker *b)
+{
+    struct server *s = b->ops_data;
+    if (!atomic_load(&s->broker_accepts) || atomic_exchange(&s->space_task_posted, true))
+        return;
+    s->space_task.run = space_changed_task;
+    node_loop_post(s->broker_loop, &s->space_task);
+}
+
+static uint32_t list_full_dirs(void *data, struct uuid *ids, uint32_t max)
+{
+    struct server *s = data;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->config->log_dirs_count && count < max; i++)
+        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
+            log_dir_is_full(replica_manager_dir(s->broker.replicas, i)))
+            ids[count++] = s->log_dir_ids[i];
+    return count;
+}
+
 static void op_assign_dir(struct broker *b, const struct uuid *topic_id, partition_id partition,
                           const struct uuid *dir)
 {
@@ -130,6 +159,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .create_own_topic = op_create_own_topic,
                                       .next_producer_id = op_producer_id,
                                       .log_dir_offline = op_dir_offline,
+                                      .log_dir_space_changed = op_space_changed,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_loss = op_report_loss,
                                       .propose_isr = op_propose_isr,
@@ -607,6 +637,7 @@ void server_broker_start(struct server *s)
                                       .may_unfence = may_unfence,
                                       .list_missed = server_failover_missed,
                                       .id_taken = on_id_taken,
+                                      .list_full_dirs = list_full_dirs,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);

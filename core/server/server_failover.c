@@ -68,7 +68,8 @@ uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max)
 
 struct follower_standing server_failover_standing(struct broker *b, broker_id id)
 {
-    return failure_detector_standing(b->config->quick_isr_ms > 0 ? b->detector : NULL, id);
+    struct follower_standing standing = failure_detector_standing(b->detector, id);
+    return b->config->quick_isr_ms > 0 ? standing : (struct follower_standing){.doubtful = standing.doubtful};
 }
 
 void server_failover_stop(struct server *s)

@@ -148,6 +148,8 @@ struct server {
     struct image *peer_acls; // controller loop: the ACLs that admitted a quorum peer who is no super user
 
     // start and stop
+    struct node_task space_task;   // a log directory is full or has room again: to the broker loop
+    atomic_bool space_task_posted; // it is under way
     struct node_task start_broker, start_controller, stop_broker, stop_controller; // the steps
     _Atomic node_id active_controller;                                             // as last seen; -1
     bool controller_announced; // `running` was called for a controller-only node

@@ -303,8 +303,6 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
             rc = err_set(msg, ERR_IO, "%s", why.text);
         return plog__failed(log, rc, msg, "append failed");
     }
-    if (log_dir_is_full(log->dir))
-        log_dir__note_full(log->dir, false);
     if (l->unflushed_since < 0)
         l->unflushed_since = now;
     out->first_offset = batch_base_offset(batches[0].data);

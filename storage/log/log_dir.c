@@ -15,7 +15,8 @@
 #include "storage/small_file.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)
-#define ROOM_BYTES_MAX (16ll << 20)     // appended at most before free space is looked at again
+#define ROOM_BYTES_MAX (16ll << 20) // appended at most before free space is looked at again
+#define ROOM_BYTES_MIN (1u << 20)   // for a full directory to have room again: a batch of the default limit
 #define ROOM_LUMPS (4LL * THREAD_SLOTS) // parts in which loops take that room
 
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES])
@@ -141,12 +142,25 @@ int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes
 
 bool log_dir_is_full(const struct log_dir *d)
 {
-    return atomic_load_explicit(&d->full, memory_order_relaxed);
+    return atomic_load_explicit(&d->full, memory_order_relaxed) > 0;
 }
-void log_dir__note_full(struct log_dir *d, bool full)
+
+void log_dir__note_full(struct log_dir *d)
 {
-    if (log_dir_is_full(d) != full)
-        atomic_store_explicit(&d->full, full, memory_order_relaxed);
+    if (atomic_exchange(&d->full, LOG_DIR_FULL_REVIEWS) == 0 && d->space_changed)
+        d->space_changed(d->data, d);
+}
+
+void log_dir_review_space(struct log_dir *d)
+{
+    unsigned left = atomic_load(&d->full);
+    uint64_t available = 0, total = 0;
+    if (left == 0)
+        return;
+    if (log_dir_space(d, &available, &total) == 0 && available < d->keep_free_bytes + ROOM_BYTES_MIN)
+        log_dir__note_full(d);
+    else if (atomic_compare_exchange_strong(&d->full, &left, left - 1) && left == 1 && d->space_changed)
+        d->space_changed(d->data, d);
 }
 
 // Room is taken in lumps, so that small appends on different loops write no common counter.
@@ -380,6 +394,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->files = opts->files;
     d->witnessed = -1;
     d->offline = opts->offline;
+    d->space_changed = opts->space_changed;
     d->data = opts->data;
     d->reserve_bytes = opts->reserve_bytes;
     d->keep_free_bytes = opts->keep_free_bytes;
@@ -431,7 +446,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     atomic_store(&d->reserve_there, d->fs->ops->stat(d->fs, path, &st) == 0);
     uint64_t available = 0, total = 0;
     if (d->keep_free_bytes && log_dir_space(d, &available, &total) == 0 && available < d->keep_free_bytes) {
-        log_dir__note_full(d, true);
+        log_dir__note_full(d);
         (void)log_dir__give_reserve(d); // so that a start has what it needs
     } else {
         (void)log_dir_reserve_restore(

@@ -33,6 +33,8 @@ struct log_dir_options {
     // Called once, from any thread, when the directory goes offline; may be NULL. Must not call back into
     // storage.
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
+    // The same whenever log_dir_is_full changes.
+    void (*space_changed)(void *data, struct log_dir *dir);
     void *data;
 };
 // ERR_LOCKED: another process uses it. A checkpoint file that cannot be read counts as empty and makes the
@@ -113,8 +115,12 @@ void log_dir_abandon(struct log_dir *d, const char *reason);
 // is lost then for both, and the next sync says nothing of it.
 bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed);
 int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes);
-bool log_dir_is_full(
-    const struct log_dir *d); // the last write found no space (cleared by the next one that does)
+// A write has found no space. Smaller writes may still succeed, so only log_dir_review_space ends that state.
+bool log_dir_is_full(const struct log_dir *d);
+// A full directory has room again once LOG_DIR_FULL_REVIEWS calls in a row have found free space, and no
+// write has failed in between. Slow.
+#define LOG_DIR_FULL_REVIEWS 3
+void log_dir_review_space(struct log_dir *d);
 int log_dir_reserve_restore(struct log_dir *d,
                             struct errmsg *msg); // makes the reserve file anew when there is room. Slow.
 

@@ -260,7 +260,7 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     mutex_unlock(&d->writer);
     if (rc) {
         if (rc == ERR_NOSPACE)
-            log_dir__note_full(d, true);
+            log_dir__note_full(d);
         else if (rc != ERR_BUSY) // no descriptor left: the next round writes them
             log_dir_offline(d, "cannot write the checkpoints of %s: %s", d->path,
                             msg ? msg->text : err_text(rc));

@@ -47,6 +47,7 @@ struct log_dir {
     struct uuid id;           // directory.id
     struct vfs_file *lock;    // held while the directory is open
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
+    void (*space_changed)(void *data, struct log_dir *dir);
     void *data;
     struct mutex mutex;     // around the lists and maps below
     struct list logs;       // open logs
@@ -85,7 +86,7 @@ struct log_dir {
     atomic_bool reason_set;                       // `reason` is being or was written
     atomic_bool abandoned;                        // it went offline without the doubt file
     struct errmsg reason;                         // why
-    atomic_bool full;                             // the last write found no space
+    atomic_uint full;                             // reviews that it still needs to have room again
     atomic_bool touched_hw, touched;              // checkpointed values have changed
 };
 
@@ -99,7 +100,7 @@ int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where l
 bool log_dir__has_failed(const struct log_dir *d);
 // After a failed sync or write-back, on its thread. Leaves the doubt file if the directory was abandoned.
 void log_dir__note_failed_sync(struct log_dir *d);
-void log_dir__note_full(struct log_dir *d, bool full);
+void log_dir__note_full(struct log_dir *d);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);
 bool log_dir__give_reserve(struct log_dir *d); // unlinks the reserve file; false: there is none (left)

@@ -288,7 +288,7 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
     (void)err_set(&reason, rc, "%s", msg && msg->text[0] ? msg->text : err_text(rc));
     err_prefix(&reason, "%s-%d: %s", log->topic, (int)log->partition, what);
     if (rc == ERR_NOSPACE)
-        log_dir__note_full(log->dir, true);
+        log_dir__note_full(log->dir);
     else if (rc != ERR_BUSY) // no descriptor left: nothing is wrong with the disk
         log_dir_offline(log->dir, "%s", reason.text);
     return err_set(msg, rc, "%s", reason.text);

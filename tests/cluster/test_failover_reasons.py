@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each fencing and ISR removal has its reason in the log, the metrics and `partitions explain`."""
 import json
+import re
 import signal
+import subprocess
 
 import kraft
 import monitoring
@@ -57,6 +59,25 @@ def test_the_controller_tells_a_crash_from_a_shutdown(cluster):
         node.start()
     brokers.wait_isr('t', [11, 12, 13])
     assert reasons(brokers) == [(None, None)] * 3
+
+
+def test_an_unclean_election_is_over_soon_and_is_the_reason_only_where_it_happened(cluster):
+    brokers = start(cluster, {'kraft.failover.silence.ms': 0})
+    controller, = brokers.controllers
+    brokers.create_topic('single', [[13]])
+    brokers.produce('single', wire.batch())
+    brokers[13].kill()
+    brokers.wait_isr('t', [11, 12])
+    brokers[13].reboot()
+    brokers[13].start()
+    brokers.produce('single', wire.batch())
+    brokers.wait_isr('t', [11, 12, 13])
+    dump = [kraft.tool('kraft-dump'), 'log', '--records', f'{controller.data}/__cluster_metadata-0/{0:020}.log']
+    kraft.wait_for('end of the recovery', lambda: re.findall(r'"leaderRecoveryState":(.)', subprocess.check_output(dump, text=True)) == ['1', '0'])
+    brokers[13].kill()
+    brokers.wait_isr('t', [11, 12])
+    assert reasons(brokers)[2] == ('fenced', 'process_gone')
+    assert 'reason=unclean_election' not in controller.log_tail(1000)
 
 
 @pytest.mark.parametrize(('reason', 'settings'), [('silent', {}), ('lag', {'replica.lag.time.max.ms': 1500, 'kraft.failover.silence.ms': 0})])

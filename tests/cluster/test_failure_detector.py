@@ -71,6 +71,25 @@ def test_a_frozen_follower_leaves_only_the_isrs_that_wait_for_it_and_can_spare_i
         brokers.wait_equal(topic, everybody)
 
 
+def test_a_leader_that_was_replaced_during_a_pause_acknowledges_nothing(cluster):
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)})
+    with wire.Client(brokers[11].port) as client:
+        assert [client.produce('t', wire.batch(), acks=1)[0] for _ in range(5)] == [wire.NONE] * 5
+        with kraft.frozen(brokers[11]):
+            kraft.wait_for('successor', lambda: replicated.partitions(brokers[12], 't')[0].leader == replicated.partitions(brokers[13], 't')[0].leader != 11)
+            client.send_produce('t', wire.batch(), acks=1, timeout=30_000)
+        assert client.produced()[0] in replicated.NOT_YET_LEADER
+
+
+def test_a_leader_that_hears_no_follower_holds_acks_1_until_they_have_the_record(cluster):
+    brokers = start(cluster, {'t': ([11, 12, 13], 2)})
+    with wire.Client(brokers[11].port) as client:
+        with kraft.frozen(brokers[12], brokers[13]):
+            assert client.produce('t', wire.batch(), acks=1, timeout=1)[0] == REQUEST_TIMED_OUT
+            client.send_produce('t', wire.batch(), acks=1, timeout=30_000)
+        assert client.produced() == (wire.NONE, 2)
+
+
 def test_a_flapping_follower_waits_longer_each_time(cluster):
     brokers = start(cluster, {'t': ([11, 12, 13], 2)}, NO_QUICK_FENCING)
     for wait_ms in 250, 500, 1000:
@@ -135,7 +154,7 @@ def test_a_leader_that_is_not_isolated_keeps_its_clients_and_its_partition(clust
             node.kill()
         client.fetch('t', 1, max_wait=VERDICT_MS)
         assert client.end_offset('t') == 1
-        assert not logged(leader, CLOSING) and not logged(leader, 'handed over')
+        assert not logged(leader, CLOSING) and not logged(brokers.controllers[0], 'handed over')
 
 
 @pytest.mark.slow
@@ -156,7 +175,7 @@ def test_a_paused_leader_accuses_nobody(cluster):
             with kraft.frozen(brokers[11], brokers[12], *brokers.controllers):
                 time.sleep(4)
         assert client.produced()[0] == wire.NONE
-    assert not logged(brokers[11], 'a broker does not respond') and not logged(brokers[11], 'no follower responds')
+    assert not logged(brokers[11], 'a broker does not respond') and not logged(brokers.controllers[0], 'handed over')
     assert not logged(brokers[11], 'shrank the ISR')
 
 
@@ -188,4 +207,5 @@ def test_a_leader_that_is_cut_from_its_live_followers_hands_over():
             for source, at in itertools.permutations((old.name, follower.name)) if follower is not old else []:
                 world.hosts.begin('cut', source, at)
         kraft.wait_for('new leader that commits writes', lambda: leader() not in (None, old))
-        assert logged(old, 'handed over the leadership') and not logged(old, CLOSING)
+        kraft.wait_for('reason in the log', lambda: any(logged(node, f'broker={old.id} reason=broken_link') for node in world.servers))
+        assert not logged(old, CLOSING)

@@ -209,21 +209,38 @@ def test_a_disk_that_turns_read_only_is_said_and_can_be_started_again(cluster):
 
 
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
-def test_a_follower_with_a_full_disk_leaves_the_isr_and_returns(cluster, disk):
-    leader = cluster.single(extra={**replicated.SETTINGS, 'replica.lag.time.max.ms': 800})
-    follower = cluster.add(2, roles='broker', bootstrap=leader.bootstrap,
-                           extra={**replicated.SETTINGS, 'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
-    follower.data = os.path.join(disk.path, 'data')
-    follower.format(cluster.cluster_id, '--no-initial-controllers')
-    brokers = replicated.Brokers([leader, follower.start()])
-    brokers.create_topic('t', [[1, 2]])
-    brokers.produce('t', RECORDS)
+def test_a_broker_with_a_full_disk_gives_up_its_leaders_and_isrs_until_it_has_room(cluster, disk):
+    settings = {**replicated.SETTINGS, 'replica.lag.time.max.ms': 600_000}
+    other = cluster.single(extra=settings)
+    full = cluster.add(2, roles='broker', bootstrap=other.bootstrap, extra=settings)
+    full.data = os.path.join(disk.path, 'data')
+    full.format(cluster.cluster_id, '--no-initial-controllers')
+    brokers = replicated.Brokers([other, full.start()])
+    for topic, replicas, min_isr in ('followed', [1, 2], 1), ('strict', [1, 2], 2), ('led', [2, 1], 1), ('idle', [2, 1], 1):
+        brokers.create_topic(topic, [replicas], {'min.insync.replicas': min_isr})
+        brokers.produce(topic, RECORDS)
+
+    def leaders():
+        return {replicated.partitions(node, topic)[0].leader for node in brokers.nodes for topic in ('led', 'idle')}
+
     ballast = disk.fill()
-    brokers.produce('t', RECORDS)
-    brokers.wait_isr('t', [1])
+    with wire.Client(full.port) as c:
+        assert c.produce('led', RECORDS)[0] in (wire.STORAGE_ERROR, *replicated.NOT_YET_LEADER)
+    kraft.wait_for('hand-over', lambda: leaders() == {1})
+    for topic in 'led', 'followed':
+        brokers.produce(topic, RECORDS)
+        kraft.wait_for('reason in the log', lambda topic=topic: f'log={topic}-0 isr=1 removed=2 reason=disk_full' in other.log_tail(1000))
+    brokers.produce('strict', RECORDS, acks=1)
+    assert [replicated.partitions(other, topic)[0].isr for topic in ('strict', 'idle')] == [[1, 2], [1, 2]]
+    kraft.admin(other.address, 'topics', 'elect', check=False)
+    assert leaders() == {1} and other.log_tail(1000).count('handed over the leadership') == 1
+    assert f'broker 2: the disk of {full.data} is full' in kraft.admin(other.address, 'health', check=False).stdout
+
     os.remove(ballast)
-    brokers.wait_isr('t', [1, 2])
-    assert len(brokers.wait_equal('t', [1, 2])) == 2 * len(RECORDS)
+    kraft.wait_for('health', lambda: kraft.admin(other.address, 'health', check=False).returncode == 0, step=0.2)
+    kraft.wait_for('preferred leaders', lambda: kraft.admin(other.address, 'topics', 'elect', check=False) and leaders() == {2}, step=0.2)
+    for topic in 'led', 'followed', 'strict':
+        assert len(brokers.wait_equal(topic, [1, 2])) == 2 * len(RECORDS)
 
 
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)

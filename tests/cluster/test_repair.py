@@ -293,7 +293,7 @@ def test_a_leader_hands_over_damage_that_no_follower_has_copied(brokers):
     brokers[12].signal(signal.SIGSTOP)
     try:
         for _ in range(3):  # the first ones may answer a fetch that is waiting
-            brokers.produce('tail', wire.batch([b'r' * 100]), acks=1)
+            brokers.append('tail', wire.batch([b'r' * 100]))
         flip(brokers[11], 'tail', BATCHES + 2)
     finally:
         brokers[12].signal(signal.SIGCONT)

@@ -48,7 +48,7 @@ def test_a_former_leader_truncates_what_nobody_copied(cluster):
     brokers.produce('t', wire.batch([b'common']))
     brokers[12].signal(signal.SIGSTOP)
     for value in (b'in the pending fetch', b'uncopied'):
-        brokers.produce('t', wire.batch([value]), acks=1)
+        brokers.append('t', wire.batch([value]))
     brokers[11].kill()
     brokers[12].signal(signal.SIGCONT)
     brokers.produce('t', wire.batch([b'later']))

@@ -77,7 +77,7 @@ def test_a_crashed_leader_keeps_records_above_its_stored_high_watermark(cluster)
     brokers.create_topic('t', [[11, 12]])
     brokers[12].signal(signal.SIGSTOP)
     for value in (b'in the pending fetch', b'uncopied'):
-        brokers.produce('t', wire.batch([value]), acks=1)
+        brokers.append('t', wire.batch([value]))
     brokers[11].kill()
     brokers[12].signal(signal.SIGCONT)
     brokers.produce('t', wire.batch([b'later']))

@@ -99,6 +99,14 @@ class Brokers:
         assert error == wire.NONE, error
         return offset
 
+    def append(self, topic, batch):
+        """Has the leader store a batch without waiting for a follower, which acks=1 may do."""
+        leader = self.wait_leader(topic)
+        before = log_bytes(leader.data, topic)
+        with wire.Client(leader.port) as client:
+            client.send_produce(topic, batch, acks=0)
+            kraft.wait_for('batch in the log', lambda: len(log_bytes(leader.data, topic)) >= len(before) + len(batch), step=0.002)
+
     def wait_equal(self, topic, ids, partition=0):
         """Until these brokers store the same, non-empty bytes; returns them."""
         def common():

@@ -36,6 +36,7 @@ SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --f
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
+HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-half-work.plan'
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
@@ -126,6 +127,8 @@ BUGS = [
     Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
+    Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
+    Bug('full-leader-stays', 'core/controller/leader_fitness.c', 'if (is_on_full_disk(session, self, p))', 'if (is_on_full_disk(session, self, p) && false)', HALF_WORKING),
     Bug('shortest-log-leads', 'core/controller/best_log.c', 'sign(a->end, b->end)', 'sign(b->end, a->end)', BEST_LOG),
     Bug('late-loss-report-applied', 'core/controller/controller_logs.c', 'loss->partition_epoch != p->partition_epoch', 'false', BEST_LOG),
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),

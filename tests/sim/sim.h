@@ -232,7 +232,7 @@ struct sim_note {
     uint32_t count;   // of them
     log_offset offset;
     log_offset high_watermark, log_start;
-    mono_us asked_us;           // read, read error: when a consumer sent the fetch; 0 not known
+    mono_us asked_us;           // read, read error, produce answer: when the request left; 0 not known
     log_offset expected_offset; // read, with asked_us: the next offset that it had not got
     struct slice bytes;
     int error;

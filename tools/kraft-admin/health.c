@@ -10,6 +10,7 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/group_client.h"
 #include "tools/kraft-admin/quorum.h"
 #include "tools/kraft-admin/waiting.h"
@@ -109,6 +110,9 @@ static bool check_broker(struct health *h, broker_id id)
     for (int32_t i = 0; rc == 0 && i < r.results_count; i++)
         if (r.results[i].error_code)
             add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id,
+                        SLICE_ARG(r.results[i].log_dir));
+        else if (!slice_is_null(kp_tag_get(&r.results[i].unknown_tags, KP_TAG_DIR_FULL)))
+            add_problem(h, "log_dir_full", "broker %d: the disk of " SLICE_FMT " is full", id,
                         SLICE_ARG(r.results[i].log_dir));
     return rc == 0;
 }

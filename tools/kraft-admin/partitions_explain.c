@@ -85,18 +85,33 @@ static const char *since_text(struct arena *arena, const struct inventory_broker
     return f ? "never caught up with this leader" : NULL;
 }
 
-// Adds why the replica left the ISR. The leader knows that of its own removals. The controller remembers only
-// its last removal of each broker, and a new controller only why a broker is fenced.
-static void add_removal(json_t *replica, bool left, const struct inventory_broker *b, const follower_info *f)
+// A controller of release 0.2.0 remembers only its last removal of each broker.
+static struct kp_describe_replicas_response_removal forced_removal(const partition_info *p,
+                                                                   const struct inventory_broker *b)
 {
+    for (int32_t i = 0; i < p->removals_count; i++)
+        if (p->removals[i].broker_id == b->info.broker_id)
+            return p->removals[i];
+    return (struct kp_describe_replicas_response_removal){.reason = b->info.removal_reason,
+                                                          .age_ms = b->info.removal_age_ms};
+}
+
+// Adds why the replica left the ISR. The leader and the controller know that of their own removals, and a new
+// controller only why a broker is fenced.
+static void add_removal(json_t *replica, const partition_info *p, const struct inventory_broker *b,
+                        const follower_info *f)
+{
+    bool left = !broker_list_has(BROKER_LIST(p, isr), b->info.broker_id) &&
+                !broker_list_has(BROKER_LIST(p, adding), b->info.broker_id);
+    struct kp_describe_replicas_response_removal forced = forced_removal(p, b);
     struct slice reason = SLICE_NULL;
     json_int_t age_ms = -1;
     if (left && f && f->removal_reason.len > 0) {
         reason = f->removal_reason;
         age_ms = f->removal_age_ms;
-    } else if (left && b->info.removal_reason.len > 0) {
-        reason = b->info.removal_reason;
-        age_ms = b->info.removal_age_ms;
+    } else if (left && forced.reason.len > 0) {
+        reason = forced.reason;
+        age_ms = forced.age_ms;
     } else if (left && b->info.fence_reason.len > 0) {
         reason =
             slice_equal_str(b->info.fence_reason, "shutdown") ? SLICE_LIT("shutdown") : SLICE_LIT("fenced");
@@ -127,9 +142,7 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
         id == p->leader ? 0 : lag, "caught_up_age_ms", (json_int_t)(f && !in_sync ? f->caught_up_age_ms : -1),
         "cause", found.cause, "reason", found.reason, "since", in_sync ? NULL : since_text(arena, b, f),
         "remedy", found.remedy);
-    add_removal(replica,
-                !broker_list_has(BROKER_LIST(p, isr), id) && !broker_list_has(BROKER_LIST(p, adding), id), b,
-                f);
+    add_removal(replica, p, b, f);
     return replica;
 }
 

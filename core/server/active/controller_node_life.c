@@ -385,6 +385,7 @@ void controller_node_shutdown(struct controller_node *cn)
     node_timer_stop(cn->opts.loop, &cn->noop_timer);
     node_timer_stop(cn->opts.loop, &cn->balance_timer);
     node_timer_stop(cn->opts.loop, &cn->unclean_timer);
+    node_timer_stop(cn->opts.loop, &cn->fitness_timer);
     node_timer_stop(cn->opts.loop, &cn->silence_timer);
     controller_roll_call_release(cn);
     wake_waiters(cn);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'change_audit.c',
+  'controller_fitness.c',
   'controller_mover.c',
   'controller_node.c',
   'controller_node_life.c',

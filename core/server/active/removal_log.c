@@ -50,6 +50,7 @@ void controller_node_log_removals(struct controller_node *cn, const struct image
         if (records->items[i].type != METADATA_PARTITION_CHANGE || !r->isr)
             continue;
         const struct image_partition *before = image_partition(cn->latest, r->topic_id, r->partition_id);
+        e.before = before;
         e.partition = image_partition(after, r->topic_id, r->partition_id);
         // An operation may change a partition twice; `after` has the effect of both.
         if (!before || !e.partition || hmap_put_u64(&seen, (uintptr_t)before, &seen))
@@ -57,8 +58,12 @@ void controller_node_log_removals(struct controller_node *cn, const struct image
         for (uint16_t k = 0; k < before->isr_count; k++) {
             e.id = partition_isr(before)[k];
             e.broker = image_broker(after, e.id);
-            if (!partition_in_isr(e.partition, e.id))
-                tally_of(&tallies, e.id, op->arena)->partitions[forced_removal_of(&e)]++;
+            if (partition_in_isr(e.partition, e.id))
+                continue;
+            enum forced_removal reason = forced_removal_of(&e);
+            tally_of(&tallies, e.id, op->arena)->partitions[reason]++;
+            forced_removals_note(&cn->sessions.removals, r->topic_id, r->partition_id, e.id, reason,
+                                 node_now(cn->opts.loop));
         }
     }
     hmap_fini(&seen);

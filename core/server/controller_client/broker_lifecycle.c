@@ -211,6 +211,14 @@ static void name_silent_brokers(struct broker_lifecycle *lc, struct kp_unknown_t
         kp_tag_add(tags, KP_TAG_SILENT_BROKERS, slice_of(bytes, count * sizeof *ids), arena);
 }
 
+static void name_full_dirs(struct broker_lifecycle *lc, struct kp_unknown_tags *tags, struct arena *arena)
+{
+    struct uuid ids[SESSION_FULL_DIRS_MAX];
+    uint32_t count = lc->opts.list_full_dirs(lc->opts.data, ids, SESSION_FULL_DIRS_MAX);
+    if (count > 0)
+        kp_tag_add(tags, KP_TAG_FULL_DIRS, slice_of(ids, count * sizeof *ids), arena);
+}
+
 static int encode_heartbeat(struct channel_request *r, int16_t version, struct rope *out)
 {
     struct broker_lifecycle *lc = FROM(r, request);
@@ -230,6 +238,7 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
     }
     struct arena arena;
     arena_init(&arena);
+    name_full_dirs(lc, &q.unknown_tags, &arena);
     name_silent_brokers(lc, &q.unknown_tags, &arena);
     int err = kp_broker_heartbeat_request_encode(&q, out, version);
     arena_fini(&arena);

@@ -47,7 +47,8 @@ struct broker_lifecycle_opts {
     void (*stopped)(void *data);                        // controlled shutdown is over
     // Fills in the brokers that this one misses, at most `max`, and returns their number.
     uint32_t (*list_missed)(void *data, broker_id *ids, uint32_t max);
-    void *data; // first argument
+    uint32_t (*list_full_dirs)(void *data, struct uuid *ids, uint32_t max); // likewise
+    void *data;                                                             // first argument
 };
 
 struct broker_lifecycle *broker_lifecycle_start(const struct broker_lifecycle_opts *opts);

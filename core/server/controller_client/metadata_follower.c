@@ -28,7 +28,9 @@
 #define FETCH_TIMEOUT_MS 10000    // longest wait for an answer
 #define RETRY_MS 100              // after a fetch that gave nothing of use
 #define STALE_ANSWERS_MAX 20      // ten seconds of long polls; a deposed leader steps down sooner
-#define READ_BYTES (1024 * 1024)  // of one read while replaying the local log
+#define AHEAD_BYTES                                                                                          \
+    (256 * 1024) // allocated beyond the log end: a broker on a full disk must learn who leads now
+#define READ_BYTES (1024 * 1024) // of one read while replaying the local log
 
 #define FROM(ptr, field)                                                                                     \
     ((struct metadata_follower *)(void *)((char *)(ptr)-offsetof(struct metadata_follower, field)))
@@ -350,6 +352,8 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
     }
     if (err != 0)
         node_stop(mf->opts.node, "the metadata log cannot be written: %s", msg.text);
+    if (mf->plog)
+        (void)plog_reserve(mf->plog, AHEAD_BYTES, NULL);
     const struct slice *last = &batches[count - 1];
     struct slice run = slice_of(batches[0].data, (size_t)(last->data + last->len - batches[0].data));
     metadata_follower__replay(mf, run);

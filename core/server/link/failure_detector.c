@@ -17,11 +17,11 @@
 #include "core/server/request/request.h"
 
 #define TICKS_PER_PERIOD 5
-#define TICK_MS_MAX 1000    // keepalive probes must leave in time however long the period is
-#define CLOSE_OBSERVERS 3   // of each broker
-#define ALERT_PERIODS 8     // after a peer goes silent, all are watched closely: this broker may be cut off
-#define RENEW_PERIODS 4     // of silence, after which the connection to that peer is replaced
-#define HAND_OVER_PERIODS 2 // of silence, before a leader gives up its partitions
+#define TICK_MS_MAX 1000  // keepalive probes must leave in time however long the period is
+#define CLOSE_OBSERVERS 3 // of each broker
+#define ALERT_PERIODS 8   // after a peer goes silent, all are watched closely: this broker may be cut off
+#define RENEW_PERIODS 4   // of silence, after which the connection to that peer is replaced
+#define SETTLE_PERIODS 4  // after a pause of this broker, until the verdicts would show that it was fenced
 
 struct peer {
     struct failure_detector *owner; // whose
@@ -57,6 +57,8 @@ struct failure_detector {
     struct list peers;                 // struct peer
     struct hmap by_id;                 // the same
     mono_us alert_until;               // see ALERT_PERIODS
+    mono_us ticked;                    // the last tick
+    mono_us settled_at;                // see SETTLE_PERIODS
     bool reporting;                    // `report` is posted
 };
 
@@ -122,11 +124,10 @@ struct follower_standing failure_detector_standing(struct failure_detector *d, b
     if (!p)
         return standing;
     standing.silent = peer_is_missed(state_of(p));
-    standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, clock_of(d));
-    // Half a period is left out, for what the peer may have sent to others just before it failed.
-    int64_t silent_ms = (p->liveness.quiet - p->liveness.period / 2) / 1000;
-    if (state_of(p) == PEER_SILENT && p->liveness.quiet >= HAND_OVER_PERIODS * p->liveness.period)
-        standing.silent_ms = silent_ms < INT32_MAX ? (int32_t)silent_ms : INT32_MAX;
+    mono_us now = clock_of(d);
+    standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, now);
+    standing.doubtful =
+        !liveness_is_unsuspected(&p->liveness) || now < d->settled_at || now > d->ticked + periods(d, 1);
     mutex_unlock(&d->lock);
     return standing;
 }
@@ -260,7 +261,10 @@ static void visit_cb(struct node_task *t)
 static void log_verdict(struct peer *p, enum peer_state state, mono_us quiet)
 {
     struct log_sink *log = p->owner->opts.log;
-    if (peer_is_missed(state) && !peer_is_missed(p->reported))
+    if (state == PEER_ONE_WAY)
+        log_warn(log, "replica", "a broker lives but cannot reach this one's inter-broker listener",
+                 "broker=%d", p->id);
+    else if (peer_is_missed(state) && !peer_is_missed(p->reported))
         log_warn(log, "replica", "a broker does not respond", "broker=%d silent_ms=%llu refused=%s", p->id,
                  (unsigned long long)(quiet / 1000), state == PEER_DEAD ? "true" : "false");
     else if (state == PEER_ALIVE && !p->announced)
@@ -282,7 +286,8 @@ static void report_peer(struct peer *p)
         wait = p->backoff.until - now;
     }
     bool barred = rejoin_backoff_bars(&p->backoff, now);
-    if (state == PEER_SILENT && p->reported == PEER_ALIVE)
+    if ((state == PEER_SILENT && p->reported == PEER_ALIVE) ||
+        (state == PEER_ONE_WAY && p->reported != state))
         d->alert_until = now + periods(d, ALERT_PERIODS);
     mutex_unlock(&d->lock);
     if (wait > 0)
@@ -321,7 +326,7 @@ static void report_cb(struct node_task *t)
 static void post_visit(struct peer *p, mono_us now)
 {
     const struct liveness *l = &p->liveness;
-    bool owes_reply = l->asked && p->judged && (l->trusted || l->connected);
+    bool owes_reply = l->asked && p->judged && (l->trusted || l->connected || l->one_way_in > 0);
     if (p->visiting || !(owes_reply || liveness_probe_is_due(l, now, is_watched_closely(p, now))))
         return;
     if (!l->connected)
@@ -343,6 +348,9 @@ static void tick_cb(struct node_timer *t)
     mono_us now = node_now(d->opts.loop);
     bool any_barred = false;
     mutex_lock(&d->lock);
+    if (now > d->ticked + periods(d, 1))
+        d->settled_at = now + periods(d, SETTLE_PERIODS);
+    d->ticked = now;
     LIST_FOR_EACH_SAFE(n, &d->peers)
     {
         struct peer *p = LIST_ENTRY(n, struct peer, link);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells which of the other brokers are alive, silent or dead. core/replica/liveness.h has the rules.
+// Tells which of the other brokers are alive, silent, dead or unable to reach this one.
+// core/replica/liveness.h has the rules.
 //
 // Requests arrive on data loops, which load can stall, so a broker does not probe by sending one. Instead
 // each broker parks an AwaitProbe request at every peer, from its broker loop (probe_line.h). The peer probes

@@ -15,6 +15,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/config/thread_plan.h"
+#include "core/replica/ack_lease.h"
 #include "core/replica/isr_removal.h"
 #include "core/server/partition/partition_cache.h"
 #include "core/server/request/request.h"
@@ -49,6 +50,7 @@ struct broker_settings {
     int32_t fetch_sessions_max;           // max.incremental.fetch.session.cache.slots
     int32_t request_partitions_max;       // max.request.partition.size.limit
     int32_t replica_lag_time_ms_max;      // replica.lag.time.max.ms
+    struct ack_lease_times ack_lease;     // zeros without quick failover
     int64_t log_retention_check_ms;       // log.retention.check.interval.ms
     int64_t high_watermark_checkpoint_ms; // replica.high.watermark.checkpoint.interval.ms
     int64_t recovery_point_checkpoint_ms; // log.flush.offset.checkpoint.interval.ms
@@ -81,6 +83,8 @@ struct broker_ops {
                              void (*done)(void *data, int16_t error, int64_t producer_id));
     // A log directory went offline: tells the controller at the next heartbeat. Any thread.
     void (*log_dir_offline)(struct broker *b, const struct uuid *dir);
+    // A log directory has become full or has room again: tells the controller now. Any thread.
+    void (*log_dir_space_changed)(struct broker *b);
     // A partition has a directory that the controller does not know of: AssignReplicasToDirs (KIP-858). Any
     // thread.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,

@@ -3,6 +3,9 @@
 #include "core/server/partition/commit.h"
 
 #include "core/server/partition/broker.h"
+#include "core/server/partition/partition_isr.h"
+
+#define HOLD_TERMS_MIN 20 // Kafka ignores the timeout of acks=1, so a short one must not end a hold
 
 static struct node_loop *loop_of(const struct commit *c)
 {
@@ -19,6 +22,32 @@ static void note_new_leader(struct commit_part *part)
     mutex_unlock(&p->lock);
 }
 
+static uint32_t lease_term_ms(const struct commit *c)
+{
+    return ack_lease_term_ms(c->waiter.home->loop->broker->settings.ack_lease);
+}
+
+static void lease_cb(struct node_timer *t)
+{
+    struct commit *c = LIST_ENTRY(t, struct commit, lease_timer);
+    struct wake_list wl = {.count = 0};
+    for (struct commit_part *part = c->first; part != NULL; part = part->next) {
+        if (part->wait.active && part->wait.hold) {
+            partition_review_held(part->partition, data_plane_wall(c->waiter.home), &wl);
+        }
+    }
+    wake_list_send(&wl);
+    node_timer_start(loop_of(c), t, lease_term_ms(c));
+}
+
+static void start_lease_timer(struct commit *c)
+{
+    int32_t hold_ms = (int32_t)(HOLD_TERMS_MIN * lease_term_ms(c) & INT32_MAX);
+    c->timeout_ms = c->timeout_ms > hold_ms ? c->timeout_ms : hold_ms;
+    c->lease_timer.fire = lease_cb;
+    node_timer_start(loop_of(c), &c->lease_timer, lease_term_ms(c));
+}
+
 static void start_wait(struct commit *c, struct commit_part *part)
 {
     part->wait = (struct commit_wait){.ack = {.waiter = &c->waiter,
@@ -26,10 +55,14 @@ static void start_wait(struct commit *c, struct commit_part *part)
                                               .last_offset = part->entry.last_offset,
                                               .epoch = part->entry.epoch},
                                       .replicate = c->acks == -1 && !part->entry.acked,
+                                      .hold = c->acks == 1 && !part->entry.acked,
                                       .flush = c->acks != 0 && part->entry.flush_due};
     commit_wait_start(&part->wait);
     if (part->wait.active) {
         c->waiting++;
+        if (part->wait.hold) {
+            start_lease_timer(c);
+        }
     } else {
         part->error = part->wait.ack.error;
     }
@@ -60,6 +93,9 @@ static void advance(struct commit *c)
         return;
     }
     node_timer_stop(loop_of(c), &c->timer);
+    if (c->lease_timer.fire != NULL) {
+        node_timer_stop(loop_of(c), &c->lease_timer);
+    }
     if (atomic_load_explicit(&c->waiter.pushed, memory_order_acquire)) {
         return; // the plane still holds the waiter; wake_cb finishes
     }

@@ -3,7 +3,8 @@
 //
 // Usage, all on one data loop: commit_init, commit_add for each batch, commit_submit. The batches are written
 // at the end of the turn, in the order they were added. With acks=-1 the commit then waits for the high
-// watermark, and with acks other than 0 for the disk if the topic's flush settings ask for it.
+// watermark, and with acks other than 0 for the disk if the topic's flush settings ask for it. With acks=1
+// it waits for the followers while the leader has no lease (core/replica/ack_lease.h).
 //
 // A part fails in one of two ways:
 // - entry.error is set: the batch is not in the log (not the leader, ISR too small, disk full, bad sequence).
@@ -36,6 +37,7 @@ struct commit {
     struct append_op op;              // private from here on: the place in the data plane's turn
     struct waiter waiter;             // woken when a part stops waiting
     struct node_timer timer;          // the timeout
+    struct node_timer lease_timer;    // reviews the parts that are held
     struct commit_part *first, *last; // parts in order
     int32_t waiting;                  // parts that wait now
     int32_t timeout_ms;               // counted from the write

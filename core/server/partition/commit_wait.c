@@ -26,7 +26,8 @@ static inline void end_step(struct commit_wait *w)
 void commit_wait_start(struct commit_wait *w)
 {
     w->ack.error = KE_NONE;
-    w->active = w->replicate && partition_await_ack(w->ack.partition, &w->ack);
+    w->active = w->hold ? partition_hold_ack(w->ack.partition, &w->ack)
+                        : w->replicate && partition_await_ack(w->ack.partition, &w->ack);
     if (!w->active)
         end_step(w);
 }

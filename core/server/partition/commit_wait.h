@@ -12,6 +12,7 @@
 struct commit_wait {
     struct partition_ack ack; // ack.error is the result, an enum kafka_error, once the wait has ended
     bool replicate;           // wait for the high watermark
+    bool hold;                // instead wait for the followers only, as acks=1 does without a lease
     bool flush;               // wait for the disk; cleared when that step starts
     bool accept_small_isr;    // succeed although the ISR shrank after the offset was replicated
     bool active;              // it has started and not ended

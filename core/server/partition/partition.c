@@ -33,6 +33,7 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     p->rules = topic_rules_ref(rules);
     list_init(&p->watches);
     list_init(&p->acks);
+    list_init(&p->held);
     list_init(&p->flushes);
     partition_state_init(&p->state, self, log != NULL ? plog_start_offset(log) : 0,
                          log != NULL ? plog_end_offset(log) : 0, log != NULL ? plog_high_watermark(log) : 0);
@@ -55,7 +56,8 @@ void partition_unref(struct partition *p)
         return;
     }
     MUST(p->magic == PARTITION_MAGIC);
-    MUST(list_is_empty(&p->watches) && list_is_empty(&p->acks) && list_is_empty(&p->flushes));
+    MUST(list_is_empty(&p->watches) && list_is_empty(&p->acks) && list_is_empty(&p->held) &&
+         list_is_empty(&p->flushes));
     p->magic = 0;
     if (p->log != NULL) {
         plog_drop(p->log);
@@ -139,6 +141,9 @@ void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_
     for (struct list_node *n; (n = list_first(&p->acks)) != NULL;) {
         end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
     }
+    for (struct list_node *n; (n = list_first(&p->held)) != NULL;) {
+        end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
+    }
     for (struct list_node *n; (n = list_first(&p->flushes)) != NULL;) {
         end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
     }
@@ -171,6 +176,33 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack)
     }
     mutex_unlock(&p->lock);
     return waits;
+}
+
+bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
+{
+    mutex_lock(&p->lock);
+    ack->error = partition_check_locked(p, -1, true);
+    if (ack->error == KE_NONE && p->state.epoch != ack->epoch) {
+        ack->error = KE_NOT_LEADER_OR_FOLLOWER;
+    }
+    bool waits = ack->error == KE_NONE && ack_lease_replicated(&p->state) <= ack->last_offset;
+    if (waits) {
+        ack->error = PARTITION_ACK_PENDING;
+        list_add_tail(&p->held, &ack->link);
+    }
+    mutex_unlock(&p->lock);
+    return waits;
+}
+
+void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl)
+{
+    LIST_FOR_EACH_SAFE(node, &p->held)
+    {
+        struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
+        if (ack->last_offset < below) {
+            end_ack(ack, KE_NONE, wl);
+        }
+    }
 }
 
 void partition_forget_ack(struct partition *p, struct partition_ack *ack)
@@ -324,12 +356,15 @@ void partition_watch_remove(struct partition *p, struct partition_watch *w)
 // Counts the followers that this leader has proposed to remove and that `a` has out of the ISR.
 static void count_removals(const struct partition *p, const struct partition_assignment *a)
 {
+    static const enum traffic_counter counters[ISR_REMOVAL_COUNT] = {
+        [ISR_REMOVAL_LAG] = TRAFFIC_ISR_LAGGING,
+        [ISR_REMOVAL_SILENT] = TRAFFIC_ISR_SILENT,
+        [ISR_REMOVAL_DISK_FULL] = TRAFFIC_ISR_FULL};
     const struct partition_state *s = &p->state;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
         if (o->removal_reason != ISR_REMOVAL_NONE && partition_state_in_isr(s, o->id) &&
             !broker_list_has(broker_list_of(a->isr, a->isr_count), o->id)) {
-            traffic_add(p, o->removal_reason == ISR_REMOVAL_SILENT ? TRAFFIC_ISR_SILENT : TRAFFIC_ISR_LAGGING,
-                        1);
+            traffic_add(p, counters[o->removal_reason], 1);
         }
     }
 }

@@ -58,14 +58,15 @@ struct partition {
     struct partition_loss loss;  // the report of that
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
-    struct topic_rules *rules;        // one reference
-    struct partition_state state;     // role, ISR, offsets
-    struct log_tail tail;             // as leader: uncommitted batches
-    struct list watches;              // partition_watch: parked fetches
-    struct list acks;                 // partition_ack: appends that wait for the high watermark, by offset
-    struct list flushes;              // partition_ack: appends that wait for the disk, by offset
-    struct list_node flush_link;      // in the flusher's list of partitions
-    atomic_uint flushes_asked;        // and not served yet; while it is not 0, a flusher holds the partition
+    struct topic_rules *rules;    // one reference
+    struct partition_state state; // role, ISR, offsets
+    struct log_tail tail;         // as leader: uncommitted batches
+    struct list watches;          // partition_watch: parked fetches
+    struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
+    struct list held;             // partition_ack: acks=1 appends that wait for the followers (ack_lease.h)
+    struct list flushes;          // partition_ack: appends that wait for the disk, by offset
+    struct list_node flush_link;  // in the flusher's list of partitions
+    atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
     struct write_behind_state behind; // what the disk has not been given yet
     struct log_move *move;            // to another log directory; NULL none. Owned by the log mover
     struct topic_traffic *traffic;    // one reference; constant; NULL without a manager
@@ -96,7 +97,7 @@ struct append_entry {
     bool duplicate;         // out: was stored already
     time_ms stored_time;    // out: largest timestamp of what was stored, for a duplicate
     bool flush_due;         // out: acknowledge after the flush only
-    bool acked;             // out: the high watermark is above it and the ISR is large enough
+    bool acked;             // out: the answer need not wait for followers
     int16_t error;          // out: enum kafka_error
     log_offset base_offset; // out: offset of the first record; -1 on error
     log_offset last_offset; // out: offset of the last record
@@ -132,6 +133,9 @@ struct partition_ack {
 // Waits for the high watermark. False: it is there already, ack->error is set
 // (NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR shrank).
 bool partition_await_ack(struct partition *p, struct partition_ack *ack);
+// The same for an acks=1 append that the lease did not cover. It waits until the ISR, however small, has it.
+bool partition_hold_ack(struct partition *p, struct partition_ack *ack);
+void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl);
 // Loads the log unless it is loaded. Blocks: call it on a pool, with no lock held. Returns an enum
 // kafka_error.
 int16_t partition_load(struct partition *p);

@@ -12,6 +12,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_prepare.h"
@@ -183,6 +184,22 @@ struct producer_states *partition_producers_locked(struct partition *p, int16_t 
     return states;
 }
 
+static void mark_acked(struct partition *p, struct append_entry *first, const struct append_entry *end,
+                       time_ms now)
+{
+    bool enough = !partition_state_under_min_isr(&p->state), leased = false, asked = false;
+    for (struct append_entry *e = first; e != end; e = e->next) {
+        if (e->error != KE_NONE) {
+            continue;
+        }
+        e->acked = enough && e->last_offset < p->state.high_watermark;
+        if (!e->acked && e->acks == 1) {
+            e->acked = leased = asked ? leased : partition_may_ack_locked(p, now);
+            asked = true;
+        }
+    }
+}
+
 // Moves *rest to the first batch that is not ready. `prepared`: the first one is written in any case.
 static int append_locked(struct partition *p, struct append_entry **rest, bool prepared, time_ms now,
                          struct wake_list *wl)
@@ -236,10 +253,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             }
             partition_wake_watches_locked(p, s.written, false, wl);
         }
-        bool enough = !partition_state_under_min_isr(&p->state);
-        for (struct append_entry *e = first; e != *rest && enough; e = e->next) {
-            e->acked = e->error == KE_NONE && e->last_offset < p->state.high_watermark;
-        }
+        mark_acked(p, first, *rest, now);
     }
     // A later batch of a producer must not be written after an earlier one has failed.
     for (; s.failed != KE_NONE && *rest != NULL; *rest = (*rest)->next) {

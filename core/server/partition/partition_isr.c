@@ -29,7 +29,7 @@ static void update_standings(struct partition *p)
 static bool has_follower_in_doubt(const struct partition_state *s)
 {
     for (int32_t i = 0; i < s->others_count; i++)
-        if (s->others[i].standing.silent || s->others[i].standing.barred)
+        if (s->others[i].standing.silent || s->others[i].standing.barred || s->others[i].disk_full)
             return true;
     return false;
 }
@@ -44,10 +44,25 @@ static void shrink(struct partition *p, const broker_id *isr, int32_t count, enu
     send_proposal(p);
 }
 
-static void remove_silent(struct partition *p, time_ms now)
+static void remove_stuck(struct partition *p, time_ms now)
 {
     broker_id isr[PARTITION_STATE_REPLICAS_MAX];
+    shrink(p, isr, isr_without_full(&p->state, isr), ISR_REMOVAL_DISK_FULL, now);
     shrink(p, isr, isr_without_silent(&p->state, isr), ISR_REMOVAL_SILENT, now);
+}
+
+// Every proposal tells the controller that the leader has recovered from its unclean election. A leader that
+// no follower can join has to make one for that purpose.
+static void report_recovery(struct partition *p)
+{
+    struct partition_state *s = &p->state;
+    if (!s->recovering || s->isr_change != ISR_SETTLED || partition_check_locked(p, -1, true) != KE_NONE)
+        return;
+    for (int32_t i = 0; i < s->others_count; i++)
+        if (s->others[i].eligible)
+            return;
+    partition_state_propose_shrink(s, s->isr, s->isr_count);
+    send_proposal(p);
 }
 
 // Only a fetch lets a replica join, because its recorded position may be old. A fetch session does not read
@@ -58,7 +73,7 @@ static void reconsider(struct partition *p, time_ms now, struct wake_list *wl)
     update_standings(p);
     if (partition_state_refresh(s, now))
         partition_high_watermark_moved_locked(p, 0, wl);
-    remove_silent(p, now);
+    remove_stuck(p, now);
     for (int32_t i = 0; i < s->others_count; i++) {
         if (s->others[i].eligible && !partition_state_in_maximal_isr(s, s->others[i].id)) {
             partition_wake_watches_locked(p, 0, true, wl);
@@ -80,7 +95,9 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
                                 now))
         partition_high_watermark_moved_locked(p, 0, wl);
     if (in_doubt) // this fetch may show that writes now wait for a silent follower alone
-        remove_silent(p, now);
+        remove_stuck(p, now);
+    if (!list_is_empty(&p->held))
+        partition_release_held_locked(p, ack_lease_replicated(s), wl);
     if (partition_state_may_expand(s, args->replica)) {
         partition_state_propose_expand(s, args->replica);
         send_proposal(p);
@@ -103,24 +120,56 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
         }
         reconsider(p, now, wl);
     }
+    report_recovery(p);
     mutex_unlock(&p->lock);
 }
 
-bool partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
+void partition_follower_is_full(struct partition *p, broker_id id, time_ms now, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    if (leads_others(p)) {
+        partition_state_set_disk_full(&p->state, id);
+        if (partition_state_refresh(&p->state, now))
+            partition_high_watermark_moved_locked(p, 0, wl);
+        remove_stuck(p, now);
+    }
+    mutex_unlock(&p->lock);
+}
+
+void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
 {
     struct partition_state *s = &p->state;
     broker_id isr[PARTITION_STATE_REPLICAS_MAX];
-    bool stranded = false;
     mutex_lock(&p->lock);
     if (leads_others(p)) {
         reconsider(p, now, wl);
         shrink(p, isr, partition_state_shrunk_isr(s, now, s->lag_ms_max, isr), ISR_REMOVAL_LAG, now);
-        stranded = isr_followers_are_silent(s);
-        if (stranded && partition_hand_over_locked(p, isr_successor(s, s->hand_overs)))
-            s->hand_overs++;
     }
+    report_recovery(p);
     mutex_unlock(&p->lock);
-    return stranded;
+}
+
+bool partition_may_ack_locked(struct partition *p, time_ms now)
+{
+    struct partition_state *s = &p->state;
+    if (s->others_count == 0 || p->manager == NULL)
+        return true;
+    struct ack_lease_times times = p->manager->broker->settings.ack_lease;
+    if (times.period_ms == 0 || ack_lease_covers(s, times, now))
+        return true;
+    if (!ack_lease_is_overdue(s, times, now))
+        return false;
+    update_standings(p);
+    return ack_lease_excuse(s, times, now);
+}
+
+void partition_review_held(struct partition *p, time_ms now, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    if (!list_is_empty(&p->held))
+        partition_release_held_locked(
+            p, partition_may_ack_locked(p, now) ? p->state.log_end : ack_lease_replicated(&p->state), wl);
+    mutex_unlock(&p->lock);
 }
 
 // It travels as a proposal to shrink the ISR to the successor, so the high watermark keeps waiting for all
@@ -139,7 +188,7 @@ bool partition_hand_over_locked(struct partition *p, broker_id successor)
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl)
 {
     mutex_lock(&p->lock);
-    if (leads_others(p) && p->state.partition_epoch == partition_epoch) {
+    if (partition_check_locked(p, -1, true) == KE_NONE && p->state.partition_epoch == partition_epoch) {
         partition_state_drop_proposal(&p->state);
         reconsider(p, now, wl);
     }

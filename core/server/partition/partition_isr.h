@@ -14,9 +14,14 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
                                     struct wake_list *wl);
 // Takes from the image which replicas may join the ISR, and their broker epochs.
 void partition_set_brokers(struct partition *p, const struct image *image, time_ms now, struct wake_list *wl);
-// Proposes to remove the followers that are silent or lag for longer than replica.lag.time.max.ms, or to hand
-// over. True: all unfenced followers are silent, so the review should be repeated soon.
-bool partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl);
+// A follower reports that its disk has no room for the partition's next records.
+void partition_follower_is_full(struct partition *p, broker_id id, time_ms now, struct wake_list *wl);
+// Proposes to remove the followers that are silent, full, or lag for longer than replica.lag.time.max.ms.
+void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl);
+// Whether what was appended with acks=1 may be acknowledged before the followers have it (ack_lease.h).
+bool partition_may_ack_locked(struct partition *p, time_ms now);
+// Ends the waits for the followers that are no longer needed. Call it once a lease term while one lasts.
+void partition_review_held(struct partition *p, time_ms now, struct wake_list *wl);
 // Asks the controller to let another in-sync replica lead. False: this replica does not lead, `successor` is
 // not in the ISR, or a proposal is under way. A controller of an older release or of Kafka refuses.
 bool partition_hand_over_locked(struct partition *p, broker_id successor);

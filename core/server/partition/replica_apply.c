@@ -529,7 +529,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);
     enum partition_change change = partition_apply(p, &to, node_wall(m->broker->node), &a->wl);
-    if (step_end(a) && to.leader == m->broker->settings.id && to.replicas_count > 1) {
+    if (step_end(a) && to.leader == m->broker->settings.id && (to.replicas_count > 1 || to.recovering)) {
         set_brokers(a, p);
     }
     if (!a->abandoned && (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER)) {

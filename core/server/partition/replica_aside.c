@@ -85,7 +85,7 @@ uint64_t replica_aside_limit(const struct replica_manager *m, unsigned dir)
                                                                                  : UNKNOWN_DISK_LIMIT;
 }
 
-// A directory counts as full until an append succeeds, so the file system is asked how full it still is.
+// A directory counts as full for a few seconds more, so the file system is asked how full it still is.
 static uint64_t shortage_of(struct log_dir *dir)
 {
     return log_dir_is_full(dir) ? log_aside_shortage(dir, ROOM_WHEN_FULL_BYTES) : 0;

@@ -58,6 +58,7 @@ enum upkeep {
     UPKEEP_REMOVAL,         // files of deleted segments and partitions
     UPKEEP_ASIDE,           // the bound on cutoff files
     UPKEEP_REMOTE_CACHE,    // idle chunks, and those on a filling disk
+    UPKEEP_SPACE,           // whether full directories have room again
     UPKEEP_COUNT
 };
 

@@ -35,6 +35,17 @@ static void dir_offline(void *data, struct log_dir *dir, const char *reason)
     }
 }
 
+static void space_changed(void *data, struct log_dir *dir)
+{
+    struct broker *b = ((struct replica_manager *)data)->broker;
+    if (!log_dir_is_full(dir)) {
+        log_info(b->log, "log", "the disk has room again", "dir=%s", log_dir_path(dir));
+    }
+    if (b->replicas != NULL && b->ops != NULL && b->ops->log_dir_space_changed != NULL) {
+        b->ops->log_dir_space_changed(b);
+    }
+}
+
 static bool may_have_tiered_logs(const struct broker *b)
 {
     const struct broker_settings *s = &b->settings;
@@ -59,6 +70,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .producers_budget = m->broker->budget[BUDGET_PRODUCERS],
                                    .tiering = may_have_tiered_logs(m->broker),
                                    .offline = dir_offline,
+                                   .space_changed = space_changed,
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone
     int err = log_dir_open(&opts, &m->dirs[i].dir, msg);

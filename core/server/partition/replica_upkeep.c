@@ -22,6 +22,7 @@
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000  // how precisely file.delete.delay.ms is kept
+#define SPACE_EVERY_MS 1000    // while a directory is full
 #define REMOVAL_AGAIN_MS 10000 // after one that failed
 
 // ---- removal --------------------------------------------------------------------------------------------
@@ -188,6 +189,29 @@ static bool removal_due(struct replica_manager *m)
     return any;
 }
 
+static bool is_full(struct replica_manager *m, unsigned dir)
+{
+    return replica_manager_dir_is_online(m, dir) && log_dir_is_full(m->dirs[dir].dir);
+}
+
+static bool space_due(struct replica_manager *m)
+{
+    bool any = false;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        any |= is_full(m, i);
+    }
+    return any;
+}
+
+static void work_space(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (is_full(m, i)) {
+            log_dir_review_space(m->dirs[i].dir);
+        }
+    }
+}
+
 static void work_flush(struct replica_manager *m)
 {
     // Without flush.ms only rolled segments are still to be synced, which is in no hurry.
@@ -272,6 +296,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
                           replica_aside_review_due},
         [UPKEEP_REMOTE_CACHE] = {REMOTE_CACHE_REVIEW_MS, m->broker->pool_short, remote_cache_review,
                                  remote_cache_review_due},
+        [UPKEEP_SPACE] = {SPACE_EVERY_MS, m->broker->pool_short, work_space, space_due},
     };
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         struct upkeep_job *u = &m->upkeep[i];

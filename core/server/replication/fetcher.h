@@ -55,6 +55,7 @@ struct followed {
     bool accepted;                  // the leader has answered without an error in this epoch
     bool asked;                     // the ListOffsets in flight names it, in its current state
     bool moved;                     // since the last fetch was sent, so the response does not apply to it
+    bool disk_full;                 // the next fetch tells the leader that the last records found no room
     bool in_session;                // the leader's session holds it
 };
 

@@ -7,6 +7,7 @@
 #include "core/metadata/image.h"
 #include "core/server/partition/data_plane.h"
 #include "core/server/partition/replica_manager.h"
+#include "storage/log/log_dir.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
@@ -71,15 +72,21 @@ static void delay(struct followed *e, uint32_t ms)
     node_timer_start(e->fetcher->loop, &e->timer, ms);
 }
 
-// A first failure is not logged: it is ordinary while a topic is being deleted.
+// A first failure is not logged: it is ordinary while a topic is being deleted. On a full disk it is followed
+// by a fetch at once, which tells the leader not to wait for this replica.
 void followed__retry(struct followed *e, const char *reason)
 {
+    struct log_dir *dir = atomic_load(&e->partition->dir);
+    e->disk_full = e->accepted && dir != NULL && log_dir_is_full(dir);
     uint32_t backoff_ms = (uint32_t)e->fetcher->broker->config->replica_fetch_backoff_ms;
     if (e->failures < UINT8_MAX)
         e->failures++;
     if (e->failures > (e->accepted ? 1 : QUIET_FAILURES))
         warn(e, reason);
-    delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
+    if (e->disk_full && e->failures == 1)
+        delay(e, 0);
+    else
+        delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
 }
 
 static void realign(struct followed *e)

@@ -20,6 +20,8 @@ struct fetch_builder {
     struct kp_fetch_request_fetch_partition *next_partition; // unused room
     struct kp_fetch_request_fetch_partition defaults;        // copying them is faster than setting them
     int32_t *next_forgotten;                                 // unused room
+    uint8_t *full;            // KP_TAG_FULL_PARTITIONS; NULL until there is one
+    size_t full_bytes;        // of it
     bool with_high_watermark; // consumers read here, so the leader should report a new one at once
 };
 
@@ -61,6 +63,16 @@ static void forget_partition(struct fetch_builder *b, const struct followed *e)
     *b->next_forgotten++ = e->key.index;
 }
 
+static void report_full(struct fetch_builder *b, struct followed *e, size_t room)
+{
+    if (!b->full)
+        b->full = arena_alloc(&e->fetcher->arena, room * KP_FULL_PARTITION_BYTES);
+    memcpy(b->full + b->full_bytes, &e->key.topic_id, sizeof e->key.topic_id);
+    bytes_store_be32(b->full + b->full_bytes + sizeof e->key.topic_id, (uint32_t)e->key.index);
+    b->full_bytes += KP_FULL_PARTITION_BYTES;
+    e->disk_full = false;
+}
+
 // A new session names every partition, in the order in which they should be served.
 static void mark_all_changed(struct fetcher *f)
 {
@@ -86,6 +98,8 @@ static void add_changes(struct fetcher *f, struct fetch_builder *b)
     b->next_forgotten = arena_alloc(&f->arena, room * sizeof *b->next_forgotten);
     while (!list_is_empty(&f->changed)) {
         struct followed *e = LIST_ENTRY(list_pop(&f->changed), struct followed, change_link);
+        if (e->state == FOLLOWED_FETCHING && e->disk_full)
+            report_full(b, e, room);
         if (e->state == FOLLOWED_FETCHING)
             add_partition(b, e);
         else if (e->in_session && f->session_epoch > 0)
@@ -140,10 +154,13 @@ void fetcher__send_fetch(struct fetcher *f)
                                   version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
     kp_fetch_request_fetch_partition_init(&b.defaults);
     fill_header(f, &b.request, version);
-    add_clock(f, &b.request);
     if (f->session_epoch == 0)
         mark_all_changed(f);
     add_changes(f, &b);
+    if (b.full)
+        kp_tag_add(&b.request.unknown_tags, KP_TAG_FULL_PARTITIONS, slice_of(b.full, b.full_bytes),
+                   &f->arena);
+    add_clock(f, &b.request);
     struct rope body;
     rope_init(&body);
     int err = kp_fetch_request_encode(&b.request, &body, version);

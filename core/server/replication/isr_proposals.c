@@ -8,11 +8,9 @@
 // This loop also sends heartbeats, so it never takes a partition's lock; the pool does.
 #include "core/server/replication/isr_proposals.h"
 
-#include "core/base/bytes.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
-#include "core/config/server_config.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
 #include "core/protocol/gen/apis.h"
@@ -26,7 +24,6 @@
 #define GATHER_MS 1                 // one fetch may let thousands of replicas join
 #define RETRY_MS 100                // after any failure or refusal
 #define REQUEST_PARTITIONS_MAX 2000 // keeps the controller's batch of records small
-#define HAND_OVER_RETRY_PERIODS 2   // of kraft.failover.silence.ms, while a leader reaches no follower
 #define LOG_LINES_PER_SECOND 20     // a restarted broker changes every ISR
 
 typedef struct kp_alter_partition_request_partition_data partition_request;
@@ -46,7 +43,6 @@ struct proposal {
     int32_t count;                  // of members
     int32_t removed_count;          // of followers that leave
     enum isr_removal_reason reason; // why they do
-    int32_t silent_ms;              // of the successor, if that is why it hands over; else 0
     struct isr_member members[];    // the new ISR, then the followers that leave
 };
 
@@ -63,7 +59,6 @@ struct isr_proposals {
     struct log_limit log_limit;         // of the lines about changes
     bool reviewing;                     // review_job is under way
     bool review_again;                  // a verdict has changed meanwhile
-    bool stranded;                      // of review_job: a leader reaches none of its followers
     bool stopped;                       // nothing is sent or reviewed any more
 };
 
@@ -77,11 +72,6 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
-    if (p->silent_ms > 0) {
-        uint8_t within_ms[sizeof(int32_t)];
-        bytes_store_be32(within_ms, (uint32_t)p->silent_ms);
-        kp_tag_add(&out->unknown_tags, KP_TAG_HEARD_WITHIN, slice_of(within_ms, sizeof within_ms), arena);
-    }
     if (p->hands_over)
         kp_tag_add(&out->unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), arena);
     if (p->repeated)
@@ -166,17 +156,18 @@ static void print_ids(struct strbuf *out, const struct isr_member *members, int3
 
 static const char *describe_change(const struct proposal *p, struct strbuf *fields)
 {
-    strbuf_add_str(fields, p->hands_over ? "leader=" : "isr=");
+    static const char *const shrinks[ISR_REMOVAL_COUNT] = {
+        [ISR_REMOVAL_LAG] = "shrank the ISR: a follower exceeded replica.lag.time.max.ms",
+        [ISR_REMOVAL_SILENT] = "shrank the ISR: writes waited for a silent follower",
+        [ISR_REMOVAL_DISK_FULL] = "shrank the ISR: a follower's disk is full"};
+    strbuf_add_str(fields, "isr=");
     print_ids(fields, p->members, p->count);
-    if (p->hands_over)
-        return "handed over the leadership: no follower responds";
     if (p->expands)
         return "expanded the ISR";
     strbuf_add_str(fields, " removed=");
     print_ids(fields, p->members + p->count, p->removed_count);
     strbuf_printf(fields, " reason=%s", isr_removal_reason_name(p->reason));
-    return p->reason == ISR_REMOVAL_SILENT ? "shrank the ISR: writes waited for a silent follower"
-                                           : "shrank the ISR: a follower exceeded replica.lag.time.max.ms";
+    return shrinks[p->reason];
 }
 
 static void log_change(struct isr_proposals *q, const struct proposal *p)
@@ -207,7 +198,7 @@ static enum isr_outcome settle(struct isr_proposals *q, struct uuid topic_id, co
         return outcome;
     (void)hmap_remove(&q->sent_by_key, partition_key_bytes(&key));
     list_remove(&p->link);
-    if (r->error_code == KE_NONE || (r->error_code == KE_NEW_LEADER_ELECTED && p->silent_ms > 0))
+    if (r->error_code == KE_NONE && (p->expands || p->removed_count > 0))
         log_change(q, p);
     if (outcome == ISR_OUTCOME_REFUSED)
         node_pool_run(q->broker->pool_failover, &p->refusal);
@@ -276,8 +267,6 @@ static void arrive_cb(struct node_task *t)
 static void copy_reason(struct proposal *p, const struct partition_state *s)
 {
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
-        if (p->hands_over && o->id == p->members[0].id)
-            p->silent_ms = o->standing.silent_ms;
         if (o->removal_reason != ISR_REMOVAL_NONE && partition_state_in_isr(s, o->id)) {
             p->members[p->count + p->removed_count++] = (struct isr_member){o->id, o->epoch};
             p->reason = o->removal_reason;
@@ -306,24 +295,20 @@ static void review_partition(void *data, struct partition *p)
 {
     struct isr_proposals *q = data;
     struct wake_list wl = {.count = 0};
-    q->stranded |= partition_review_isr(p, node_wall(q->broker->node), &wl);
+    partition_review_isr(p, node_wall(q->broker->node), &wl);
     wake_list_send(&wl);
 }
 
 static void review_work(struct node_job *j)
 {
     struct isr_proposals *q = LIST_ENTRY(j, struct isr_proposals, review_job);
-    q->stranded = false;
     replica_manager_each(q->broker->replicas, review_partition, q);
 }
 
 static void schedule_review(struct node_job *j)
 {
     struct isr_proposals *q = LIST_ENTRY(j, struct isr_proposals, review_job);
-    int32_t every_ms = q->broker->settings.replica_lag_time_ms_max / 4;
-    int32_t retry_ms =
-        q->stranded ? HAND_OVER_RETRY_PERIODS * (int32_t)q->broker->config->quick_isr_ms : every_ms;
-    every_ms = q->review_again ? 0 : retry_ms < every_ms ? retry_ms : every_ms;
+    int32_t every_ms = q->review_again ? 0 : q->broker->settings.replica_lag_time_ms_max / 4;
     q->reviewing = q->review_again = false;
     if (!q->stopped)
         node_timer_start(q->loop, &q->review_timer, (uint64_t)(every_ms > 1 ? every_ms : 1));

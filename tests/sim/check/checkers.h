@@ -31,6 +31,7 @@ extern const struct sim_checker check_elections;
 extern const struct sim_checker check_committed_is_replicated;
 extern const struct sim_checker check_replicas_are_equal;
 extern const struct sim_checker check_last_copy;
+extern const struct sim_checker check_hand_over;
 extern const struct sim_checker check_commits_are_durable;
 extern const struct sim_checker check_one_owner;
 extern const struct sim_checker check_coordinators_match_their_logs;

@@ -25,6 +25,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_committed_is_replicated,
     &check_replicas_are_equal,
     &check_last_copy,
+    &check_hand_over,
     &check_move_plans,
     // tiered storage
     &check_local_data_goes_after_commit,

@@ -34,6 +34,8 @@ struct batch {
     uint64_t first;           // number of the first record
     uint32_t count;           // of records
     uint64_t since_ms;        // when it was made
+    mono_us asked_us;         // when the last attempt left
+    struct sim_node *node;    // where it went
     leader_epoch asked_epoch; // leader epoch of the last attempt
     bool sent;                // an attempt is under way
     bool noted;               // NOTE_PRODUCE_SENT was sent for these bytes
@@ -141,6 +143,8 @@ static void outcome_of(struct batch *b, int error, log_offset offset)
     struct sim_note n = note_of(b, NOTE_PRODUCE_ANSWER);
     n.error = error;
     n.offset = offset;
+    n.node = b->node;
+    n.asked_us = b->asked_us;
     take_off(b);
     producer_of(c)->under_way--;
     client_note(c, &n);
@@ -169,7 +173,7 @@ static bool is_retriable(int error)
     }
 }
 
-// Errors after which the batch may be in the log. With acks=all an answer waits after the append, and tells
+// Errors after which the batch may be in the log. An answer that waits for followers tells
 // then what became of the leader or the topic in the meantime.
 static bool is_unknown(int error, int32_t acks)
 {
@@ -243,7 +247,8 @@ static void answered(struct batch *b, int error, log_offset offset)
     }
     if (is_retriable(error))
         topics_refresh_soon(&b->lane->client->topics);
-    outcome_of(b, is_unknown(error, b->lane->client->plan.acks) ? -1 : error, offset);
+    bool replicated = plan_is_replicated(b->lane->client->load->sim->plan); // then acks=1 may wait too
+    outcome_of(b, is_unknown(error, replicated ? -1 : b->lane->client->plan.acks) ? -1 : error, offset);
 }
 
 static void pump(struct lane *l);
@@ -300,6 +305,8 @@ static void send_batch(struct batch *b, unsigned node)
         client_note(c, &n);
     }
     (void)topics_leader(&c->topics, l->topic_id, l->partition, &b->asked_epoch);
+    b->node = sim_cluster_node(c->load->sim->cluster, node);
+    b->asked_us = world_now(c->load->sim->world);
     b->sent = true;
     l->sent_count++;
     // Version 13 names the topic by its id: what was meant for a deleted topic never lands in its successor.

@@ -80,8 +80,14 @@ static void appends_leave_the_space_that_is_to_be_kept(void **state)
     assert_int_equal(log_dir_space(s.dir, &available, &total), 0);
     assert_in_range(available, (1u << 20) - 20000, (1u << 20) + 30000);
     log_offset end = plog_end_offset(log);
+    for (int i = 0; i < LOG_DIR_FULL_REVIEWS; i++)
+        log_dir_review_space(s.dir);
     vfs_faulty_set_capacity(s.disk, 4u << 20);
     store_append_ok(&s, log, &(struct batch_spec){.base = end, .value_bytes = 10000});
+    for (int i = 0; i < LOG_DIR_FULL_REVIEWS; i++) {
+        assert_true(log_dir_is_full(s.dir));
+        log_dir_review_space(s.dir);
+    }
     assert_false(log_dir_is_full(s.dir));
     assert_int_equal(store_verify(log), (int)end + 1);
     plog_drop(log);

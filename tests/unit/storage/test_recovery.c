@@ -562,7 +562,6 @@ static void a_full_disk_refuses_appends_and_serves_everything_else(void **state)
     assert_true(doomed.count > 0);
     plog_doomed_remove(&doomed); // makes room
     store_append_ok(&s, log, &(struct batch_spec){.base = 120});
-    assert_false(log_dir_is_full(s.dir));
     (void)store_verify(log);
     plog_drop(log);
     store_fini(&s);

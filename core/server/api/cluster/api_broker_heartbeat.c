@@ -14,8 +14,11 @@ CONTROLLER_API_FAIL(broker_heartbeat)
 static void reply(struct controller_op *op)
 {
     const struct kp_broker_heartbeat_request *in = op->in;
-    if (op->committed && kp_tag_get(&in->unknown_tags, KP_TAG_SILENT_BROKERS).len > 0)
+    bool misses = kp_tag_get(&in->unknown_tags, KP_TAG_SILENT_BROKERS).len > 0;
+    if (op->committed && misses)
         controller_node_check_silence(op->node);
+    if (op->committed && (misses || kp_tag_get(&in->unknown_tags, KP_TAG_FULL_DIRS).len > 0))
+        controller_node_check_fitness(op->node);
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 

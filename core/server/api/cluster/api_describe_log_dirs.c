@@ -131,6 +131,9 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         return;
     }
     a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
+    if (log_dir_is_full(dir)) {
+        kp_tag_add(&a->unknown_tags, KP_TAG_DIR_FULL, SLICE_LIT(""), &f->rq->arena);
+    }
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
     if (log_dir_space(dir, &free_bytes, &total_bytes) == 0) {

@@ -21,6 +21,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_retention.h"
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
@@ -80,6 +81,22 @@ static void report_answer(const struct fetch_op *op)
         report_is_due(op, &op->session->answer_report_due)) {
         failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
     }
+}
+
+static void note_full_partitions(const struct fetch_op *op)
+{
+    struct slice keys = kp_tag_get(&op->in->unknown_tags, KP_TAG_FULL_PARTITIONS);
+    struct wake_list wl = {.count = 0};
+    for (size_t at = 0; at + KP_FULL_PARTITION_BYTES <= keys.len; at += KP_FULL_PARTITION_BYTES) {
+        struct uuid topic;
+        memcpy(&topic, keys.data + at, sizeof topic);
+        struct partition *p =
+            request_partition(op->rq, topic, (partition_id)bytes_load_be32(keys.data + at + sizeof topic));
+        if (p != NULL) {
+            partition_follower_is_full(p, op->replica, node_wall(op->broker->node), &wl);
+        }
+    }
+    wake_list_send(&wl);
 }
 
 static void unpark(struct fetch_op *op)
@@ -351,6 +368,9 @@ static void handle(struct request *rq)
     struct slice clock = kp_tag_get(&in->unknown_tags, KP_TAG_WALL_CLOCK);
     if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
         replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
+    }
+    if (op->replica >= 0) {
+        note_full_partitions(op);
     }
     const struct image_broker *follower =
         op->replica >= 0 ? image_broker(request_image(rq), op->replica) : NULL;

@@ -269,25 +269,15 @@ static void a_partition_under_two_topic_entries_changes_once(void **state)
     assert_int_equal(a0(k)->partition_epoch, 1);
 }
 
-static int16_t hand_over_if_heard(struct cluster *k, struct slice within_ms)
-{
-    struct kp_alter_partition_request *in = cluster_proposal(k, "a", only_two, 1);
-    struct kp_unknown_tags *tags = &in->topics[0].partitions[0].unknown_tags;
-    kp_tag_add(tags, KP_TAG_HEARD_WITHIN, within_ms, &k->arena);
-    kp_tag_add(tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), &k->arena);
-    return cluster_alter(k, in).error_code;
-}
-
-static void a_silent_follower_takes_over_only_if_it_was_heard_during_the_silence(void **state)
+static void a_hand_over_for_silence_is_left_to_the_controller(void **state)
 {
     struct cluster *k = *state;
-    k->c.now += 100000;
-    assert_int_equal(hand_over_if_heard(k, SLICE_LIT("\0\0\0\x32")), KE_INELIGIBLE_REPLICA);
-    assert_int_equal(hand_over_if_heard(k, SLICE_LIT("\xff")), KE_INELIGIBLE_REPLICA);
+    struct kp_alter_partition_request *in = cluster_proposal(k, "a", only_two, 1);
+    struct kp_unknown_tags *tags = &in->topics[0].partitions[0].unknown_tags;
+    kp_tag_add(tags, KP_TAG_HEARD_WITHIN, SLICE_LIT("\0\0\0\xc8"), &k->arena);
+    kp_tag_add(tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), &k->arena);
+    assert_int_equal(cluster_alter(k, in).error_code, KE_INELIGIBLE_REPLICA);
     assert_int_equal(a0(k)->leader, 1);
-    assert_int_equal(hand_over_if_heard(k, SLICE_LIT("\0\0\0\xc8")), KE_NEW_LEADER_ELECTED);
-    assert_int_equal(a0(k)->leader, 2);
-    assert_int_equal(a0(k)->isr_count, 3);
 }
 
 static void an_asker_with_a_stale_epoch_is_refused_as_a_whole(void **state)
@@ -599,7 +589,7 @@ int main(void)
         T(a_replica_with_an_old_epoch_or_fenced_is_not_let_in),
         T(a_delayed_proposal_fails_after_its_retry_was_refused),
         T(a_partition_under_two_topic_entries_changes_once),
-        T(a_silent_follower_takes_over_only_if_it_was_heard_during_the_silence),
+        T(a_hand_over_for_silence_is_left_to_the_controller),
         T(an_asker_with_a_stale_epoch_is_refused_as_a_whole),
         T(an_unclean_leader_stays_alone_until_it_has_recovered),
         T(a_reassignment_is_done_when_what_it_adds_is_in_sync),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a leader decides about silent followers.
+// What a leader decides about followers that are silent or full, and about acks=1.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,8 @@
 
 static const broker_id ids[] = {1, 2, 3, 4, 5};
 static const struct follower_standing silent = {.silent = true}, barred = {.barred = true}, fine = {0};
-static const struct follower_standing long_silent = {.silent = true, .silent_ms = 500};
+static const struct follower_standing doubtful = {.doubtful = true};
+static const struct ack_lease_times times = {.period_ms = PERIOD_MS, .session_ms = 9000};
 static struct partition_state s;
 static broker_id left[5];
 
@@ -130,29 +131,89 @@ static void a_barred_follower_neither_joins_nor_delays_writes_unless_it_is_neede
     assert_true(partition_state_may_expand(&s, 3));
 }
 
-static void a_leader_hands_over_only_when_it_reaches_no_follower(void **state)
+static void full_followers_leave_down_to_the_minimum(void **state)
 {
-    lead(3, 2);
-    partition_state_set_standing(&s, 2, long_silent);
-    assert_int_equal(isr_successor(&s, 0), -1);
-    partition_state_set_standing(&s, 3, silent);
-    assert_int_equal(isr_successor(&s, 1), 2);
-    partition_state_set_standing(&s, 3, long_silent);
-    assert_int_equal(isr_successor(&s, 0), 2);
-    assert_int_equal(isr_successor(&s, 1), 3);
-    assign(1, 3, 2);
-    assert_int_equal(isr_successor(&s, 1), 2);
-    partition_state_set_broker(&s, 2, false, 2);
-    assert_int_equal(isr_successor(&s, 0), -1);
+    for (int32_t min_isr = 1; min_isr <= 3; min_isr++) {
+        lead(3, min_isr);
+        write_to(1);
+        partition_state_set_disk_full(&s, 2);
+        partition_state_set_disk_full(&s, 3);
+        assert_int_equal(isr_without_full(&s, left), min_isr);
+        assert_int_equal(left[0], 1);
+    }
 }
 
-static void a_new_leader_does_not_hand_the_partition_back(void **state)
+static void a_full_follower_delays_no_write_and_returns_once_it_has_written(void **state)
+{
+    lead(3, 2);
+    write_to(2);
+    partition_state_set_disk_full(&s, 3);
+    (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+    assert_false(partition_state_may_expand(&s, 3));
+    assign(1, 3, 2);
+    assert_int_equal(s.high_watermark, 101);
+    fetch(3);
+    assert_true(partition_state_may_expand(&s, 3));
+}
+
+// Appends with acks=1, and returns whether the answer may leave at once.
+static bool is_acked_at(time_ms now)
+{
+    (void)partition_state_appended(&s, s.log_end + 1, now);
+    return ack_lease_covers(&s, times, now) ||
+           (ack_lease_is_overdue(&s, times, now) && ack_lease_excuse(&s, times, now));
+}
+
+static void the_lease_lasts_while_all_followers_keep_up(void **state)
+{
+    lead(3, 2);
+    assert_false(is_acked_at(NOW));
+    for (time_ms now = NOW + 10; now <= 2000; now += 10) {
+        fetch(2);
+        fetch(3);
+        assert_true(is_acked_at(now));
+    }
+    fetch(2);
+    assert_true(is_acked_at(2040));
+    fetch(2);
+    assert_false(is_acked_at(2041));
+}
+
+// The fetches that it reads on waking were sent before the pause.
+static void a_paused_leader_has_no_lease(void **state)
+{
+    const time_ms jumps[] = {300, 2000, 60000, -500};
+    for (size_t i = 0; i < sizeof jumps / sizeof *jumps; i++) {
+        lead(2, 1);
+        (void)is_acked_at(NOW);
+        fetch(2);
+        assert_false(is_acked_at(NOW + jumps[i]));
+        assert_false(is_acked_at(NOW + jumps[i] + 1));
+    }
+}
+
+static void a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session(void **state)
 {
     lead(2, 1);
-    assign(2, 2, 2);
-    partition_state_set_standing(&s, 2, long_silent);
-    assert_true(isr_followers_are_silent(&s));
-    assert_int_equal(isr_successor(&s, 0), -1);
+    assert_false(is_acked_at(NOW));
+    assert_false(is_acked_at(NOW + 2 * PERIOD_MS - 1));
+    assert_true(is_acked_at(NOW + 2 * PERIOD_MS));
+    partition_state_set_standing(&s, 2, doubtful);
+    assert_false(is_acked_at(NOW + 3 * PERIOD_MS));
+    assert_false(is_acked_at(NOW + 8999));
+    assert_true(is_acked_at(NOW + 9000));
+}
+
+static void the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr(void **state)
+{
+    lead(3, 3);
+    assign(1, 3, 2);
+    assert_false(is_acked_at(NOW));
+    fetch(2);
+    assert_int_equal(ack_lease_replicated(&s), 101);
+    assert_true(is_acked_at(NOW + 1));
+    assign(1, 3, 1);
+    assert_true(is_acked_at(NOW + 5000));
 }
 
 // Returns the wait in milliseconds, and lets it pass.
@@ -193,8 +254,13 @@ int main(void)
                                   release),
         cmocka_unit_test_teardown(a_barred_follower_neither_joins_nor_delays_writes_unless_it_is_needed,
                                   release),
-        cmocka_unit_test_teardown(a_leader_hands_over_only_when_it_reaches_no_follower, release),
-        cmocka_unit_test_teardown(a_new_leader_does_not_hand_the_partition_back, release),
+        cmocka_unit_test_teardown(full_followers_leave_down_to_the_minimum, release),
+        cmocka_unit_test_teardown(a_full_follower_delays_no_write_and_returns_once_it_has_written, release),
+        cmocka_unit_test_teardown(the_lease_lasts_while_all_followers_keep_up, release),
+        cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
+        cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session,
+                                  release),
+        cmocka_unit_test_teardown(the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr, release),
         cmocka_unit_test_teardown(the_wait_doubles_up_to_a_limit_and_is_forgiven, release),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -190,6 +190,55 @@ static void a_refusal_means_death_only_together_with_silence(void **state)
     assert_int_equal(peer.state, PEER_DEAD);
 }
 
+static void a_peer_that_is_heard_but_never_replies_cannot_reach_the_observer(void **state)
+{
+    (void)ms_from_probe_to_verdict();
+    liveness_heard(&peer, now);
+    assert_false(liveness_is_unsuspected(&peer));
+    assert_int_equal(ms_until_missed(), PERIOD_MS);
+    liveness_heard(&peer, now);
+    pass(5000); // a pause of the observer
+    listen_for(1000);
+    assert_int_equal(peer.state, PEER_ONE_WAY);
+    liveness_fetched(&peer, now);
+    assert_int_equal(peer.state, PEER_UNKNOWN);
+}
+
+static void a_peer_that_wakes_up_is_not_taken_for_one_way(void **state)
+{
+    (void)ms_from_probe_to_verdict();
+    listen_for(2000);
+    liveness_heard(&peer, now);
+    listen_for(PERIOD_MS - TICK_MS);
+    liveness_replied(&peer, now);
+    round_trip(1);
+    assert_true(liveness_is_unsuspected(&peer));
+    assert_int_equal(ms_until_missed(), NEVER);
+}
+
+static void a_peer_that_is_heard_but_never_connects_gets_longer(void **state)
+{
+    liveness_init(&peer, PERIOD_MS);
+    assert_true(liveness_is_unsuspected(&peer));
+    for (int i = 0; i < 10; i++) { // an idle follower's fetches
+        liveness_heard(&peer, now);
+        listen_for(500);
+        assert_int_equal(peer.state, PEER_UNKNOWN);
+        liveness_fetched(&peer, now);
+    }
+    liveness_heard(&peer, now);
+    assert_int_equal(ms_until_missed(), 8 * PERIOD_MS);
+    assert_int_equal(peer.state, PEER_ONE_WAY);
+}
+
+static void being_heard_does_not_put_off_the_probes_of_a_close_observer(void **state)
+{
+    pass(4 * PERIOD_MS);
+    liveness_heard(&peer, now);
+    assert_true(liveness_probe_is_due(&peer, now, true));
+    assert_false(liveness_probe_is_due(&peer, now, false));
+}
+
 // ---- isolation
 
 static enum isolation_phase after_periods(unsigned count, bool replicas_silent)
@@ -244,6 +293,11 @@ int main(void)
         cmocka_unit_test_setup(a_network_that_turns_slow_causes_one_alarm_only, connect_peer),
         cmocka_unit_test_setup(a_peer_gets_time_to_replace_a_closed_connection, connect_peer),
         cmocka_unit_test_setup(a_refusal_means_death_only_together_with_silence, connect_peer),
+        cmocka_unit_test_setup(a_peer_that_is_heard_but_never_replies_cannot_reach_the_observer,
+                               connect_peer),
+        cmocka_unit_test_setup(a_peer_that_wakes_up_is_not_taken_for_one_way, connect_peer),
+        cmocka_unit_test_setup(a_peer_that_is_heard_but_never_connects_gets_longer, connect_peer),
+        cmocka_unit_test_setup(being_heard_does_not_put_off_the_probes_of_a_close_observer, connect_peer),
         cmocka_unit_test_setup(an_isolated_broker_turns_clients_away_once, connect_peer),
         cmocka_unit_test_setup(a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients,
                                connect_peer),

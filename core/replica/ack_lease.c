@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// The lease for acks=1.
+#include "core/replica/ack_lease.h"
+
+#include "core/replica/partition_state.h"
+
+#define OVERDUE_PERIODS 2 // by then the failure detector doubts a follower that is cut off
+
+log_offset ack_lease_replicated(const struct partition_state *s)
+{
+    log_offset end = s->log_end;
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+        if (o->log_end < end && partition_state_in_maximal_isr(s, o->id))
+            end = o->log_end;
+    return end;
+}
+
+bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, time_ms now)
+{
+    struct ack_lease *l = &s->lease;
+    log_offset replicated = ack_lease_replicated(s);
+    if (replicated == s->log_end)
+        return true;
+    if (l->sample_end == 0 || replicated >= l->sample_end)
+        *l = (struct ack_lease){.granted = l->sampled, .sample_end = s->log_end, .sampled = now};
+    if (l->sampled > now)
+        l->sampled = now;
+    return now >= l->granted && now - l->granted <= ack_lease_term_ms(times);
+}
+
+bool ack_lease_is_overdue(const struct partition_state *s, struct ack_lease_times times, time_ms now)
+{
+    return s->lease.sample_end > 0 && now - s->lease.sampled >= (time_ms)times.period_ms * OVERDUE_PERIODS;
+}
+
+bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, time_ms now)
+{
+    bool doubt = false;
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+        doubt |= o->standing.doubtful && partition_state_in_maximal_isr(s, o->id);
+    if (doubt && now - s->lease.sampled < times.session_ms)
+        return false;
+    s->lease.granted = now;
+    return true;
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides when a leader may acknowledge an acks=1 write before its followers have it.
+//
+// Quick failover replaces a leader that is paused or cut off long before the leader can know, and whatever it
+// acknowledges meanwhile is truncated later. So it answers at once only under a lease, which runs for a fifth
+// of a period from the last append that has reached all in-sync followers. Without the lease, the answer is
+// held until the followers have the records. Two cases grant the lease without them, so that acks=1 does not
+// depend on a follower for long:
+//  - They have been behind for two periods, and the failure detector has no doubt about them: they are slow.
+//  - They have been behind for a broker session, after which Kafka's timeouts would replace the leader too.
+//
+// Pure. The clock may jump in either direction; that ends the lease.
+#ifndef KRAFT_REPLICA_ACK_LEASE_H
+#define KRAFT_REPLICA_ACK_LEASE_H
+
+#include "core/base/types.h"
+
+struct partition_state;
+
+struct ack_lease_times {
+    uint32_t period_ms;  // kraft.failover.silence.ms; 0: no lease is needed
+    uint32_t session_ms; // broker.session.timeout.ms
+};
+
+// All zeros in a new leader epoch.
+struct ack_lease {
+    time_ms granted;       // when it began
+    log_offset sample_end; // of the append that will renew it; 0 none
+    time_ms sampled;       // the time of that append
+};
+
+static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)
+{
+    return times.period_ms / 5;
+}
+
+// The offset below which every member of the ISR has the records. Unlike the high watermark, it also moves
+// below min.insync.replicas.
+log_offset ack_lease_replicated(const struct partition_state *s);
+// Whether the records up to the log end may be acknowledged. Call it after each append with acks=1.
+bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, time_ms now);
+// Whether the followers have been behind for so long that ack_lease_excuse may succeed.
+bool ack_lease_is_overdue(const struct partition_state *s, struct ack_lease_times times, time_ms now);
+// Grants an overdue lease if one of the two cases applies. The followers' standings must be current.
+bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, time_ms now);
+
+#endif

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reviews the leaders for as long as a broker reports a full disk or a broken link, and queues their
+// hand-overs. core/controller/leader_fitness.h has the rule.
+#include "core/base/mem.h"
+#include "core/controller/leader_fitness.h"
+#include "core/server/active/controller_node_priv.h"
+
+#define REVIEW_MS 125
+
+struct hand_over_op {
+    struct controller_op op; // first member
+    struct arena arena;      // op.arena
+    broker_id broker;        // whose leaders move
+    bool disk_full;          // else a link is the reason
+    uint32_t moved;          // partitions
+};
+
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    struct hand_over_op *h = (struct hand_over_op *)op;
+    leader_fitness_hand_over(c, h->broker, records);
+    h->moved = records->count;
+}
+
+static void fail(struct controller_op *op, enum kafka_error error) {}
+
+static void reply(struct controller_op *op)
+{
+    struct hand_over_op *h = (struct hand_over_op *)op;
+    if (op->committed && h->moved > 0)
+        log_warn(op->node->opts.log, "controller", "handed over the leadership to fitter replicas",
+                 "broker=%d reason=%s partitions=%u", h->broker, h->disk_full ? "disk_full" : "broken_link",
+                 h->moved);
+    op->node->fitness_ops--;
+    arena_fini(&h->arena);
+    mem_free(h);
+}
+
+static void submit(struct controller_node *cn, const struct image_broker *b)
+{
+    static const struct controller_op_type type = {"hand over leaders", decide, fail, reply, false};
+    struct hand_over_op *h = mem_alloc(sizeof *h);
+    *h = (struct hand_over_op){
+        .op = {.type = &type, .arena = &h->arena},
+        .broker = b->id,
+        .disk_full = controller_session_of(&cn->sessions, b->id, b->epoch)->full_dirs_count > 0};
+    arena_init(&h->arena);
+    cn->fitness_ops++;
+    controller_node_submit(cn, &h->op);
+}
+
+static void review_cb(struct node_timer *t)
+{
+    struct controller_node *cn = LIST_ENTRY(t, struct controller_node, fitness_timer);
+    if (cn->state != CONTROLLER_SERVING)
+        return;
+    struct controller c;
+    controller_node_context(cn, NULL, &c);
+    c.image = cn->latest;
+    bool busy = cn->fitness_ops > 0;
+    for (const struct image_broker *b = NULL; !busy && (b = image_broker_next(c.image, b)) != NULL;)
+        if (leader_fitness_review(&c, b, cn->opts.quick_fencing_ms))
+            submit(cn, b);
+    if (busy || leader_fitness_is_in_question(&c))
+        node_timer_start(cn->opts.loop, t, REVIEW_MS);
+}
+
+void controller_node_check_fitness(struct controller_node *cn)
+{
+    cn->fitness_timer.fire = review_cb;
+    if (!cn->stopping && !node_timer_running(&cn->fitness_timer))
+        node_timer_start(cn->opts.loop, &cn->fitness_timer, 0);
+}
