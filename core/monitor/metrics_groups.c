@@ -5,7 +5,7 @@
 
 #define MANAGER "kafka_coordinator_group_groupmetadatamanager_numgroups"
 
-enum figure { COMMITTED, LAG, LAG_TIME };
+enum figure { COMMITTED, LAG, LAG_TIME, UNCOMMITTED };
 
 static const struct family {
     const char *name, *group_label;
@@ -18,9 +18,12 @@ static const struct family {
      "Sum of the committed offsets."},
     {"kafka_consumergroup_lag", "consumergroup", LAG, false,
      "The high watermark minus the committed offset."},
-    {"kafka_consumergroup_lag_sum", "consumergroup", LAG, true, "Lag over all partitions."},
+    {"kafka_consumergroup_lag_sum", "consumergroup", LAG, true,
+     "Lag over the partitions with a commit; absent while a leader is silent."},
     {"kraft_consumer_group_lag_seconds", "group", LAG_TIME, false,
      "Age of the oldest batch that is not consumed."},
+    {"kraft_consumer_group_uncommitted_partitions", "group", UNCOMMITTED, true,
+     "Partitions with records in which the group has no commit. The lag leaves them out."},
 };
 
 // Writes the offsets of one topic, which start at `o`, and returns where they end.
@@ -28,10 +31,13 @@ static const struct offset_lag *write_topic(struct exposition *e, const struct f
                                             const struct offset_lag *o, const struct offset_lag *end)
 {
     struct slice labels = exposition_label(e, group, "topic", topic_name(o->topic));
-    int64_t sum = UNKNOWN;
+    int64_t sum = 0, parts = 0;
     for (const struct image_topic *topic = o->topic; o < end && o->topic == topic; o++) {
-        int64_t value = (int64_t[]){o->committed, o->lag, o->lag_ms}[f->figure];
-        sum = add_known(sum, value);
+        if (o->committed < 0 && f->figure != UNCOMMITTED)
+            continue;
+        int64_t value = (int64_t[]){o->committed, o->lag, o->lag_ms, is_uncommitted(o)}[f->figure];
+        sum = add_whole(sum, value);
+        parts++;
         if (value < 0 || f->summed)
             continue;
         struct slice partition = exposition_number_label(e, labels, "partition", o->index);
@@ -40,7 +46,7 @@ static const struct offset_lag *write_topic(struct exposition *e, const struct f
         else
             exposition_sample(e, partition, value);
     }
-    if (f->summed && sum >= 0)
+    if (f->summed && parts > 0 && sum >= 0)
         exposition_sample(e, labels, sum);
     return o;
 }
@@ -50,7 +56,8 @@ static void write_offsets(struct exposition *e, const struct family *f, const st
     exposition_family(e, f->name, f->help);
     for (int32_t i = 0; i < r->groups_count; i++) {
         const struct group_lag *g = &r->groups[i];
-        if (g->coordinator != e->monitor->config->id || is_share_group(g->stats))
+        if (g->coordinator != e->monitor->config->id || is_share_group(g->stats) ||
+            (g->has_gaps && f->figure == UNCOMMITTED))
             continue;
         struct slice label = exposition_label(e, NO_LABELS, f->group_label, g->stats->name);
         for (const struct offset_lag *o = g->offsets, *end = o + g->offsets_count; o < end;)

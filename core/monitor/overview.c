@@ -28,12 +28,15 @@ static json_t *traffic_since(const struct survey *s, time_ms since)
 static json_t *totals_of(const struct view *v)
 {
     int64_t up = 0, size = UNKNOWN, repairs = UNKNOWN;
+    bool whole = v->complete[SOURCE_DISKS];
     for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
         const struct report *r = round_report(v->round, b->id);
         up += !b->fenced && !view_is_unreachable(v, b);
         repairs = add_known(repairs, r && r->answered ? r->stats.repairs : UNKNOWN);
-        for (int32_t i = 0; r && i < r->stats.dirs_count; i++)
+        for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
             size = add_known(size, r->stats.dirs[i].used_bytes);
+            whole &= r->stats.dirs[i].state != DISK_OFFLINE;
+        }
     }
     int64_t groups = v->round->groups_count;
     for (int32_t i = 0; i < v->round->reports_count; i++)
@@ -48,7 +51,7 @@ static json_t *totals_of(const struct view *v)
     set_number(totals, "partitions", image_partition_count(v->image));
     set_number(totals, "groups", v->complete[SOURCE_GROUPS] ? groups : UNKNOWN);
     set_number(totals, "groups_reported", groups);
-    set_number(totals, "size", v->complete[SOURCE_DISKS] ? size : UNKNOWN);
+    set_number(totals, "size", whole ? size : UNKNOWN);
     set_number(totals, "size_reported", size);
     set_number(totals, "repairs", repairs);
     struct tier_totals tier = view_tier_totals(v);

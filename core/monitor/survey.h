@@ -70,7 +70,7 @@ struct rates {
 struct offset_lag {
     const struct image_topic *topic; // of the round's image
     partition_id index;
-    log_offset committed, end;
+    log_offset committed, end; // `committed` is UNKNOWN where the group should read and has no commit
     int64_t lag, lag_ms;
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
@@ -81,8 +81,15 @@ struct group_lag {
     broker_id coordinator;
     struct offset_lag *offsets; // those of a topic are adjacent
     int32_t offsets_count;
-    bool partial; // its offsets were left out
+    bool partial;  // its offsets were left out
+    bool has_gaps; // partitions without a commit were left out
 };
+
+// Whether a partition may hold records whose lag is unknown because the group has no commit in it.
+static inline bool is_uncommitted(const struct offset_lag *o)
+{
+    return o->committed < 0 && o->end != 0;
+}
 
 // A share group's position in one partition.
 struct share_lag {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Matches committed offsets with the ends of their partitions. The ends are read second, so lag is not
 // understated.
-#include "core/monitor/survey.h"
+#include "core/monitor/monitor_priv.h"
 
 void report_add_offset(struct report *leader, struct offset_lag *o)
 {
@@ -10,25 +10,91 @@ void report_add_offset(struct report *leader, struct offset_lag *o)
     leader->offsets_count++;
 }
 
-static void add_group(struct round *r, const group_stats *stats, broker_id coordinator)
+static void add_offset(struct round *r, struct group_lag *g, const struct image_topic *t, partition_id index,
+                       log_offset committed)
 {
-    struct group_lag *g = &r->groups[r->groups_count++];
-    *g = (struct group_lag){stats, coordinator,
-                            arena_alloc(&r->arena, (size_t)stats->offsets_count * sizeof *g->offsets), 0,
-                            stats->partial};
-    for (int32_t i = 0; i < stats->offsets_count; i++) {
-        const struct kp_describe_broker_stats_response_position *at = &stats->offsets[i];
-        const struct image_topic *t = image_topic(r->image, at->topic_id);
-        const struct image_partition *p =
-            t && at->partition_index >= 0 ? topic_partition(t, at->partition_index) : NULL;
-        if (!p || at->offset < 0)
-            continue;
-        struct offset_lag *o = &g->offsets[g->offsets_count++];
-        struct report *leader = round_report(r, p->leader);
-        *o = (struct offset_lag){t, at->partition_index, at->offset, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
-        if (leader)
-            report_add_offset(leader, o);
+    const struct image_partition *p = t && index >= 0 ? topic_partition(t, index) : NULL;
+    if (!p)
+        return;
+    struct offset_lag *o = &g->offsets[g->offsets_count++];
+    struct report *leader = round_report(r, p->leader);
+    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
+    if (leader)
+        report_add_offset(leader, o);
+}
+
+// A topic that a group has commits in or is assigned.
+struct read_topic {
+    const struct image_topic *topic;
+    const struct kp_describe_broker_stats_response_position *commits;
+    int32_t commits_count;
+};
+
+static struct read_topic *note_topic(struct round *r, struct hmap *topics, struct uuid id)
+{
+    struct read_topic *read = hmap_get_uuid(topics, id);
+    const struct image_topic *t = read ? NULL : image_topic(r->image, id);
+    if (t) {
+        read = arena_dup(&r->arena, &(struct read_topic){.topic = t}, sizeof *read);
+        (void)hmap_put_uuid(topics, id, read);
     }
+    return read;
+}
+
+static void find_topics(struct round *r, const group_stats *stats, struct hmap *topics)
+{
+    for (int32_t i = 0; i < stats->offsets_count; i++) { // those of a topic are adjacent
+        struct read_topic *read = note_topic(r, topics, stats->offsets[i].topic_id);
+        if (read && read->commits_count++ == 0)
+            read->commits = &stats->offsets[i];
+    }
+    for (int32_t i = 0; !stats->partial && !is_share_group(stats) && i < stats->members_count; i++)
+        for (int32_t k = 0; k < stats->members[i].assignment_count; k++)
+            (void)note_topic(r, topics, stats->members[i].assignment[k].topic_id);
+}
+
+// Adds the commits, and if `whole` is set, the other partitions too.
+static void add_topic(struct round *r, struct group_lag *g, const struct read_topic *read, bool whole)
+{
+    partition_id count = topic_partition_count(read->topic);
+    bool *committed = whole ? arena_zalloc(&r->arena, (size_t)count + 1) : NULL;
+    for (int32_t i = 0; i < read->commits_count; i++) {
+        partition_id index = read->commits[i].partition_index;
+        if (read->commits[i].offset < 0 || index < 0 || index >= count || (committed && committed[index]))
+            continue;
+        add_offset(r, g, read->topic, index, read->commits[i].offset);
+        if (committed)
+            committed[index] = true;
+    }
+    for (partition_id index = 0; committed && index < count; index++)
+        if (!committed[index])
+            add_offset(r, g, read->topic, index, UNKNOWN);
+}
+
+// `spare` is how many more partitions without a commit the round may list.
+static void add_group(struct round *r, const group_stats *stats, broker_id coordinator, int64_t *spare)
+{
+    struct hmap topics;
+    hmap_init(&topics, HMAP_UUID);
+    find_topics(r, stats, &topics);
+    int64_t missing = 0;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&topics, &at));) {
+        const struct read_topic *read = slot->value;
+        int32_t count = topic_partition_count(read->topic);
+        missing += count > read->commits_count ? count - read->commits_count : 0;
+    }
+    bool whole = missing <= *spare;
+    missing = whole ? missing : 0;
+    *spare -= missing;
+    struct group_lag *g = &r->groups[r->groups_count++];
+    *g = (struct group_lag){
+        .stats = stats, .coordinator = coordinator, .partial = stats->partial, .has_gaps = !whole};
+    g->offsets = arena_alloc(&r->arena, (size_t)(stats->offsets_count + missing) * sizeof *g->offsets);
+    at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&topics, &at));)
+        add_topic(r, g, slot->value, whole);
+    hmap_fini(&topics);
 }
 
 void round_list_offsets(struct round *r)
@@ -37,9 +103,11 @@ void round_list_offsets(struct round *r)
     for (int32_t i = 0; i < r->reports_count; i++)
         count += (size_t)r->reports[i].stats.groups_count;
     r->groups = arena_alloc(&r->arena, count * sizeof *r->groups);
-    for (const struct report *from = r->reports; from < r->reports + r->reports_count; from++)
+    for (const struct report *from = r->reports; from < r->reports + r->reports_count; from++) {
+        int64_t spare = r->monitor->config->http.group_offsets_max;
         for (int32_t i = 0; i < from->stats.groups_count; i++)
-            add_group(r, &from->stats.groups[i], from->broker->id);
+            add_group(r, &from->stats.groups[i], from->broker->id, &spare);
+    }
 }
 
 stats_request round_backlog_request(struct round *r, const struct report *leader)
@@ -48,7 +116,9 @@ stats_request round_backlog_request(struct round *r, const struct report *leader
         .positions = arena_alloc(&r->arena, (size_t)leader->offsets_count * sizeof *request.positions)};
     for (const struct offset_lag *o = leader->offsets; o; o = o->next)
         request.positions[request.positions_count++] = (struct kp_describe_broker_stats_request_position){
-            .topic_id = topic_id(o->topic), .partition_index = o->index, .offset = o->committed};
+            .topic_id = topic_id(o->topic),
+            .partition_index = o->index,
+            .offset = o->committed < 0 ? INT64_MAX : o->committed}; // only the end is wanted then
     return request;
 }
 
@@ -59,6 +129,10 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
         if (response->backlogs[i].end_offset < 0)
             continue;
         o->end = response->backlogs[i].end_offset;
+        if (o->committed < 0) {
+            o->lag = o->lag_ms = o->end == 0 ? 0 : UNKNOWN;
+            continue;
+        }
         o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
         o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;
     }

@@ -5,7 +5,7 @@
 
 #include "core/monitor/view.h"
 
-#define TABLE_COLUMNS_MAX 18
+#define TABLE_COLUMNS_MAX 20
 
 enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS };
 

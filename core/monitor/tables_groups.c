@@ -23,12 +23,15 @@ static void each_group(struct table *t, void (*add)(struct table *t, const struc
 
 static void add_group(struct table *t, const struct group_lag *g)
 {
-    int64_t topics = 0, lag = 0, lag_ms = UNKNOWN;
+    int64_t topics = 0, lag = g->has_gaps ? UNKNOWN : 0, lag_ms = UNKNOWN, reported = UNKNOWN,
+            uncommitted = 0;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         if (!passes(t->topic, topic_name(o->topic)))
             continue;
         topics += o == g->offsets || o->topic != o[-1].topic;
         lag = add_whole(lag, o->lag);
+        reported = add_known(reported, o->lag);
+        uncommitted += is_uncommitted(o);
         lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
     }
     struct cell row[] = {cell_slice(g->stats->name),
@@ -38,7 +41,10 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(g->partial ? UNKNOWN : topics),
                          cell_number(g->coordinator),
                          cell_number(topics > 0 ? lag : UNKNOWN),
-                         cell_number(lag >= 0 ? lag_ms : UNKNOWN)};
+                         cell_number(lag >= 0 ? lag_ms : UNKNOWN),
+                         cell_number(reported),
+                         cell_number(lag_ms),
+                         cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted)};
     t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
@@ -49,10 +55,11 @@ static void fill_groups(struct table *t)
     each_group(t, add_group);
 }
 
-const struct table_type table_groups = {
-    fill_groups,
-    {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms"},
-    SOURCE_GROUPS};
+const struct table_type table_groups = {fill_groups,
+                                        {"group", "state", "protocol", "members", "topics", "coordinator",
+                                         "lag", "lag_ms", "lag_reported", "lag_ms_reported",
+                                         "uncommitted_partitions"},
+                                        SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".
 static struct slice assignment_text(struct table *t, const member_stats *m, int64_t *partitions)
@@ -121,7 +128,7 @@ static void add_offsets(struct table *t, const struct group_lag *g)
     if (is_share_group(g->stats))
         return;
     map_owners(g->stats, &owners);
-    t->lacks_rows |= g->partial;
+    t->lacks_rows |= g->partial || g->has_gaps;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
         m = m ? m : &nobody;
@@ -130,7 +137,8 @@ static void add_offsets(struct table *t, const struct group_lag *g)
                              cell_number(o->end),        cell_number(o->lag),
                              cell_number(o->lag_ms),     cell_slice(m->client_id),
                              cell_slice(m->client_host), cell_slice(m->name)};
-        if (passes(t->topic, topic_name(o->topic)))
+        if (passes(t->topic, topic_name(o->topic)) &&
+            (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
             TABLE_ADD(t, 0, row);
     }
     hmap_fini(&owners);

@@ -30,9 +30,11 @@ static void fill_brokers(struct table *t)
     for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
         const struct report *r = b->fenced ? NULL : round_report(v->round, b->id);
         int64_t size = UNKNOWN, least_free = UNKNOWN;
+        bool whole = true;
         for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
             const dir_stats *d = &r->stats.dirs[i];
             size = add_known(size, d->used_bytes);
+            whole &= d->state != DISK_OFFLINE;
             if (d->free_bytes >= 0 && (least_free < 0 || d->free_bytes < least_free))
                 least_free = d->free_bytes;
         }
@@ -47,7 +49,7 @@ static void fill_brokers(struct table *t)
             cell_number(image_set_count(v->image, IMAGE_SET_REPLICA, b->id)),
             cell_number(r ? r->rates.bytes_in : UNKNOWN),
             cell_number(r ? r->rates.bytes_out : UNKNOWN),
-            cell_number(size),
+            cell_number(whole ? size : UNKNOWN),
             cell_number(least_free),
             cell_bool(!restart.blocked),
             cell_number(scrubs ? r->stats.damaged_replicas : UNKNOWN),
@@ -56,7 +58,8 @@ static void fill_brokers(struct table *t)
             cell_number(scrubs && r->stats.scrub_completed_ms > 0 ? r->stats.scrub_completed_ms : UNKNOWN),
             cell_text(restart_advice(v, b, restart.blocked)),
             cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
-            cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR])};
+            cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR]),
+            cell_number(size)};
         TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
@@ -65,7 +68,7 @@ const struct table_type table_brokers = {fill_brokers,
                                          {"id", "state", "address", "rack", "leaders", "replicas", "bytes_in",
                                           "bytes_out", "size", "free", "can_restart", "damaged_replicas",
                                           "repairs", "scrub_percent", "scrub_completed", "restart",
-                                          "restart_offline", "restart_under_min_isr"},
+                                          "restart_offline", "restart_under_min_isr", "size_reported"},
                                          SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)

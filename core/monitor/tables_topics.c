@@ -29,16 +29,17 @@ static void fill_topics(struct table *table)
                              cell_slice(t->slowest_group),
                              cell_number(t->lag),
                              cell_number(t->records_in),
-                             cell_number(t->remote_size)};
+                             cell_number(t->remote_size),
+                             cell_number(t->lag_reported)};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
 
-const struct table_type table_topics = {fill_topics,
-                                        {"topic", "state", "partitions", "unhealthy_partitions",
-                                         "replication_factor", "records", "size", "bytes_in", "bytes_out",
-                                         "groups", "slowest_group", "lag", "records_in", "remote_size"},
-                                        SOURCE_METADATA};
+const struct table_type table_topics = {
+    fill_topics,
+    {"topic", "state", "partitions", "unhealthy_partitions", "replication_factor", "records", "size",
+     "bytes_in", "bytes_out", "groups", "slowest_group", "lag", "records_in", "remote_size", "lag_reported"},
+    SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)
 {

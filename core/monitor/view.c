@@ -64,7 +64,7 @@ static void add_topic(struct view *v, const struct image_topic *topic)
 {
     struct topic_view *t = arena_alloc(&v->arena, sizeof *t);
     *t = (struct topic_view){.topic = topic, .min_isr = monitor_min_isr(v->monitor, topic)};
-    t->lag = UNKNOWN;
+    t->lag = t->lag_reported = UNKNOWN;
     t->groups = v->complete[SOURCE_GROUPS] ? 0 : UNKNOWN;
     (void)hmap_put_uuid(&v->topics, topic_id(topic), t);
     for (partition_id i = 0; i < topic_partition_count(topic); i++) {
@@ -103,9 +103,13 @@ static void add_group(struct view *v, const struct group_lag *g)
     for (int32_t i = 0; i < g->offsets_count;) {
         const struct image_topic *topic = g->offsets[i].topic;
         struct topic_view *t = hmap_get_uuid(&v->topics, topic_id(topic));
-        int64_t lag = 0;
-        for (; i < g->offsets_count && g->offsets[i].topic == topic; i++)
+        int64_t lag = g->has_gaps ? UNKNOWN : 0, reported = UNKNOWN;
+        for (; i < g->offsets_count && g->offsets[i].topic == topic; i++) {
             lag = add_whole(lag, g->offsets[i].lag);
+            reported = add_known(reported, g->offsets[i].lag);
+        }
+        if (t && reported > t->lag_reported)
+            t->lag_reported = reported;
         if (t && (t->groups++ == 0 || lag < 0 || (t->lag >= 0 && lag > t->lag))) {
             t->lag = lag;
             t->slowest_group = lag < 0 ? SLICE_NULL : g->stats->name;

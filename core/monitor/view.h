@@ -26,6 +26,7 @@ struct topic_view {
     int64_t groups;               // with offsets in it
     int64_t lag;                  // of the group that is furthest behind ...
     struct slice slowest_group;   // ... which is this one
+    int64_t lag_reported;         // the largest sum over the partitions whose lag is known
 };
 
 struct view {

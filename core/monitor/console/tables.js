@@ -239,9 +239,10 @@ class Card {
   }
 
   draw(total, rows, complete) {
+    const unknown = (part, format) => part ? `≥ ${format(part)}` : span('soft unknown', '–');
     const {offset, limit, sort, search} = this.query, [range, previous, next] = this.pager.children;
     const cell = (row, [label, field, format]) =>
-      el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? span('soft unknown', '–') : format(row[field], row));
+      el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? unknown(row[`${field}_reported`], format) : format(row[field], row));
     patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map(column => cell(row, column)))));
     this.columns.forEach(([, field], i) =>
       this.headers[i].setAttribute('aria-sort', {[field]: 'ascending', [`-${field}`]: 'descending'}[sort] ?? 'none'));

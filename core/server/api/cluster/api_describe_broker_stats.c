@@ -277,7 +277,7 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
                                         .groups_max = in->rows_limit > GROUP_SUMMARY_ROWS_MIN
                                                           ? in->rows_limit
                                                           : GROUP_SUMMARY_ROWS_MIN,
-                                        .members_left = in->details ? in->rows_limit : 0},
+                                        .members_left = in->rows_limit},
                              .transactions = {.out = &c->out, .arena = &c->arena},
                              .shares = {.out = &c->out, .arena = &c->arena, .limit = in->rows_limit},
                              .shard = -1,
