@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# What `meson install` adds to the programs: man pages, bash completion, systemd units and example configs.
+# What `meson install` adds to the programs: man pages, completion, systemd units and example configs.
 if meson.can_run_host_binaries() and get_option('b_sanitize') == 'none'
   foreach program : [kraft_admin, kraft_dump, kraft_format, kraft_server]
     custom_target(program.name() + ' man page', output: program.name() + '.1', command: [program, '--help=man'], capture: true,
       install: true, install_dir: get_option('mandir') / 'man1', install_tag: 'man')
     custom_target(program.name() + ' completion', output: program.name() + '.bash', command: [program, '--help=bash'], capture: true,
       install: true, install_dir: get_option('datadir') / 'bash-completion/completions', install_tag: 'completion')
+    custom_target(program.name() + ' zsh completion', output: '_' + program.name(), command: [program, '--help=zsh'], capture: true,
+      install: true, install_dir: get_option('datadir') / 'zsh/vendor-completions', install_tag: 'completion')
+    custom_target(program.name() + ' fish completion', output: program.name() + '.fish', command: [program, '--help=fish'], capture: true,
+      install: true, install_dir: get_option('datadir') / 'fish/vendor_completions.d', install_tag: 'completion')
   endforeach
 endif
 

@@ -41,13 +41,15 @@ fi
 name=kraft-$(sed -n "s/^  version: '\(.*\)',\$/\1/p" meson.build)-linux-${multiarch%%-*}
 top=$out/$name
 rm -rf "$top"
-mkdir -p "$top"/{bin,lib/ossl-modules,libexec/loader,share/{licenses,man/man1,bash-completion/completions,examples}}
+mkdir -p "$top"/{bin,lib/ossl-modules,libexec/loader,share/{licenses,man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d,examples}}
 
 for program in kraft-{server,format,admin,dump}; do
     install -s "$build/tools/$program" "$top/libexec/"
     install deploy/launcher.sh "$top/bin/$program"
     "$build/tools/$program" --help=man >"$top/share/man/man1/$program.1"
     "$build/tools/$program" --help=bash >"$top/share/bash-completion/completions/$program"
+    "$build/tools/$program" --help=zsh >"$top/share/zsh/site-functions/_$program"
+    "$build/tools/$program" --help=fish >"$top/share/fish/vendor_completions.d/$program.fish"
 done
 
 legacy=/usr/lib/$multiarch/ossl-modules/legacy.so # the ciphers of older PKCS12 files

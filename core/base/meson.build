@@ -22,6 +22,7 @@ base_lib = static_library('base', files(
     'pvec.c',
     'rope.c',
     'slice.c',
+    'spelling.c',
     'strbuf.c',
     'thread_slot.c',
     'unicode.c',

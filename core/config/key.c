@@ -2,9 +2,8 @@
 // Finds keys by name, near misses of them, and advice for keys that are gone.
 #include "core/config/key.h"
 
+#include "core/base/spelling.h"
 #include "core/config/table.h"
-
-#define NAME_BYTES_MAX 96 // longer names are near nothing
 
 static const struct config_table *const tables[] = {
     &config__broker_groups, &config__broker_http,   &config__broker_listeners,   &config__broker_log,
@@ -98,51 +97,12 @@ const struct config_key *config_find(enum config_kind kind, struct slice name)
                : NULL;
 }
 
-// Edits that make `a` of `b` (insert, delete, replace, swap of neighbours).
-static size_t distance(struct slice a, struct slice b)
-{
-    size_t rows[3][NAME_BYTES_MAX + 1];
-    for (size_t j = 0; j <= b.len; j++) {
-        rows[0][j] = j;
-    }
-    for (size_t i = 1; i <= a.len; i++) {
-        size_t *row = rows[i % 3], *above = rows[(i - 1) % 3], *two_above = rows[(i + 1) % 3];
-        row[0] = i;
-        for (size_t j = 1; j <= b.len; j++) {
-            size_t best = above[j - 1] + (a.data[i - 1] != b.data[j - 1]);
-            best = above[j] + 1 < best ? above[j] + 1 : best;
-            best = row[j - 1] + 1 < best ? row[j - 1] + 1 : best;
-            if (i > 1 && j > 1 && a.data[i - 1] == b.data[j - 2] && a.data[i - 2] == b.data[j - 1] &&
-                two_above[j - 2] + 1 < best) {
-                best = two_above[j - 2] + 1;
-            }
-            row[j] = best;
-        }
-    }
-    return rows[a.len % 3][b.len];
-}
-
 const char *config_nearest(enum config_kind kind, struct slice name)
 {
-    const char *best = NULL;
-    if (name.len == 0 || name.len > NAME_BYTES_MAX) {
-        return NULL;
-    }
-    size_t limit = name.len / 4 < 4 ? name.len / 4 : 4;
-    size_t best_distance = limit + 1;
-    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));) {
-        struct slice known = slice_str(k->name);
-        size_t gap = known.len > name.len ? known.len - name.len : name.len - known.len;
-        if (gap >= best_distance || known.len > NAME_BYTES_MAX) {
-            continue;
-        }
-        size_t d = distance(name, known);
-        if (d < best_distance) {
-            best_distance = d;
-            best = (const char *)known.data;
-        }
-    }
-    return best;
+    struct spelling nearest = {.typed = name};
+    for (const struct config_key *k = NULL; (k = config_key_next(kind, k));)
+        (void)spelling_offer(&nearest, k->name);
+    return nearest.best;
 }
 
 static const struct {

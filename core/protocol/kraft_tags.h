@@ -7,6 +7,8 @@
 
 // DescribeLogDirs response, per partition: why its last compaction failed, as UTF-8.
 #define KP_TAG_UNCLEANABLE_REASON 10000
+// DescribeLogDirs response, per directory: the index of an earlier one on the same file system (int32).
+#define KP_TAG_SAME_FILE_SYSTEM 10000
 // Fetch request of a follower: its wall clock in milliseconds (int64).
 #define KP_TAG_WALL_CLOCK 10001
 // Fetch request of a follower: the partitions that its disk had no room for, each as topic id and index

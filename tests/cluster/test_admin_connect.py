@@ -107,6 +107,16 @@ def test_a_librdkafka_password_is_taken_literally(node, run, tmp_path):
     kraft.wait_for('login', lambda: kraft.admin(f'{kraft.HOST}:{node.ports["SASL"]}', 'cluster', '-F', file, check=False).returncode == 0)
 
 
+def test_a_librdkafka_file_is_utf8_and_blanks_do_not_count(node, run, tmp_path):
+    kraft.admin(node.address, 'user', 'set', 'umlaut', input='gr\u00fcn\u20ac\n', encoding='utf-8')
+    authority = tmp_path / 'z\u00e4\\.pem'
+    authority.symlink_to(node.authority.cert)
+    keys = secured(node, 'SASL', sasl_password='gr\u00fcn\u20ac', sasl_username='umlaut', security_protocol='SASL_SSL',
+                   sasl_mechanisms='SCRAM-SHA-512', ssl_ca_location=authority)
+    (tmp_path / 'file').write_text(''.join(f'{key} = {value} \t\r\n' for key, value in keys.items()), 'utf-8-sig')
+    kraft.wait_for('login', lambda: kraft.admin(keys['metadata.broker.list'], 'cluster', '-F', tmp_path / 'file', check=False).returncode == 0)
+
+
 def test_a_librdkafka_file_names_a_client_certificate(node, run, tmp_path):
     alice = node.authority.issue('alice')
     keys = secured(node, 'MUTUAL', security_protocol='ssl', ssl_key_location=alice.key, ssl_certificate_location=alice.cert)

@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import pty
 import subprocess
 import time
 
@@ -12,6 +11,7 @@ import pytest
 import kraft
 import txn_wire
 import wire
+from terminal import at_terminal
 
 HOUR = 3600000
 
@@ -59,22 +59,6 @@ def hourly(topic):
     """Records a to f, written 5.5 to 0.5 hours ago, in turn to partitions 0 and 1. Partition 2 is empty."""
     topic.put({'value': v, 'partition': i % 2, 'timestamp': topic.now - (5 - i) * HOUR - HOUR // 2} for i, v in enumerate('abcdef'))
     return topic
-
-
-def at_terminal(node, answer, *args):
-    """Returns the exit status and what was written to the terminal."""
-    ours, theirs = pty.openpty()
-    os.write(ours, answer.encode())
-    status = subprocess.run([kraft.tool('kraft-admin'), *args, '-b', node.address], stdin=theirs, stdout=theirs, stderr=theirs, timeout=60).returncode
-    os.close(theirs)
-    with open(ours, 'rb', buffering=0) as terminal:
-        shown = b''
-        try:
-            while more := terminal.read(4096):
-                shown += more
-        except OSError:  # the end of a terminal's output
-            pass
-    return status, shown.decode()
 
 
 # ---- consume
@@ -225,7 +209,7 @@ def test_the_last_of_two_values_counts_with_a_warning(topic):
                  'configs describe --group a --group b', 'quotas list --user a --user b', 'log-dirs --broker 9 --broker 1'):
         assert topic.admin(*line.split()).stderr.count('takes one value; using only the last') == 1, line
     assert topic.admin('topics', 'offsets', '--topic', topic.name, '--topic', topic.name).stderr == ''
-    assert 'warning' not in topic.admin('groups', 'describe', '--group', 'a', '--group', 'b', status=2).stderr
+    assert 'warning' not in topic.admin('groups', 'remove-members', '--all', '--group', 'a', '--group', 'b', status=2).stderr
 
 
 def test_configs_take_units(topic):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an installation relies on: systemd notifications, permissions, man pages and bash completion."""
+"""What an installation relies on: systemd notifications, permissions and man pages."""
 import os
 import re
 import socket
@@ -63,26 +63,3 @@ def test_the_man_page_has_every_option_of_the_help(command):
     options = re.findall(r'^  (?:-\w, )?(--[\w-]+)', output(*command.split(), '--help'), re.M)
     assert len(options) > 2 and all('\\fB' + option.replace('-', '\\-') in page for option in options)
     assert set(re.findall(r"^[.'](\S*)", page, re.M)) <= {'TH', 'SH', 'SS', 'TP', 'PP', 'B', 'BR', 'EX', 'EE', 'RS', 'RE', 'nh', 'ad'}
-
-
-@pytest.mark.parametrize('line,expected', [
-    ('kraft-admin quo', 'quorum quotas'),
-    ('kraft-admin --timeout 5 quotas ', 'list remove set'),
-    ('kraft-admin topics create --topic list --part', '--partitions'),
-    ('kraft-admin topics list --boot', '--bootstrap-server'),
-    ('kraft-admin topics list --output ', 'json table'),
-    ('kraft-admin --output = j', 'json'),
-    ('kraft-admin topics list -o ', 'json table'),
-    ('kraft-admin quota ', 'list remove set'),
-    ('kraft-admin topic create orders --part', '--partitions'),
-    ('kraft-admin $(exit]) ] * quotas l', 'list'),
-    ('kraft-format --stand', '--standalone'),
-    ('kraft-format --config ', ''),
-    ('kraft-server --check', '--check-config'),
-    ('kraft-server ', ''),
-])
-def test_bash_completion(line, expected):
-    words = line.split(' ')
-    script = output(words[0], '--help=bash') + 'COMP_WORDS=("$0" "$@") COMP_CWORD=$#; "_${0/-/_}"; echo "${COMPREPLY[@]}"'
-    done = subprocess.run(['bash', '-c', script, *words], capture_output=True, text=True, check=True)
-    assert sorted(set(done.stdout.split())) == expected.split() and not done.stderr

@@ -188,7 +188,10 @@ def test_without_a_majority_the_tools_name_the_voters_to_start(cluster):
     ]
     assert admin_json(survivor, "cluster")[0]["controller"] == -1
 
-    create = [kraft.tool("kraft-admin"), "topics", "create", "--topic", "later", "--bootstrap-server", survivor.address]
+    assert "--timeout waits" in kraft.admin(survivor.address, "topics", "create", "early", check=False).stderr
+    assert "1 of 3 voters answer" in admin_json(survivor, "groups", "list", status=3)[1]
+
+    create = [kraft.tool("kraft-admin"), "topics", "create", "--topic", "later", "--timeout", "60", "--bootstrap-server", survivor.address]
     with subprocess.Popen(create, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as waiting:
         assert "1 of 3 voters answer" in waiting.stderr.readline()
         for node in dead:

@@ -68,7 +68,7 @@ def test_a_bad_command_line_exits_2_and_sends_nothing(cluster):
         return sum(sum(metrics.values('kafka_network_requestmetrics_requests_total', request=name))
                    for name in ('CreateTopics', 'DescribeTopicPartitions', 'ListOffsets', 'FetchConsumer'))
     for args in (['topics', 'create'], ['topics', 'create', '--colour', 'red'], ['topics', 'create', '--topic', 't', '--partitions', 'many'],
-                 ['paint'], ['topics'], ['topics', 'list', 't'], ['topics', 'offsets', 't', 'u'], ['consume', '--topic', 't', '--offset', '5'], ['topics', 'list', '--output', 'xml']):
+                 ['paint'], ['topics'], ['cluster', 't'], ['topics', 'offsets', 't', 'u'], ['consume', '--topic', 't', '--offset', '5'], ['topics', 'list', '--output', 'xml']):
         admin(node, *args, status=2)
     assert requests() == 0
     admin(node, 'topics', 'create', '--topic', 't')

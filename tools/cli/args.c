@@ -11,9 +11,13 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/base/spelling.h"
+#include "core/base/strbuf.h"
+#include "tools/cli/completion.h"
 #include "tools/cli/help.h"
 #include "tools/cli/operands.h"
 #include "tools/cli/quantity.h"
+#include "tools/cli/suggestion.h"
 
 #define KNOWN_MAX 64  // options that one command accepts
 #define NAME_BYTES 48 // longest option name, with its NUL
@@ -28,6 +32,7 @@ struct grammar {
     char letters[3 * KNOWN_MAX + 3];           // the optstring
     int count;                                 // of options
     const char *doubtful; // an option whose value is spelled like a short option; NULL if none
+    bool lenient;         // the line is being completed, so values are not checked and errors are skipped
 };
 
 char args_letter(const struct args_program *program, const struct args_option *o)
@@ -46,29 +51,44 @@ static bool has_optional_value(const struct args_option *o)
     return o->value && o->value[0] == '[';
 }
 
-static const struct args_option *grammar_find(const struct grammar *g, int code)
+// The index of the option with this code, or -1.
+static int grammar_find(const struct grammar *g, int code)
 {
     for (int i = 0; i < g->count; i++)
         if (g->longs[i].val == code)
-            return g->rows[i];
-    return NULL;
+            return i;
+    return -1;
+}
+
+static void grammar_add_name(struct grammar *g, const struct args_option *o, const char *name, int letter)
+{
+    MUST(g->count < KNOWN_MAX);
+    int code = letter && grammar_find(g, letter) < 0 ? letter : LONG_ONLY + g->count;
+    int i = g->count++, has_arg = has_optional_value(o) ? optional_argument
+                                  : o->value            ? required_argument
+                                                        : no_argument;
+    size_t used = strlen(g->letters);
+    snprintf(g->names[i], NAME_BYTES, "%.*s", (int)strcspn(name, ","), name);
+    g->rows[i] = o;
+    g->longs[i] = (struct option){g->names[i], has_arg, NULL, code};
+    if (code < LONG_ONLY)
+        snprintf(g->letters + used, sizeof g->letters - used, "%c%.*s", code, has_arg, "::");
 }
 
 static void grammar_add(struct grammar *g, const struct args_program *p, const struct args_option *table)
 {
-    for (const struct args_option *o = table; o && o->name; o++) {
-        MUST(g->count < KNOWN_MAX);
-        int letter = (unsigned char)args_letter(p, o);
-        int code = letter && !grammar_find(g, letter) ? letter : LONG_ONLY + g->count;
-        int i = g->count++, has_arg = has_optional_value(o) ? optional_argument
-                                      : o->value            ? required_argument
-                                                            : no_argument;
-        size_t len = strcspn(o->name, ","), used = strlen(g->letters);
-        snprintf(g->names[i], NAME_BYTES, "%.*s", (int)len, o->name);
-        g->rows[i] = o;
-        g->longs[i] = (struct option){g->names[i], has_arg, NULL, code};
-        if (code < LONG_ONLY)
-            snprintf(g->letters + used, sizeof g->letters - used, "%c%.*s", code, has_arg, "::");
+    for (const struct args_option *o = table; o && o->name; o++)
+        grammar_add_name(g, o, o->name, (unsigned char)args_letter(p, o));
+}
+
+// They come last, so that a command's own option of the same name wins.
+static void grammar_add_aliases(struct grammar *g, const struct args *a)
+{
+    for (const struct args_alias *alias = a->program->aliases; alias && alias->typed; alias++) {
+        bool applies = !alias->command || (a->command && strcmp(alias->command, a->command->name) == 0);
+        for (int i = 0, count = g->count; alias->option && applies && i < count; i++)
+            if (strcmp(g->names[i], alias->option) == 0)
+                grammar_add_name(g, g->rows[i], alias->typed + strlen("--"), 0);
     }
 }
 
@@ -83,6 +103,22 @@ static bool grammar_has(const struct grammar *g, const char *argument)
 static bool reject(struct args *a, const char *problem, const char *argument)
 {
     snprintf(a->error, sizeof a->error, "%s: %.100s", problem, argument);
+    return false;
+}
+
+// Suggests an option with a similar name, or else the first one that the argument abbreviates.
+static bool reject_unknown(struct args *a, const struct grammar *g, const char *argument)
+{
+    const char *name = argument + strspn(argument, "-");
+    struct spelling nearest = {.typed = slice_of(name, strcspn(name, "="))};
+    for (int i = 0; i < g->count; i++)
+        (void)spelling_offer(&nearest, g->names[i]);
+    for (int i = 0; !nearest.best && nearest.typed.len > 2 && i < g->count; i++)
+        if (strncmp(g->names[i], name, nearest.typed.len) == 0)
+            nearest.best = g->names[i];
+    if (!nearest.best)
+        return reject(a, "unknown option", argument);
+    snprintf(a->error, sizeof a->error, "unknown option: %.100s; did you mean --%s?", argument, nearest.best);
     return false;
 }
 
@@ -110,22 +146,23 @@ static const char *take_value(const struct args_option *o, const char *argument,
 
 static bool add_option(struct args *a, struct grammar *g, int code, const char *argument, char **argv)
 {
-    const struct args_option *o = grammar_find(g, code == ':' || code == '?' ? optopt : code);
+    int index = grammar_find(g, code == ':' || code == '?' ? optopt : code);
     // Abbreviations are refused: `--all` must not silently mean `--all-brokers`.
-    if (!o || (argument[1] == '-' && strcspn(argument + 2, "=") != strcspn(o->name, ",")))
-        return reject(a, "unknown option", argument);
+    if (index < 0 || (argument[1] == '-' && strcspn(argument + 2, "=") != strlen(g->names[index])))
+        return reject_unknown(a, g, argument);
+    const struct args_option *o = g->rows[index];
     if (code == ':' || code == '?')
         return reject(a, o->value ? "option needs a value" : "option takes no value", argument);
     // `--topic $unset --dry-run` must not take the second option as a name; `--topic=--dry-run` does.
     const char *value = take_value(o, argument, argv);
     bool separate = value && !strchr(argument, '=');
     bool like_short =
-        separate && value[0] == '-' && value[1] && !value[2] && grammar_find(g, (unsigned char)value[1]);
+        separate && value[0] == '-' && value[1] && !value[2] && grammar_find(g, (unsigned char)value[1]) >= 0;
     if ((separate && grammar_has(g, value)) || (like_short && argument[1] != '-'))
         return reject(a, "option needs a value", argument);
     if (like_short)
         g->doubtful = argument;
-    if (value && !is_allowed(o->value, value)) {
+    if (value && !g->lenient && !is_allowed(o->value, value)) {
         snprintf(a->error, sizeof a->error, "%.*s must be one of %s", (int)strcspn(argument, "="), argument,
                  o->value);
         return false;
@@ -137,21 +174,22 @@ static bool add_option(struct args *a, struct grammar *g, int code, const char *
 }
 
 // Collects options and words up to the first error. Without a->command it knows only the common options.
-static bool scan(struct args *a, int name_words, int argc, char **argv)
+static bool scan(struct args *a, int name_words, bool lenient, int argc, char **argv)
 {
-    struct grammar g = {.letters = "-:"};
+    struct grammar g = {.letters = "-:", .lenient = lenient};
     if (a->command) {
         grammar_add(&g, a->program, a->command->options);
         grammar_add(&g, a->program, a->command->unlisted);
     }
     grammar_add(&g, a->program, a->program->options);
     grammar_add(&g, a->program, help_options);
+    grammar_add_aliases(&g, a);
     a->options_count = a->words_count = 0;
     optind = 0; // restarts getopt_long
     for (int at = 1, code; (code = getopt_long(argc, argv, g.letters, g.longs, NULL)) != -1; at = optind) {
         if (code == OPERAND)
             a->words[a->words_count++] = optarg;
-        else if (!add_option(a, &g, code, argv[at], argv))
+        else if (!add_option(a, &g, code, argv[at], argv) && !lenient)
             return false;
     }
     for (int i = optind; i < argc; i++) // after "--"
@@ -162,31 +200,36 @@ static bool scan(struct args *a, int name_words, int argc, char **argv)
     return true;
 }
 
-// Whether a word is the first `len` characters of a command's name, or their singular.
-static bool spells(const char *word, const char *name, size_t len)
+// The number of leading words that spell the name, or 0. Its nouns may be singular.
+static int match(const char *name, const struct args *a)
 {
-    size_t given = strlen(word);
-    return (given == len || (given + 1 == len && name[given] == 's')) && strncmp(word, name, given) == 0;
+    int count = 0;
+    for (; *name; count++) {
+        size_t len = strcspn(name, " "), given = count < a->words_count ? strlen(a->words[count]) : 0;
+        bool singular = given + 1 == len && name[given] == 's' && (count == 0 || name[len]);
+        if (given == 0 || (given != len && !singular) || strncmp(a->words[count], name, given) != 0)
+            return 0;
+        name += len + (name[len] != 0);
+    }
+    return count;
 }
 
-// The number of leading words that spell the command's name, or 0.
-static int match(const struct args_command *c, const struct args *a)
+// Sets a->command to the longest match, and returns the number of words that name it.
+static int find_command(struct args *a)
 {
-    size_t first = strcspn(c->name, " ");
-    if (first == 0 || a->words_count < 1 || !spells(a->words[0], c->name, first))
-        return 0;
-    if (!c->name[first])
-        return 1;
-    return a->words_count > 1 && strcmp(a->words[1], c->name + first + 1) == 0 ? 2 : 0;
-}
-
-static const struct args_command *longest_match(const struct args *a)
-{
-    const struct args_command *best = NULL;
-    for (const struct args_command *const *c = a->program->commands; *c; c++)
-        if (match(*c, a) > (best ? match(best, a) : 0))
-            best = *c;
-    return best;
+    int longest = 0;
+    a->command = NULL;
+    for (const struct args_command *const *c = a->program->commands; *c; c++) {
+        int words = match((*c)->name, a);
+        for (const struct args_alias *alias = a->program->aliases; alias && alias->typed; alias++)
+            if (!alias->option && strcmp(alias->command, (*c)->name) == 0 && match(alias->typed, a) > words)
+                words = match(alias->typed, a);
+        if (words > longest) {
+            longest = words;
+            a->command = *c;
+        }
+    }
+    return longest;
 }
 
 static void drop_words(struct args *a, int count)
@@ -204,45 +247,78 @@ static int print_version(const struct args *a)
 
 static int without_command(const struct args *a, bool scanned, bool help)
 {
-    if (args_flag(a, "version"))
+    const char *first = a->words_count ? a->words[0] : "", *second = a->words_count > 1 ? a->words[1] : "";
+    if (args_flag(a, "version") || (a->words_count == 1 && strcmp(first, "version") == 0))
         return print_version(a);
     if (a->words_count == 0 && !scanned && !help)
         return args_usage(a, "%s (a command's own options come after the command)", a->error);
-    const char *first = a->words_count ? a->words[0] : "";
-    bool listed = help_print_commands(help ? stdout : stderr, a->program, first);
-    bool group = a->words_count == 0 || (a->words_count == 1 && listed) ||
-                 (listed && strcmp(a->words[1], "help") == 0);
-    if (group && !scanned && !help)
+    bool alone = a->words_count < 2 || strcmp(second, "help") == 0;
+    struct suggestion meant = suggest_command(a->program, first, alone ? "" : second);
+    bool listed = (alone || !meant.text[0]) && help_print_commands(help ? stdout : stderr, a->program, first);
+    if (a->words_count > 0 && !(alone && listed))
+        return args_usage(a, "there is no command %s%s%s%s", first, *second ? " " : "", second, meant.text);
+    if (!scanned && !help)
         return args_usage(a, "%s (choose one of the commands above first)", a->error);
-    if (group)
-        return help ? 0 : ARGS_USAGE;
-    return args_usage(a, "there is no command %s%s%s", first, a->words_count > 1 ? " " : "",
-                      a->words_count > 1 ? a->words[1] : "");
+    return help ? 0 : ARGS_USAGE;
+}
+
+static int refuse_operand(const struct args *a)
+{
+    struct suggestion meant = suggest_command(a->program, a->command->name, a->words[0]);
+    bool longer = meant.command && meant.command != a->command->name &&
+                  !strchr(a->command->name, ' '); // `log-dirs drian`
+    return args_usage(a, "unexpected argument %s%s", a->words[0],
+                      longer ? meant.text : ": values follow an option, as in --option VALUE");
+}
+
+// Reads an unfinished line, whose last word is the one to complete.
+static int complete(struct args *a, int argc, char **argv)
+{
+    (void)scan(a, 0, true, argc - 1, argv);
+    drop_words(a, a->words_count > 0 && strcmp(a->words[0], "help") == 0);
+    struct strbuf before = {0};
+    for (int i = 0; i < a->words_count; i++)
+        strbuf_printf(&before, "%s ", a->words[i]);
+    int name_words = find_command(a);
+    if (a->words_count == 0 || !a->program->commands[0])
+        a->command = a->program->implied;
+    (void)scan(a, name_words, true, argc, argv);
+    if (a->command && a->words_count >= name_words) {
+        drop_words(a, name_words);
+        (void)operands_assign(a);
+    }
+    int status = completion_answer(a, strbuf_text(&before), argv[argc - 1]);
+    strbuf_fini(&before);
+    a->words_count = 0;
+    return status;
 }
 
 static int parse(struct args *a, int argc, char **argv)
 {
     const struct args_program *program = a->program;
-    if (argc == 2 && strcmp(argv[1], "--help=man") == 0) {
+    const char *form = argc > 1 && strncmp(argv[1], "--help=", 7) == 0 ? argv[1] + 7 : "";
+    if (argc > 2 && strcmp(form, "complete") == 0)
+        return complete(a, argc - 1, argv + 1);
+    if (argc == 2 && strcmp(form, "man") == 0) {
         help_print_man_page(stdout, program);
         return 0;
     }
-    if (argc == 2 && strcmp(argv[1], "--help=bash") == 0) {
-        help_print_completion(stdout, program);
+    if (argc == 2 && completion_print_script(program, form))
         return 0;
-    }
-    bool scanned = scan(a, 0, argc, argv), has_commands = program->commands[0] != NULL;
+    bool scanned = scan(a, 0, false, argc, argv), has_commands = program->commands[0] != NULL;
     bool help = has_commands && a->words_count > 0 && strcmp(a->words[0], "help") == 0;
     drop_words(a, help);
-    a->command = longest_match(a);
-    int name_words = a->command ? match(a->command, a) : 0;
+    if (has_commands && a->words_count == 2 && strcmp(a->words[0], "completion") == 0 &&
+        completion_print_script(program, a->words[1]))
+        return 0;
+    int name_words = find_command(a);
     if (!has_commands || (a->words_count == 0 && !scanned))
         a->command = program->implied;
     if (!a->command) {
         help |= args_flag(a, "help") || (a->words_count == 2 && strcmp(a->words[1], "help") == 0);
         return without_command(a, scanned, help);
     }
-    scanned = scan(a, name_words, argc, argv);
+    scanned = scan(a, name_words, false, argc, argv);
     if (help || args_flag(a, "help")) {
         help_print_command(stdout, program, a->command);
         return 0;
@@ -254,10 +330,7 @@ static int parse(struct args *a, int argc, char **argv)
     drop_words(a, name_words);
     if (!operands_assign(a))
         return args_usage(a, "%s", a->error);
-    if (a->words_count > 0 && !a->command->operands)
-        return args_usage(a, "unexpected argument %s: values follow an option, as in --option VALUE",
-                          a->words[0]);
-    return ARGS_RUN;
+    return a->words_count > 0 && !a->command->operands ? refuse_operand(a) : ARGS_RUN;
 }
 
 int args_parse(struct args *a, const struct args_program *program, int argc, char **argv)

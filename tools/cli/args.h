@@ -34,6 +34,21 @@ struct args_command {
     unsigned flags;       // for the program's own use
 };
 
+// A heading of --help. Commands that no section names come last.
+struct args_section {
+    const char *title;
+    const char *commands; // in order, between commas; a noun stands for its commands that are not named
+};
+
+// Another spelling of a command or an option, which --help does not list.
+struct args_alias {
+    const char *command; // its name; for an option, NULL means every command
+    const char *typed;   // such as "topics ls" or "--set"
+    const char *option;  // the option that is meant; NULL if it is the command
+};
+
+struct args;
+
 struct args_program {
     const char *name;                           // of the executable
     const char *purpose;                        // one line
@@ -44,6 +59,10 @@ struct args_program {
     const char *const
         *letters;              // "topic,t": -t in every command that has --topic; ends with NULL; may be NULL
     const char *const *single; // take one value unless `positional` has dots; ends with NULL; may be NULL
+    const struct args_section *sections; // ends with {0}; may be NULL
+    const struct args_alias *aliases;    // ends with {0}; may be NULL
+    // Passes the possible values of an option to completion_offer. May be NULL.
+    void (*complete)(const struct args *a, const struct args_option *option, const char *name);
 };
 
 struct args_given {
@@ -68,6 +87,10 @@ int args_usage(const struct args *a, const char *fmt, ...) __attribute__((format
 
 // The short form of an option; 0 if it has none.
 char args_letter(const struct args_program *program, const struct args_option *o);
+
+// Adds an option of the command as if it had been typed last. False if the command lacks it or there is no
+// room.
+bool args_add(struct args *a, const char *name, const char *value);
 
 // Drops all values of an option but the last, with a warning if any of them differs from it.
 void args_keep_last(struct args *a, const char *name);

@@ -2,8 +2,11 @@
 // Translates librdkafka's connection and security keys to those of Java clients.
 #include "tools/cli/client_properties.h"
 
+#include <fnmatch.h>
 #include <strings.h>
 
+#include "core/base/mem.h"
+#include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "tools/cli/load_config.h"
 
@@ -17,33 +20,93 @@ static void set(struct config_values *values, const char *key, struct slice valu
     config_values_set(values, slice_str(key), value, CONFIG_FROM_FILE, 0);
 }
 
-// librdkafka's files have no escapes, so a backslash in one of its own credentials is part of the value.
-static bool is_literal(const char *line)
+static const char *const librdkafka_keys[] = {"sasl.username",
+                                              "sasl.password",
+                                              "sasl.mechanisms",
+                                              "metadata.broker.list",
+                                              "sasl.oauthbearer.client.id",
+                                              "sasl.oauthbearer.client.secret",
+                                              "sasl.oauthbearer.method",
+                                              "ssl.ca.location",
+                                              "ssl.key.location",
+                                              "ssl.certificate.location",
+                                              NULL};
+static const char *const java_keys[] = {"sasl.jaas.config", "ssl.truststore.*", "ssl.keystore.type",
+                                        "config.providers*", NULL};
+
+bool client_properties_match(const char *key, const char *const *patterns)
 {
-    static const char *const keys[] = {"sasl.username=", "sasl.password=", "sasl.oauthbearer.client.secret="};
-    line += strspn(line, " \t");
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-        if (strncmp(line, keys[i], strlen(keys[i])) == 0)
+    while (*patterns && fnmatch(*patterns, key, 0) != 0)
+        patterns++;
+    return *patterns != NULL;
+}
+
+static bool has_any(const struct config_values *values, const char *const *patterns)
+{
+    for (size_t i = 0; i < values->count; i++)
+        if (client_properties_match((const char *)values->items[i]->key.data, patterns))
             return true;
     return false;
 }
 
+// librdkafka's files have no escapes and no encoding, and blanks around a value do not count. That applies to
+// its own keys, and to all keys of a file that is for it alone. A PEM value needs Java's rules for its lines.
+static bool take_literal(struct slice line, bool all_keys, struct config_values *values)
+{
+    const uint8_t *equals = memchr(line.data, '=', line.len);
+    if (!equals)
+        return false;
+    size_t at = (size_t)(equals - line.data);
+    char *key = slice_dup_str(config_trim(slice_of(line.data, at)));
+    bool literal = *key && !strpbrk(key, "#! \t:") && fnmatch("*.pem", key, 0) != 0 &&
+                   (all_keys || client_properties_match(key, librdkafka_keys));
+    struct slice value = config_trim(slice_of(equals + 1, line.len - at - 1));
+    struct strbuf latin1 = {0};
+    for (size_t i = 0; i < value.len; i++)
+        unicode_add(&latin1, value.data[i]);
+    if (literal)
+        set(values, key, slice_is_utf8(value) ? value : strbuf_slice(&latin1));
+    strbuf_fini(&latin1);
+    mem_free(key);
+    return literal;
+}
+
+// The lines that are not literal go to Java's parser, with their numbers unchanged.
+static int parse(struct slice text, bool all_keys, struct config_values *values, struct errmsg *msg)
+{
+    struct strbuf rest = {0};
+    bool continued = false;
+    for (size_t at = 0; at < text.len; at++) {
+        const uint8_t *end = memchr(text.data + at, '\n', text.len - at);
+        struct slice line = slice_of(text.data + at, end ? (size_t)(end - text.data) - at : text.len - at);
+        struct slice bare = config_trim(line);
+        if (continued || !take_literal(line, all_keys, values)) {
+            strbuf_add_slice(&rest, line);
+            continued = bare.len > 0 && bare.data[0] != '#' && bare.data[bare.len - 1] == '\\';
+        }
+        strbuf_add_char(&rest, '\n');
+        at += line.len;
+    }
+    int rc = config_values_add_file(values, strbuf_slice(&rest), msg);
+    strbuf_fini(&rest);
+    return rc;
+}
+
 static int read_file(const char *path, struct config_values *values, struct errmsg *msg)
 {
-    struct strbuf text = {0}, escaped = {0};
+    struct strbuf text = {0};
+    struct config_values keys;
+    config_values_init(&keys);
     int rc = load_text_file(path, &text, msg);
-    bool literal = false;
-    for (size_t i = 0; rc == 0 && i < text.len; i++) {
-        if (i == 0 || text.data[i - 1] == '\n')
-            literal = is_literal(text.data + i);
-        if (literal && text.data[i] == '\\')
-            strbuf_add_char(&escaped, '\\');
-        strbuf_add_char(&escaped, text.data[i]);
+    if (rc == 0) {
+        unicode_decode_file(&text);
+        (void)parse(strbuf_slice(&text), true, &keys, msg);
+        bool all_keys = has_any(&keys, librdkafka_keys) && !has_any(&keys, java_keys);
+        if ((rc = parse(strbuf_slice(&text), all_keys, values, msg)) != 0)
+            err_prefix(msg, "%s", path);
     }
-    if (rc == 0 && (rc = config_values_add_file(values, strbuf_slice(&escaped), msg)) != 0)
-        err_prefix(msg, "%s", path);
+    config_values_fini(&keys);
     strbuf_fini(&text);
-    strbuf_fini(&escaped);
     return rc;
 }
 

@@ -8,7 +8,7 @@
 #define TEXT_COLUMN 32 // where descriptions start
 
 const struct args_option help_options[] = {
-    {"help,h", NULL, "show this help"},
+    {"help,h", NULL, "show this help; --help=bash, --help=zsh and --help=fish print a completion script"},
     {"version", NULL, "show the version"},
     {0},
 };
@@ -64,18 +64,55 @@ static void print_common(FILE *out, const struct args_program *p)
     print_wrapped(out, 0, 0, p->footer);
 }
 
+// Where a command is listed: the index of its section, and its position in that section's text.
+struct place {
+    size_t section, position;
+};
+
+static struct place place_of(const struct args_program *p, const char *name)
+{
+    struct place found = {SIZE_MAX, 0};
+    for (size_t i = 0; p->sections && p->sections[i].title; i++) {
+        const char *list = p->sections[i].commands;
+        for (size_t at = 0, len = 0; list[at]; at += len + (list[at + len] == ',')) {
+            len = strcspn(list + at, ",");
+            if (strncmp(list + at, name, len) == 0 && name[len] == '\0')
+                return (struct place){i, at};
+            if (strncmp(list + at, name, len) == 0 && name[len] == ' ')
+                found = (struct place){i, at};
+        }
+    }
+    return found;
+}
+
+static void print_section(FILE *out, const struct args_program *p, const char *prefix, size_t section)
+{
+    bool other = section == SIZE_MAX;
+    const char *title = !other ? p->sections[section].title : p->sections ? "Other commands" : "Commands";
+    for (size_t at = 0, last = other ? 0 : strlen(p->sections[section].commands); at <= last; at++) {
+        for (const struct args_command *const *c = p->commands; *c; c++) {
+            struct place place = place_of(p, (*c)->name);
+            if (place.section != section || place.position != at ||
+                strncmp((*c)->name, prefix, strlen(prefix)) != 0)
+                continue;
+            if (title)
+                fprintf(out, "\n%s:\n", title);
+            title = NULL;
+            print_description(out, fprintf(out, "  %s", (*c)->name), (*c)->purpose);
+        }
+    }
+}
+
 bool help_print_commands(FILE *out, const struct args_program *p, const char *prefix)
 {
     bool found = false;
-    for (const struct args_command *const *c = p->commands; *c; c++) {
-        if (strncmp((*c)->name, prefix, strlen(prefix)) != 0)
-            continue;
-        if (!found)
-            fprintf(out, "%s: %s\n\nUsage: %s COMMAND [OPTION]...\n\nCommands:\n", p->name, p->purpose,
-                    p->name);
-        found = true;
-        print_description(out, fprintf(out, "  %s", (*c)->name), (*c)->purpose);
-    }
+    for (const struct args_command *const *c = p->commands; *c; c++)
+        found |= strncmp((*c)->name, prefix, strlen(prefix)) == 0;
+    if (found)
+        fprintf(out, "%s: %s\n\nUsage: %s COMMAND [OPTION]...\n", p->name, p->purpose, p->name);
+    for (size_t i = 0; p->sections && p->sections[i].title; i++)
+        print_section(out, p, prefix, i);
+    print_section(out, p, prefix, SIZE_MAX);
     if (found)
         fprintf(out, "\nRun '%s COMMAND --help' for a command's options.\n", p->name);
     if (*prefix)

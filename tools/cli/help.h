@@ -13,8 +13,7 @@ extern const struct args_option help_options[]; // --help and --version
 bool help_print_commands(FILE *out, const struct args_program *p, const char *prefix);
 void help_print_command(FILE *out, const struct args_program *p, const struct args_command *c);
 
-// The build runs each program with --help=man and --help=bash to make the files that it installs.
+// The build runs each program with --help=man to make the page that it installs.
 void help_print_man_page(FILE *out, const struct args_program *p);
-void help_print_completion(FILE *out, const struct args_program *p);
 
 #endif

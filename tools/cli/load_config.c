@@ -8,11 +8,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "tools/cli/named_file.h"
+
 #define FILE_BYTES_MAX (8u << 20)
 
 int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg)
 {
-    FILE *f = fopen(path, "rbe");
+    FILE *f = named_file_stream(path);
     if (!f)
         return err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(errno));
     char piece[4096];

@@ -57,6 +57,15 @@ void args_keep_last(struct args *a, const char *name)
     keep_last(a, find_option(a->command, name, strlen(name)));
 }
 
+bool args_add(struct args *a, const char *name, const char *value)
+{
+    const struct args_option *o = find_option(a->command, name, strlen(name));
+    if (!o || a->options_count == ARGS_OPTIONS_MAX)
+        return false;
+    a->options[a->options_count++] = (struct args_given){o, value};
+    return true;
+}
+
 // Scripts rely on a later value overriding an earlier one, but a user may have meant both.
 static bool reduce_to_one(struct args *a, const struct args_option *o)
 {

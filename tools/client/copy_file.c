@@ -2,6 +2,8 @@
 // Fetches and stores copies of the cluster metadata.
 #include "tools/client/copy_file.h"
 
+#include <errno.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -41,9 +43,26 @@ int copy_fetch(struct kclient_conn *conn, const struct kp_copy_metadata_request 
     return err;
 }
 
+static int write_to_output(const struct metadata_copy *copy, struct errmsg *msg)
+{
+    if (isatty(STDOUT_FILENO))
+        return err_set(msg, ERR_INVALID,
+                       "the copy is binary and secret; redirect standard output, or name a file");
+    struct strbuf bytes = {0};
+    int err = metadata_copy_encode(copy, true, &bytes, msg);
+    if (err == 0 &&
+        (fwrite(bytes.data, 1, bytes.len, stdout) != bytes.len || fflush(stdout) != 0 ||
+         (fsync(STDOUT_FILENO) != 0 && errno != EINVAL) || dup2(STDERR_FILENO, STDOUT_FILENO) < 0))
+        err = err_set(msg, ERR_IO, "standard output cannot be written: %s", strerror(errno));
+    strbuf_fini(&bytes);
+    return err;
+}
+
 int copy_file_write(const char *path, const struct metadata_copy *copy, struct errmsg *msg)
 {
     struct stat st;
+    if (strcmp(path, "-") == 0)
+        return write_to_output(copy, msg);
     if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode))
         return err_set(msg, ERR_INVALID, "%s is not a regular file", path);
     struct strbuf bytes, name;

@@ -14,6 +14,7 @@ int copy_fetch(struct kclient_conn *conn, const struct kp_copy_metadata_request 
 
 // Replaces `path` atomically and durably. Only its owner can read the file, which holds secrets. ERR_IO,
 // ERR_INVALID (it exists and is not a regular file), and the errors of metadata_copy_encode.
+// "-" is standard output; whatever the program prints afterwards goes to standard error.
 int copy_file_write(const char *path, const struct metadata_copy *copy, struct errmsg *msg);
 
 #endif

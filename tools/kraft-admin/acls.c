@@ -245,6 +245,7 @@ static const struct args_option remove_options[] = {
     {"pattern", "literal|prefixed|any|match", "as in acls list (default: literal with a resource, else any)"},
     {"all", NULL, "allow a filter without a resource or principal"},
     {"dry-run", NULL, "only list what would be removed"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option explain_options[] = {
@@ -270,6 +271,7 @@ const struct admin_verb acls_verbs[] = {
     {{.name = "acls remove",
       .purpose = "remove the ACLs that match a filter",
       .options = remove_options,
+      .flags = ADMIN_DELETES,
       .details = REPEATABLE,
       .example = "kraft-admin acls remove --principal User:alice --dry-run"},
      acls_remove},

@@ -4,12 +4,16 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/metadata_request.h"
+#include "tools/cli/terminal.h"
+#include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/no_quorum.h"
 
 #define RETRY_PAUSE_MS 100
@@ -19,20 +23,29 @@ static void __attribute__((format(printf, 2, 0))) say(struct admin *a, const cha
     struct errmsg said; // an argument may point into a->said
     va_list copy;
     va_copy(copy, args);
-    (void)vsnprintf(said.text, sizeof said.text, fmt, copy);
+    size_t len = (size_t)vsnprintf(said.text, sizeof said.text, fmt, copy);
     va_end(copy);
     if (!a->muted) {
+        char *text = mem_alloc(len + 1);
+        struct strbuf shown = {0};
+        (void)vsnprintf(text, len + 1, fmt, args);
+        terminal_escape(&shown, slice_of(text, len), "\n\t");
         fflush(stdout);
-        fprintf(stderr, "kraft-admin %s: ", a->verb);
-        vfprintf(stderr, fmt, args);
-        fputc('\n', stderr);
+        fprintf(stderr, "kraft-admin %s: %s\n", a->verb, strbuf_text(&shown));
+        strbuf_fini(&shown);
+        mem_free(text);
     }
     a->said = said;
 }
 
+bool admin_may_ask(const struct admin *a)
+{
+    return !args_flag(&a->args, "yes") && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
 bool admin_confirm(struct admin *a, const char *fmt, ...)
 {
-    if (args_flag(&a->args, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (!admin_may_ask(a))
         return true;
     va_list args;
     va_start(args, fmt);
@@ -82,8 +95,12 @@ int admin_failed(struct admin *a, int err)
 int admin_refusal(struct admin *a, struct slice subject, int error_code, struct slice message)
 {
     struct slice text = message.len ? message : slice_str(kafka_error_text(error_code));
-    return admin_refused(a, SLICE_FMT ": %s: " SLICE_FMT, SLICE_ARG(subject), kafka_error_name(error_code),
-                         SLICE_ARG(text));
+    const char *advice = error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? names_suggest(a, NAMES_TOPIC, subject)
+                         : error_code == KE_GROUP_ID_NOT_FOUND       ? names_suggest(a, NAMES_GROUP, subject)
+                                                                     : admin_denial(a, subject, error_code);
+    text.len -= *advice && text.len > 0 && text.data[text.len - 1] == '.';
+    return admin_refused(a, SLICE_FMT ": %s: " SLICE_FMT "%s", SLICE_ARG(subject),
+                         kafka_error_name(error_code), SLICE_ARG(text), advice);
 }
 
 const char *admin_need(struct admin *a, const char *option)
@@ -135,10 +152,17 @@ int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_re
     if (rc)
         return rc;
     int error = out->topics_count == 1 ? out->topics[0].error_code : KE_UNKNOWN_SERVER_ERROR;
-    if (error)
-        return err_set(&a->err, error == KE_UNKNOWN_TOPIC_OR_PARTITION ? ERR_NOTFOUND : ERR_AGAIN,
-                       "%s: %s: %s", topic, kafka_error_name(error), kafka_error_text(error));
-    return kclient_refresh(a->client, &a->err);
+    if (error == KE_NONE)
+        return kclient_refresh(a->client, &a->err);
+    bool muted = a->muted;
+    a->muted = true;
+    (void)admin_refusal(a, slice_str(topic), error, SLICE_NULL);
+    a->muted = muted;
+    a->err = a->said;
+    if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
+        return ERR_NOTFOUND;
+    return error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_INVALID_TOPIC_EXCEPTION ? ERR_INVALID
+                                                                                         : ERR_AGAIN;
 }
 
 bool admin_retry(struct admin *a, int64_t *since_ms)
@@ -187,19 +211,53 @@ int admin_flush(struct admin *a)
 
 int admin_print_json(json_t *document)
 {
-    json_dumpf(document, stdout, JSON_INDENT(2));
-    putchar('\n');
+    char *text = json_dumps(document, JSON_INDENT(2));
+    struct strbuf shown = {0};
+    terminal_escape(&shown, slice_str(text), "\n");
+    puts(strbuf_text(&shown));
+    strbuf_fini(&shown);
+    free(text);
     json_decref(document);
     return ADMIN_OK;
 }
 
 int admin_print(struct admin *a, json_t *answer, const struct view *view)
 {
+    a->rows_printed += json_is_array(answer) ? json_array_size(answer) : 1;
     if (a->json)
         return admin_print_json(answer);
     view_print(view, answer, stdout);
     json_decref(answer);
     return ADMIN_OK;
+}
+
+struct sorted_row {
+    json_t *row, *key;
+    size_t position;
+};
+
+static int compare_rows(const void *a, const void *b)
+{
+    const struct sorted_row *x = a, *y = b;
+    json_int_t left = json_integer_value(x->key), right = json_integer_value(y->key);
+    int order = json_is_string(x->key) && json_is_string(y->key)
+                    ? strcmp(json_string_value(x->key), json_string_value(y->key))
+                    : (left > right) - (left < right);
+    return order ? order : (x->position > y->position) - (x->position < y->position);
+}
+
+void admin_sort(json_t *rows, const char *key)
+{
+    size_t count = json_array_size(rows);
+    struct sorted_row *sorted = mem_calloc(count + 1, sizeof *sorted);
+    for (size_t i = 0; i < count; i++) {
+        json_t *row = json_incref(json_array_get(rows, i));
+        sorted[i] = (struct sorted_row){row, key ? json_object_get(row, key) : row, i};
+    }
+    qsort(sorted, count, sizeof *sorted, compare_rows);
+    for (size_t i = 0; i < count; i++)
+        json_array_set_new(rows, i, sorted[i].row);
+    mem_free(sorted);
 }
 
 json_t *admin_text(struct slice s)

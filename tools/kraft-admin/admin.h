@@ -17,6 +17,12 @@
 #define ADMIN_UNREACHABLE 3 // no server answers
 
 #define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
+#define ADMIN_DELETES                                                                                        \
+    2u // in a command's flags: at a terminal, it runs with --dry-run first and asks to go on
+#define ADMIN_YES_OPTION                                                                                     \
+    {                                                                                                        \
+        "yes", NULL, "do not ask at a terminal"                                                              \
+    }
 #define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient.dial_ms
 
 struct admin {
@@ -30,6 +36,11 @@ struct admin {
     bool muted;             // messages are not printed; for commands that poll, and for optional requests
     struct errmsg said;     // the last message, printed or not
     bool impatient; // a request for the active controller fails as soon as no majority of voters answers
+    bool patient;   // requests outlast a lost quorum until --timeout, unless `impatient` is set
+    int64_t voters_seen_ms; // private to no_quorum.c
+    bool majority_lost;     // the same
+    size_t rows_printed;    // by admin_print
+    json_t *names;          // private to names.c
     const struct kp_describe_voters_response
         *no_quorum;                // the voters, if the last such request failed for that
     struct admin_session *session; // private to session.c
@@ -62,10 +73,18 @@ int admin_run(const struct args *args);
 // Opens a->client unless it is open. ADMIN_OK, or an exit code after printing the error.
 int admin_connect(struct admin *a);
 void admin_disconnect(struct admin *a);
+const struct config_values *admin_properties(const struct admin *a); // empty until admin_connect
+
+// completion.c: the `complete` of the program.
+void admin_complete(const struct args *args, const struct args_option *option, const char *name);
+// denial.c: for a refusal by the authorizer, "; " and who lacks which operation. Otherwise empty.
+const char *admin_denial(struct admin *a, struct slice subject, int error_code);
 
 // At a terminal, prints the warning and asks whether to go on. Returns true at once for a script, or if the
 // command has --yes.
 bool admin_confirm(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+bool admin_may_ask(const struct admin *a); // whether admin_confirm would
 
 // Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
 int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -87,7 +106,7 @@ int admin_call_node(struct admin *a, node_id node, int api_key, int version, con
 int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out);
 
 // Refreshes a topic's metadata and the broker addresses without printing. Returns 0, or an error code with
-// a->err set: ERR_NOTFOUND if the topic does not exist.
+// a->err set: ERR_NOTFOUND if the topic does not exist, ERR_INVALID for another refusal that lasts.
 int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out);
 // Pauses before a retry. Returns false once failures have lasted for --timeout. Zero *since_ms on progress.
 bool admin_retry(struct admin *a, int64_t *since_ms);
@@ -101,6 +120,8 @@ int admin_flush(struct admin *a);
 int admin_print(struct admin *a, json_t *answer, const struct view *view);
 // Prints and frees the document of --output json.
 int admin_print_json(json_t *document);
+// Orders an array by a field of its objects, or by its values if `key` is NULL. Equal ones keep their order.
+void admin_sort(json_t *rows, const char *key);
 json_t *admin_text(struct slice s); // JSON text; null stays null
 // "1,2,3" of an array of numbers, from the arena.
 const char *admin_numbers(struct admin *a, const int32_t *numbers, int32_t count);

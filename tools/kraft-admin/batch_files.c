@@ -11,6 +11,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/builder.h"
+#include "tools/cli/named_file.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
 
@@ -24,7 +25,7 @@ struct found_marker {
 static int map_file(const char *path, struct slice *out, struct errmsg *msg)
 {
     struct stat info;
-    int err = 0, fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int err = 0, fd = named_file_open(path, O_NONBLOCK);
     if (fd < 0 || fstat(fd, &info) != 0) {
         err = err_set(msg, ERR_IO, "%s: %s", path, strerror(errno));
     } else if (!S_ISREG(info.st_mode)) {

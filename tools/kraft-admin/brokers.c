@@ -46,10 +46,11 @@ static json_t *broker_json(struct admin *a, const struct inventory *inv, const s
         if (addresses->brokers[i].broker_id == b->info.broker_id)
             address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
                                    addresses->brokers[i].port);
-    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:I, s:s?}", "broker", b->info.broker_id,
-                     "address", admin_text(slice_str(address)), "state", inventory_broker_state(b), "drained",
-                     b->info.drained, "rack", admin_text(b->info.rack), "replicas", b->replicas, "in_sync",
-                     b->in_sync, "leaders", b->leaders, "bytes", (json_int_t)b->bytes, "free_bytes",
+    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?}", "broker",
+                     b->info.broker_id, "address", admin_text(slice_str(address)), "state",
+                     inventory_broker_state(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
+                     "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes",
+                     (json_int_t)b->bytes, "bytes_partial", b->bytes_partial, "free_bytes",
                      (json_int_t)b->free_bytes, "hint", hint_for(a, b, inv->partitions_count > 0));
 }
 
@@ -70,7 +71,7 @@ static int list(struct admin *a)
                                                  {"REPLICAS", "{replicas}"},
                                                  {"IN SYNC", "{in_sync}"},
                                                  {"LEADERS", "{leaders}"},
-                                                 {"SIZE", "{bytes/size}"},
+                                                 {"SIZE", "{bytes_partial?at least :}{bytes/size}"},
                                                  {"FREE", "{free_bytes/size}"}}};
     struct inventory inv;
     a->impatient = true;
@@ -107,17 +108,20 @@ static json_t *topics_json(const struct inventory *inv, broker_id id)
     for (const struct inventory_partition *p = inv->partitions, *end = p + inv->partitions_count; p < end;) {
         const topic_info *topic = p->topic;
         json_int_t replicas = 0, in_sync = 0, leaders = 0, bytes = 0;
+        bool partial = false;
         for (; p < end && p->topic == topic; p++) {
             bool held = broker_list_has(BROKER_LIST(p->info, replicas), id);
             replicas += held;
             in_sync += broker_list_has(BROKER_LIST(p->info, isr), id);
             leaders += p->info->leader == id;
             bytes += held ? p->size : 0;
+            partial |= held && !p->measured;
         }
         if (replicas > 0)
-            json_array_append_new(rows, json_pack("{s:o, s:I, s:I, s:I, s:I}", "topic",
-                                                  admin_text(topic->name), "replicas", replicas, "in_sync",
-                                                  in_sync, "leaders", leaders, "bytes", bytes));
+            json_array_append_new(rows,
+                                  json_pack("{s:o, s:I, s:I, s:I, s:I, s:b}", "topic",
+                                            admin_text(topic->name), "replicas", replicas, "in_sync", in_sync,
+                                            "leaders", leaders, "bytes", bytes, "bytes_partial", partial));
     }
     return rows;
 }
@@ -138,14 +142,15 @@ static int describe(struct admin *a)
 {
     static const struct view view = {
         .line = "broker {broker}  {address|-}  {state}  rack {rack|-}\n{replicas} replica{replicas#}, "
-                "{in_sync} in sync, {leaders} leader{leaders#}, {bytes/size} used, {free_bytes/size} free",
+                "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
+                "{free_bytes/size} free",
         .pairs = "log_dirs",
         .rows = "topics",
         .columns = {{"TOPIC", "{topic}"},
                     {"REPLICAS", "{replicas}"},
                     {"IN SYNC", "{in_sync}"},
                     {"LEADERS", "{leaders}"},
-                    {"SIZE", "{bytes/size}"}}};
+                    {"SIZE", "{bytes_partial?at least :}{bytes/size}"}}};
     broker_id id;
     struct inventory inv;
     int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &inv) : ADMIN_USAGE;

@@ -52,6 +52,7 @@ static int cluster(struct admin *a)
                                                admin_text(b->rack), "fenced", b->is_fenced, "controller",
                                                b->broker_id == r.controller_id));
     }
+    admin_sort(nodes, "node");
     return admin_print(a,
                        json_pack("{s:o, s:i, s:o}", "cluster_id", admin_text(r.cluster_id), "controller",
                                  r.controller_id, "nodes", nodes),

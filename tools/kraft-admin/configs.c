@@ -4,12 +4,14 @@
 
 #include <ctype.h>
 
+#include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tools/cli/quantity.h"
+#include "tools/kraft-admin/units.h"
 
 #define SOURCE_TOPIC 1 // where a value comes from, as DescribeConfigs says it
 #define SOURCE_CLUSTER 3
@@ -21,6 +23,45 @@ static const char *source_name(int source)
         "unknown", "topic",         "broker",         "cluster", "server.properties",
         "default", "broker logger", "client metrics", "group"};
     return source >= 0 && source < (int)(sizeof(names) / sizeof(names[0])) ? names[source] : "unknown";
+}
+
+// ---- units
+
+static bool ends_with(const char *text, const char *end)
+{
+    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+// The milliseconds in the unit of a time key; 0 for other keys.
+static int64_t time_unit_of(const char *key)
+{
+    static const struct {
+        const char *suffix;
+        int64_t ms;
+    } times[] = {{".ms", 1}, {".seconds", 1000}, {".minutes", 60000}, {".hours", 3600000}};
+    for (size_t i = 0; i < sizeof times / sizeof *times; i++)
+        if (ends_with(key, times[i].suffix))
+            return times[i].ms;
+    return 0;
+}
+
+static bool is_size(const char *key)
+{
+    return strstr(key, "bytes") || ends_with(key, "throttled.rate") || ends_with(key, "buffer.size");
+}
+
+// For people, a large time or size is followed by what it comes to: "604800000 (7 d)".
+static json_t *value_json(struct admin *a, struct slice name, struct slice value)
+{
+    const char *key = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(name));
+    int64_t number = 0, ms = 0, unit = time_unit_of(key);
+    if (a->json || value.len == 0 || !config_read_long(value, &number) || number == INT64_MAX)
+        return admin_text(value);
+    if (!__builtin_mul_overflow(number, unit, &ms) && ms >= 60 * unit && ms >= 1000)
+        return json_sprintf("%lld (%s)", (long long)number, units_period(ms).text);
+    if (unit == 0 && is_size(key) && number >= 1000)
+        return json_sprintf("%lld (%s)", (long long)number, units_bytes(number).text);
+    return admin_text(value);
 }
 
 // ---- reading
@@ -173,12 +214,18 @@ static int configs_describe(struct admin *a)
         found = true;
         json_array_append_new(rows,
                               json_pack("{s:o, s:o, s:s, s:b, s:b, s:o}", "key", admin_text(c->name), "value",
-                                        admin_text(c->value), "source", source_name(c->config_source),
-                                        "read_only", c->read_only, "sensitive", c->is_sensitive,
-                                        "documentation", admin_text(c->documentation)));
+                                        value_json(a, c->name, c->value), "source",
+                                        source_name(c->config_source), "read_only", c->read_only, "sensitive",
+                                        c->is_sensitive, "documentation", admin_text(c->documentation)));
     }
+    admin_sort(rows, "key");
     (void)admin_print(a, rows, &view);
-    return found || !key ? ADMIN_OK : admin_refused(a, "there is no config %s", key);
+    const char *similar = key && type != CONFIG_RESOURCE_BROKER_LOGGER
+                              ? config_nearest((enum config_kind)type, slice_str(key))
+                              : NULL;
+    return found || !key ? ADMIN_OK
+                         : admin_refused(a, "there is no config %s%s%s", key,
+                                         similar ? "; did you mean " : "", similar ? similar : "");
 }
 
 // ---- changing
@@ -200,30 +247,19 @@ static void warn_if_ignored(const struct admin *a, struct slice key)
                 SLICE_ARG(key), config_why_ignored(known));
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
-}
-
 struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value)
 {
-    static const struct {
-        const char *suffix;
-        int64_t ms;
-    } times[] = {{".ms", 1}, {".seconds", 1000}, {".minutes", 60000}, {".hours", 3600000}};
     const struct config_key *known = config_find((enum config_kind)type, key);
     int64_t number;
     bool has_unit = *value && isalpha((unsigned char)value[strlen(value) - 1]); // 1.5 must not become 1 byte
     if (!known || (known->type != CONFIG_LONG && known->type != CONFIG_INT) || !has_unit)
         return slice_str(value);
-    for (size_t i = 0; i < sizeof times / sizeof *times; i++)
-        if (ends_with(known->name, times[i].suffix))
-            return slice_str(quantity_duration(value, &number) && number % times[i].ms == 0
-                                 ? arena_printf(&a->arena, "%lld", (long long)(number / times[i].ms))
-                                 : value);
-    bool is_size = strstr(known->name, "bytes") || ends_with(known->name, "throttled.rate") ||
-                   ends_with(known->name, "buffer.size");
-    return slice_str(is_size && quantity_bytes(value, "/s", &number)
+    int64_t unit = time_unit_of(known->name);
+    if (unit > 0)
+        return slice_str(quantity_duration(value, &number) && number % unit == 0
+                             ? arena_printf(&a->arena, "%lld", (long long)(number / unit))
+                             : value);
+    return slice_str(is_size(known->name) && quantity_bytes(value, "/s", &number)
                          ? arena_printf(&a->arena, "%lld", (long long)number)
                          : value);
 }

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin consume: records of a topic to standard output.
+// kraft-admin consume: records of topics to standard output.
 //
 // With --group, offsets are committed between two rounds of fetches, once the records are written out.
 #include <poll.h>
+#include <unistd.h>
 
 #include "core/base/mem.h"
 #include "tools/kraft-admin/consumer.h"
 #include "tools/kraft-admin/group_member.h"
+#include "tools/kraft-admin/names.h"
+#include "tools/kraft-admin/profile.h"
 #include "tools/kraft-admin/record_text.h"
 #include "tools/kraft-admin/share_consumer.h"
 #include "tools/kraft-admin/time_text.h"
@@ -21,16 +24,49 @@ struct consume {
     struct consumer_range range; // which of them
     struct record_format format; // of a record
     struct group_member member;  // with --group
+    json_t *names;               // of the topics
     int64_t heartbeat_ms;        // when the last one was sent
 };
 
 static void print_record(struct consumer *consumer, const struct source_partition *s, const struct record *r)
 {
     const struct consume *c = consumer->data;
-    record_print(&c->format, consumer->topic, s->index, r, stdout);
+    record_print(&c->format, s->topic->name, s->index, r, stdout);
+}
+
+// Without traffic, a terminal would show nothing at all.
+static void announce(const struct consume *c)
+{
+    const struct consumer *consumer = &c->consumer;
+    struct admin *a = consumer->a;
+    const char *group = args_value(&a->args, args_flag(&a->args, "group") ? "group" : "share-group");
+    bool only_new =
+        c->range.place == OFFSET_LATEST && c->range.offset < 0 && c->range.since_ms < 0 && c->range.last == 0;
+    if (!consumer->exit_eof && isatty(STDERR_FILENO) && isatty(STDOUT_FILENO))
+        (void)admin_refused(a, "waiting for records of %s%s%s%s%s; Ctrl-C ends it", consumer->topics->name,
+                            consumer->topics_count > 1 ? " and the other topics" : "",
+                            group ? " in group " : "", group ? group : "",
+                            only_new && !group ? " (--from-beginning prints the earlier ones)" : "");
 }
 
 // ---- in a group
+
+static bool names_partitions(const struct consume *c)
+{
+    for (size_t i = 0; i < c->consumer.topics_count; i++)
+        if (strchr(c->consumer.topics[i].name, ':'))
+            return true;
+    return false;
+}
+
+static int begin_in_group(struct consume *c)
+{
+    c->consumer.a->patient = true;
+    int status = consumer_check_topics(&c->consumer);
+    if (status == ADMIN_OK)
+        announce(c);
+    return status;
+}
 
 static int commit(struct consume *c)
 {
@@ -38,11 +74,14 @@ static int commit(struct consume *c)
     for (int32_t i = 0; i < c->consumer.sources_count; i++) {
         struct source_partition *s = &c->consumer.sources[i];
         if (s->next != s->committed)
-            json_object_set_new(group_row(table, c->member.topic, s->index), "new_offset",
+            json_object_set_new(group_row(table, s->topic->name, s->index), "new_offset",
                                 json_integer(s->next));
         s->committed = s->next;
     }
-    int status = member_commit(&c->member, table);
+    // A commit names its topic, which must still be the one that these offsets belong to.
+    int status = json_object_size(table) > 0 ? consumer_check_topics(&c->consumer) : ADMIN_OK;
+    if (status == ADMIN_OK)
+        status = member_commit(&c->member, table);
     group_release(&c->member.client);
     return status;
 }
@@ -86,10 +125,16 @@ static int consume_generation(struct consume *c, bool *again)
     consumer->sources = mem_calloc(json_object_size(assigned), sizeof *consumer->sources);
     for (void *it = json_object_iter(assigned); it; it = json_object_iter_next(assigned, it)) {
         const json_t *row = json_object_iter_value(it);
+        struct source_topic *topic = consumer->topics;
+        while (strcmp(topic->name, field_text(row, "topic")) != 0)
+            topic++;
+        int32_t index = (int32_t)field_number(row, "partition");
+        bool is_new = topic->partitions > 0 && index >= topic->partitions && !json_object_get(row, "resumed");
         consumer->sources[consumer->sources_count++] =
-            (struct source_partition){.index = (int32_t)field_number(row, "partition"),
+            (struct source_partition){.topic = topic,
+                                      .index = index,
                                       .leader = -1,
-                                      .next = field_number(row, "new_offset"),
+                                      .next = field_number(row, is_new ? "start_offset" : "new_offset"),
                                       .stop = INT64_MAX,
                                       .committed = -1};
     }
@@ -107,12 +152,11 @@ static int consume_generation(struct consume *c, bool *again)
 static int consume_in_group(struct consume *c)
 {
     struct admin *a = c->consumer.a;
-    json_t *partitions;
-    int status = member_open(&c->member, a, c->consumer.topic);
-    if (status == ADMIN_OK && (c->range.partition >= 0 || strchr(c->member.topic, ':')))
+    int status = member_open(&c->member, a, c->names);
+    if (status == ADMIN_OK && (c->range.partition >= 0 || names_partitions(c)))
         status = admin_usage(a, "the group assigns the partitions; with --group, name only the topic");
     if (status == ADMIN_OK)
-        status = group_select(&c->member.client, &partitions); // the topic must exist
+        status = begin_in_group(c);
     c->member.client.retry_until = consumer_only_follows(&c->consumer) ? &interrupted : NULL;
     c->consumer.after_round = keep_membership;
     c->consumer.interrupted = &interrupted;
@@ -148,13 +192,15 @@ static int check_share_options(struct consume *c)
         if (args_flag(&a->args, refused[i].option))
             return admin_usage(a, "--%s does not go with --share-group: %s", refused[i].option,
                                refused[i].why);
-    return strchr(c->consumer.topic, ':') ? admin_usage(a, "%s; name only the topic", assigns) : ADMIN_OK;
+    if (c->consumer.topics_count > 1)
+        return admin_usage(a, "--share-group reads one topic");
+    return names_partitions(c) ? admin_usage(a, "%s; name only the topic", assigns) : ADMIN_OK;
 }
 
 static int consume_in_share_group(struct consume *c)
 {
     int status = check_share_options(c);
-    if (status)
+    if (status || (status = begin_in_group(c)))
         return status;
     c->consumer.interrupted = &interrupted;
     (void)signal(SIGPIPE, SIG_IGN);
@@ -183,8 +229,10 @@ static int read_offset(struct admin *a, struct consumer_range *r)
     r->offset = -1;
     r->place = beginning ? OFFSET_EARLIEST : OFFSET_LATEST;
     int64_t number;
-    if (args_is(args, "offset", "earliest") || args_is(args, "offset", "latest"))
-        r->place = args_is(args, "offset", "earliest") ? OFFSET_EARLIEST : OFFSET_LATEST;
+    if (args_is(args, "offset", "earliest") || args_is(args, "offset", "start"))
+        r->place = OFFSET_EARLIEST;
+    else if (args_is(args, "offset", "latest") || args_is(args, "offset", "end"))
+        r->place = OFFSET_LATEST;
     else if (!args_number(args, "offset", -CONSUMER_LAST_MAX, INT64_MAX, 0, &number))
         return admin_usage(a,
                            "--offset must be a number, earliest, latest, or -1 to -%d for the last records",
@@ -229,7 +277,7 @@ static int read_options(struct consume *c)
     struct args *args = &a->args;
     const char *format = a->json ? "json" : args_value(args, "format"),
                *separator = args_value(args, "key-separator");
-    if (!(consumer->topic = admin_need(a, "topic")) || read_range(a, &c->range))
+    if (!admin_need(a, "topic") || read_range(a, &c->range))
         return ADMIN_USAGE;
     if (!args_number(args, "max-messages", 0, INT64_MAX, INT64_MAX, &consumer->left) ||
         !args_number(args, "idle-timeout", 0, INT32_MAX, -1, &consumer->idle_ms))
@@ -245,11 +293,59 @@ static int read_options(struct consume *c)
     return ADMIN_OK;
 }
 
+#define STARTS "from-beginning|offset|since|until|last"
+#define PLAIN_DESERIALIZERS                                                                                  \
+    "org.apache.kafka.common.serialization.StringDeserializer|org.apache.kafka.common.serialization."        \
+    "ByteArrayDeserializer"
+
+static void apply_properties(struct admin *a)
+{
+    static const struct profile_option of_any[] = {
+        {"group.id", "", NULL, NULL, "group|share-group"},
+        {"enable.auto.commit", "true", NULL, NULL, NULL},
+        {"key.deserializer", PLAIN_DESERIALIZERS, NULL, NULL, NULL},
+        {"value.deserializer", PLAIN_DESERIALIZERS, NULL, NULL, NULL},
+        // A share group decides on these itself.
+        {"isolation.level", "read_committed", "committed", NULL, "isolation-level|committed"},
+        {"isolation.level", "read_uncommitted", NULL, NULL, NULL},
+        {"auto.offset.reset", "earliest|smallest|beginning", "from-beginning", NULL, STARTS},
+        {"auto.offset.reset", "latest|largest|end", NULL, NULL, NULL},
+        {0}};
+    static const char *const of_producers[] = {
+        "*acks", "compression.*", "enable.idempotence", "partitioner*", "transaction*", "*.serializer", NULL};
+    const struct profile_option in_share_group[] = {of_any[0], of_any[1], of_any[2], of_any[3], {0}};
+    profile_apply(a, args_flag(&a->args, "share-group") ? in_share_group : of_any, of_producers);
+}
+
+static int select_topics(struct consume *c)
+{
+    struct consumer *consumer = &c->consumer;
+    int status = names_select(consumer->a, NAMES_TOPIC, true, &c->names);
+    if (status)
+        return status;
+    consumer->topics_count = json_array_size(c->names);
+    consumer->topics = mem_calloc(consumer->topics_count, sizeof *consumer->topics);
+    for (size_t i = 0; i < consumer->topics_count; i++)
+        consumer->topics[i].name = names_at(c->names, i);
+    c->format.with_topic = !names_is_single(consumer->a, NAMES_TOPIC);
+    return ADMIN_OK;
+}
+
+static int consume_alone(struct consume *c)
+{
+    int status = consumer_seek(&c->consumer, &c->range);
+    if (status)
+        return status;
+    announce(c);
+    return consumer_run(&c->consumer);
+}
+
 static int consume(struct admin *a)
 {
     struct consume c = {.consumer = {.a = a, .deliver = print_record, .data = &c}};
+    apply_properties(a);
     int status = read_options(&c);
-    if (status)
+    if (status || (status = select_topics(&c)))
         return status;
     static const size_t output_bytes = 256 << 10;
     char *buffer = mem_alloc(output_bytes);
@@ -259,18 +355,20 @@ static int consume(struct admin *a)
         status = consume_in_share_group(&c);
     else if (args_flag(&a->args, "group"))
         status = consume_in_group(&c);
-    else if ((status = consumer_seek(&c.consumer, &c.range)) == ADMIN_OK)
-        status = consumer_run(&c.consumer);
+    else
+        status = consume_alone(&c);
     fflush(stdout);
     setvbuf(stdout, NULL, _IONBF, 0);
     mem_free(buffer);
     codec_cache_destroy(c.consumer.cache);
     consumer_drop_sources(&c.consumer);
+    mem_free(c.consumer.topics);
     return status;
 }
 
 static const struct args_option consume_options[] = {
-    {"topic", "NAME", "the topic (required)"},
+    {"topic", "NAME", "the topic or a pattern (required); name several as operands"},
+    NAMES_REGEX_OPTION,
     {"group", "ID", "join this consumer group: start at its committed offsets, and commit what is printed"},
     {"share-group", "ID", "join this share group, and accept each record once it is printed"},
     {"partition", "N", "the partition (default: all)"},
@@ -278,7 +376,7 @@ static const struct args_option consume_options[] = {
     {"offset", "WHERE",
      "start at earliest, latest, the last N records of each partition with -N, or a number together with "
      "--partition"},
-    {"last", "N", "print the newest N records of the topic and exit"},
+    {"last", "N", "print the newest N records of each topic and exit"},
     {"follow", NULL, "go on with new records after --last"},
     {"since", "TIME", "start at this time: " TIME_TEXT_EXAMPLES},
     {"until", "TIME",
@@ -296,12 +394,14 @@ static const struct args_option consume_options[] = {
 
 const struct admin_verb consume_verbs[] = {
     {{.name = "consume",
-      .positional = "TOPIC",
-      .purpose = "print the records of a topic",
+      .positional = "TOPIC...",
+      .operands_repeat = true,
+      .purpose = "print the records of topics",
       .options = consume_options,
       .details =
           "A template has %k key, %v value, %h headers, %T timestamp, %t topic, %p partition, %o offset, "
-          "%%, \\t, \\r, \\n and \\\\.",
+          "%%, \\t, \\r, \\n and \\\\. At a terminal, control characters are escaped; a pipe gets every "
+          "byte.",
       .example = "kraft-admin consume orders --last 10\n"
                  "kraft-admin consume orders --since 2h --until 1h --format json"},
      consume},

@@ -2,11 +2,12 @@
 // Turns offsets, times and "the last N records" into a start and a stop offset for each partition.
 //
 // Compaction and transactions leave gaps between offsets, so the last records are found by reading backwards
-// in windows that double.
+// in windows that double. Each topic is handled by a consumer of its own.
 #include <stdlib.h>
 
 #include "core/base/mem.h"
 #include "tools/kraft-admin/consumer.h"
+#include "tools/kraft-admin/no_quorum.h"
 #include "tools/kraft-admin/topics.h"
 
 struct mark {
@@ -27,7 +28,8 @@ static void add_sources(struct consumer *c, int32_t only, const struct partition
     c->sources = mem_calloc((size_t)count + 1, sizeof *c->sources);
     for (int32_t i = 0; i < count; i++)
         if (only < 0 || rows[i].partition == only)
-            c->sources[c->sources_count++] = (struct source_partition){.index = rows[i].partition,
+            c->sources[c->sources_count++] = (struct source_partition){.topic = c->topics,
+                                                                       .index = rows[i].partition,
                                                                        .leader = rows[i].leader,
                                                                        .next = rows[i].offset,
                                                                        .stop = INT64_MAX};
@@ -39,8 +41,8 @@ static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct p
 {
     for (int64_t since = 0;; arena_reset(&c->a->arena)) {
         struct kp_metadata_response m;
-        int rc = admin_find_leaders(c->a, c->topic, &m);
-        if (rc == ERR_NOTFOUND || rc == ERR_UNSUPPORTED)
+        int rc = consumer_look_up(c, c->topics, &m);
+        if (rc == ERR_NOTFOUND || rc == ERR_INVALID || rc == ERR_UNSUPPORTED)
             return rc;
         if (rc == 0) {
             bool again = false;
@@ -54,6 +56,8 @@ static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct p
         }
         if (!admin_retry(c->a, &since))
             return rc;
+        if (no_quorum_ends_retries(c->a, since))
+            return rc ? rc : ERR_AGAIN;
     }
 }
 
@@ -61,7 +65,7 @@ static int check_rows(struct consumer *c, int32_t only, const struct partition_o
 {
     for (int32_t i = 0; i < count; i++)
         if (rows[i].error && (only < 0 || rows[i].partition == only))
-            return admin_refused(c->a, "%s-%d: %s: %s", c->topic, rows[i].partition,
+            return admin_refused(c->a, "%s-%d: %s: %s", c->topics->name, rows[i].partition,
                                  kafka_error_name(rows[i].error), kafka_error_text(rows[i].error));
     return ADMIN_OK;
 }
@@ -92,9 +96,11 @@ static void note_record(struct consumer *c, const struct source_partition *s, co
 static int scan(const struct consumer *c, struct source_partition *s, int64_t from, int64_t to,
                 struct ring *ring)
 {
-    struct source_partition window = {.index = s->index, .leader = s->leader, .next = from, .stop = to};
+    struct source_partition window = {
+        .topic = s->topic, .index = s->index, .leader = s->leader, .next = from, .stop = to};
     struct consumer reader = {.a = c->a,
-                              .topic = c->topic,
+                              .topics = c->topics,
+                              .topics_count = 1,
                               .sources = &window,
                               .sources_count = 1,
                               .left = INT64_MAX,
@@ -169,7 +175,7 @@ static int seek_last(struct consumer *c, const struct consumer_range *range)
 }
 
 // The end is listed first and lowered from there, so that a record that arrives meanwhile is not skipped.
-int consumer_seek(struct consumer *c, const struct consumer_range *range)
+static int seek_topic(struct consumer *c, const struct consumer_range *range)
 {
     struct partition_offset *rows = NULL;
     int32_t count = 0, only = range->partition;
@@ -180,8 +186,9 @@ int consumer_seek(struct consumer *c, const struct consumer_range *range)
         return admin_failed(c->a, rc);
     int status = range->offset >= 0 && !bounded ? ADMIN_OK : check_rows(c, only, rows, count);
     add_sources(c, only, rows, count);
+    c->topics->partitions = count;
     if (c->sources_count == 0)
-        return admin_refused(c->a, "%s has no partition %d", c->topic, only);
+        return admin_refused(c->a, "%s has no partition %d", c->topics->name, only);
     for (int32_t i = 0; bounded && i < c->sources_count; i++)
         c->sources[i].stop = c->sources[i].next;
     if (status == ADMIN_OK && range->until_ms >= 0)
@@ -196,5 +203,25 @@ int consumer_seek(struct consumer *c, const struct consumer_range *range)
         status = lower_to(c, only, range->since_ms >= 0 ? range->since_ms : range->place, false);
     for (int32_t i = 0; !range->stop_at_end && i < c->sources_count; i++)
         c->sources[i].stop = INT64_MAX;
+    return status;
+}
+
+int consumer_seek(struct consumer *c, const struct consumer_range *range)
+{
+    int status = ADMIN_OK;
+    for (size_t t = 0; status == ADMIN_OK && t < c->topics_count; t++) {
+        struct consumer one = {.a = c->a,
+                               .topics = &c->topics[t],
+                               .topics_count = 1,
+                               .committed = c->committed,
+                               .cache = c->cache};
+        status = seek_topic(&one, range);
+        c->sources = mem_realloc(c->sources, ((size_t)c->sources_count + (size_t)one.sources_count + 1) *
+                                                 sizeof *c->sources);
+        for (int32_t i = 0; i < one.sources_count; i++)
+            c->sources[c->sources_count++] = one.sources[i];
+        mem_free(one.sources);
+    }
+    c->grows = range->partition < 0 && !range->stop_at_end;
     return status;
 }

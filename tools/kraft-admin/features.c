@@ -60,6 +60,14 @@ static int apis(struct admin *a)
     return admin_print(a, rows, &view);
 }
 
+static int level_in(const struct kp_api_versions_response *r, struct slice feature)
+{
+    for (int32_t i = 0; i < r->finalized_features_count; i++)
+        if (slice_equal(r->finalized_features[i].name, feature))
+            return r->finalized_features[i].max_version_level;
+    return 0;
+}
+
 static int features_describe(struct admin *a)
 {
     struct kp_api_versions_response r;
@@ -72,14 +80,12 @@ static int features_describe(struct admin *a)
     json_t *rows = json_array();
     for (int32_t i = 0; i < r.supported_features_count; i++) {
         const struct kp_api_versions_response_supported_feature_key *f = &r.supported_features[i];
-        int level = 0;
-        for (int32_t k = 0; k < r.finalized_features_count; k++)
-            if (slice_equal(r.finalized_features[k].name, f->name))
-                level = r.finalized_features[k].max_version_level;
+        int level = level_in(&r, f->name);
         json_array_append_new(rows, json_pack("{s:o, s:i, s:i, s:i}", "feature", admin_text(f->name), "level",
                                               level, "min_supported", f->min_version, "max_supported",
                                               f->max_version));
     }
+    admin_sort(rows, "feature");
     return admin_print(a, rows, &view);
 }
 
@@ -92,6 +98,34 @@ static long parse_level(struct slice feature, const char *text)
         return level;
     level = metadata_version_parse(slice_of(text, strlen(text)));
     return level > 0 && slice_equal_str(feature, "metadata.version") ? level : -1;
+}
+
+// A controller may accept a lower level as an upgrade that has already happened, and keep the higher one.
+static int report_levels(struct admin *a, const struct kp_update_features_request *q)
+{
+    struct kp_api_versions_response known;
+    a->muted = true;
+    bool answered = ask(a, &known) == ADMIN_OK;
+    a->muted = false;
+    json_t *levels = json_object();
+    for (int32_t i = 0; i < q->feature_updates_count; i++) {
+        const struct kp_update_features_request_feature_update_key *u = &q->feature_updates[i];
+        int level = answered ? level_in(&known, u->feature) : 0;
+        bool stays = level > u->max_version_level && !u->allow_downgrade;
+        json_object_setn_new(levels, (const char *)u->feature.data, u->feature.len,
+                             json_integer(stays ? level : u->max_version_level));
+        if (!a->json && stays)
+            printf(SLICE_FMT " stays at level %d; --downgrade would lower it\n", SLICE_ARG(u->feature),
+                   level);
+        else if (!a->json)
+            printf("%s " SLICE_FMT " at level %d\n", q->validate_only ? "would set" : "set",
+                   SLICE_ARG(u->feature), u->max_version_level);
+    }
+    if (a->json)
+        admin_print_json(json_pack("{s:i, s:b, s:O}", "features", q->feature_updates_count, "dry_run",
+                                   q->validate_only, "levels", levels));
+    json_decref(levels);
+    return ADMIN_OK;
 }
 
 static int features_set(struct admin *a)
@@ -130,13 +164,7 @@ static int features_set(struct admin *a)
         if (r.results[i].error_code)
             return admin_refusal(a, r.results[i].feature, r.results[i].error_code,
                                  r.results[i].error_message);
-    if (a->json)
-        return admin_print_json(
-            json_pack("{s:i, s:b}", "features", q.feature_updates_count, "dry_run", q.validate_only));
-    for (int32_t i = 0; i < q.feature_updates_count; i++)
-        printf("%s " SLICE_FMT " at level %d\n", q.validate_only ? "would set" : "set",
-               SLICE_ARG(updates[i].feature), updates[i].max_version_level);
-    return ADMIN_OK;
+    return report_levels(a, &q);
 }
 
 static const struct args_option set_options[] = {

@@ -7,6 +7,7 @@
 #include "core/base/base64.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/json.h"
+#include "tools/kraft-admin/no_quorum.h"
 
 #define FIND_COORDINATOR_VERSION 3
 #define EMBEDDED_VERSION_BYTES 2 // in front of a subscription or assignment; later versions extend version 0
@@ -44,7 +45,7 @@ void group_release(struct group_client *g)
 
 bool group_retry(struct group_client *g, int64_t *since_ms)
 {
-    bool again = admin_retry(g->a, since_ms);
+    bool again = admin_retry(g->a, since_ms) && (g->retry_until || !no_quorum_ends_retries(g->a, *since_ms));
     if (!again && g->retry_until && !*g->retry_until) {
         (void)admin_refused(g->a, "still retrying: %s", g->a->err.text);
         *since_ms = 0;

@@ -13,9 +13,9 @@
 #define SESSION_TIMEOUT_MS 45000 // the Java consumer's defaults
 #define REBALANCE_TIMEOUT_MS 300000
 
-int member_open(struct group_member *m, struct admin *a, const char *topic)
+int member_open(struct group_member *m, struct admin *a, json_t *subscribed)
 {
-    *m = (struct group_member){.topic = topic, .id = json_string(""), .generation = -1};
+    *m = (struct group_member){.subscribed = subscribed, .id = json_string(""), .generation = -1};
     return group_open(&m->client, a);
 }
 
@@ -117,7 +117,7 @@ static int join_and_sync(struct group_member *m, json_t **synced)
     struct group_client *g = &m->client;
     json_t *joined, *assignments = group_hold(g, json_array());
     json_t *subscription =
-        group_pack(g, &kp_consumer_protocol_subscription_type, json_pack("{s:[s]}", "topics", m->topic));
+        group_pack(g, &kp_consumer_protocol_subscription_type, json_pack("{s:O}", "topics", m->subscribed));
     json_decref(m->topics);
     m->topics = NULL;
     m->rebalancing = false;
@@ -151,13 +151,21 @@ static int find_positions(struct group_client *g, json_t *table, int64_t place, 
         json_int_t offset =
             field_number(json_object_get(committed, json_object_iter_key(it)), "committed_offset");
         if (offset >= field_number(row, "start_offset") && offset <= field_number(row, "end_offset"))
-            json_object_set_new(row, "new_offset", json_integer(offset));
+            json_object_update_new(row, json_pack("{s:I, s:b}", "new_offset", offset, "resumed", true));
         else if (offset >= 0)
             (void)admin_refused(g->a, "%s-%lld: committed offset %lld is outside the log, starting at %lld",
                                 field_text(row, "topic"), field_number(row, "partition"), offset,
                                 field_number(row, "new_offset"));
     }
     return status;
+}
+
+static bool is_subscribed(const struct group_member *m, const json_t *topic)
+{
+    for (size_t i = 0; i < json_array_size(m->subscribed); i++)
+        if (json_equal(json_array_get(m->subscribed, i), topic))
+            return true;
+    return false;
 }
 
 int member_join(struct group_member *m, int64_t place, bool read_committed, json_t **assigned)
@@ -175,8 +183,8 @@ int member_join(struct group_member *m, int64_t place, bool read_committed, json
         group_unpack(g, &kp_consumer_protocol_assignment_type, json_object_get(synced, "assignment"));
     for (size_t i = 0; (topic = field_at(assignment, "assignedPartitions", i)); i++)
         for (size_t k = 0;
-             strcmp(field_text(topic, "topic"), m->topic) == 0 && (p = field_at(topic, "partitions", k)); k++)
-            (void)group_row(*assigned, m->topic, json_integer_value(p));
+             is_subscribed(m, json_object_get(topic, "topic")) && (p = field_at(topic, "partitions", k)); k++)
+            (void)group_row(*assigned, field_text(topic, "topic"), json_integer_value(p));
     return find_positions(g, *assigned, place, read_committed);
 }
 

@@ -7,6 +7,7 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/group_client.h"
+#include "tools/kraft-admin/names.h"
 
 #define METADATA_VERSION 9     // topics by name
 #define OFFSET_FETCH_VERSION 7 // one group, topics by name
@@ -149,8 +150,12 @@ static int select_topic(struct group_client *g, const char *option, json_t *sele
     json_t *wanted = group_hold(g, json_object()), *existing;
     (void)group_row(wanted, topic, 0);
     int status = group_partitions(g, wanted, &existing);
+    struct kp_metadata_response m;
     if (status == ADMIN_OK && json_object_size(existing) == 0)
-        return admin_refused(g->a, "topic %s does not exist", topic);
+        return admin_find_leaders(g->a, topic, &m) == ERR_INVALID
+                   ? admin_failed(g->a, ERR_INVALID)
+                   : admin_refused(g->a, "topic %s does not exist%s", topic,
+                                   names_suggest(g->a, NAMES_TOPIC, slice_str(topic)));
     for (size_t p = 0; !*list && p < json_object_size(existing); p++)
         (void)group_row(selected, topic, (int64_t)p);
     for (char *end; status == ADMIN_OK && *list; list = end) {
@@ -168,8 +173,11 @@ int group_select(struct group_client *g, json_t **out)
 {
     *out = group_hold(g, json_object());
     int next = 0, status = ADMIN_OK;
-    for (const char *option; status == ADMIN_OK && (option = args_each(&g->a->args, "topic", &next));)
-        status = select_topic(g, option, *out);
+    for (const char *option; status == ADMIN_OK && (option = args_each(&g->a->args, "topic", &next));) {
+        char *list = arena_printf(&g->a->arena, "%s", option);
+        while (status == ADMIN_OK && list) // before a colon, a comma separates topics
+            status = select_topic(g, strsep(&list, list[strcspn(list, ",:")] == ',' ? "," : ""), *out);
+    }
     return status;
 }
 

@@ -3,26 +3,58 @@
 #include "tools/kraft-admin/groups.h"
 
 #include "tools/kraft-admin/configs.h"
+#include "tools/kraft-admin/names.h"
 
 #define DELETE_GROUPS_VERSION 2
 
+static int refuse_with_members(struct group_client *g)
+{
+    return admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
+}
+
+static int preview_deletion(struct group_client *g, json_t *rows)
+{
+    json_t *group, *offsets;
+    int status = group_lookup(g, &group);
+    if (status == ADMIN_OK && !group)
+        return admin_refusal(g->a, slice_str(g->id), KE_GROUP_ID_NOT_FOUND, SLICE_NULL);
+    if (status == ADMIN_OK && field_at(group, "members", 0))
+        return refuse_with_members(g);
+    if (status || (status = g->share ? share_group_offsets(g, &offsets) : group_committed(g, &offsets)))
+        return status;
+    json_array_append_new(rows, json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets",
+                                          (int)json_object_size(offsets)));
+    return ADMIN_OK;
+}
+
+static int delete_group(struct group_client *g, json_t *rows)
+{
+    json_t *r;
+    int status = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
+                            json_pack("{s:[s]}", "groupsNames", g->id), &r);
+    if (group_error(r) == KE_NON_EMPTY_GROUP)
+        return refuse_with_members(g);
+    if (status == ADMIN_OK && (status = group_check(g, r)) == ADMIN_OK)
+        json_array_append_new(rows, json_pack("{s:s}", "group", g->id));
+    return status;
+}
+
 static int groups_delete(struct group_client *g)
 {
-    static const struct view view = {.line = "deleted group {group}"};
-    json_t *deleted = json_array(), *r;
-    int next = 0, status = ADMIN_OK;
-    while ((g->id = args_each(&g->a->args, "group", &next))) {
+    bool dry_run = args_flag(&g->a->args, "dry-run");
+    const struct view view = {.line = dry_run ? "would delete group {group} with {offsets} offset{offsets#}"
+                                              : "deleted group {group}"};
+    json_t *names;
+    int status = names_select(g->a, NAMES_GROUP, true, &names);
+    if (status)
+        return status;
+    json_t *rows = json_array();
+    for (size_t i = 0; (g->id = names_at(names, i)); i++) {
         g->coordinator = -1;
-        int one = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
-                             json_pack("{s:[s]}", "groupsNames", g->id), &r);
-        if (group_error(r) == KE_NON_EMPTY_GROUP)
-            one = admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
-        if (one || (one = group_check(g, r)))
-            status = one;
-        else
-            json_array_append_new(deleted, json_pack("{s:s}", "group", g->id));
+        int one = dry_run ? preview_deletion(g, rows) : delete_group(g, rows);
+        status = one == ADMIN_OK ? status : one;
     }
-    (void)admin_print(g->a, deleted, &view);
+    (void)admin_print(g->a, rows, &view);
     return status;
 }
 
@@ -38,8 +70,10 @@ static int delete_committed_offsets(struct group_client *g, json_t *table)
 
 static int groups_delete_offsets(struct group_client *g)
 {
-    static const struct view view = {.line = "deleted the offset of {topic}-{partition}",
-                                     .empty = "no offset was deleted"};
+    bool dry_run = args_flag(&g->a->args, "dry-run");
+    const struct view view = {.line = dry_run ? "would delete the offset of {topic}-{partition}"
+                                              : "deleted the offset of {topic}-{partition}",
+                              .empty = "no offset was deleted"};
     json_t *table, *committed, *r;
     if (!admin_need(g->a, "topic"))
         return ADMIN_USAGE;
@@ -47,7 +81,8 @@ static int groups_delete_offsets(struct group_client *g)
     if (status || (status = share_group_describe(g, &r)) ||
         (status = g->share ? share_group_offsets(g, &committed) : group_committed(g, &committed)))
         return status;
-    status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);
+    if (!dry_run)
+        status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);
     if (status == ADMIN_USAGE || status == ADMIN_UNREACHABLE)
         return status;
     // The coordinator also reports success for a partition that had no offset.
@@ -165,13 +200,16 @@ static int run_remove_members(struct admin *a)
 }
 
 static const struct args_option list_options[] = {
+    {"group", "ID", "a group, or a pattern such as 'bill*'; repeatable (default: all)"},
+    NAMES_REGEX_OPTION,
     {"state", "STATE", "only groups in this state, such as Stable or Empty"},
     {"type", "classic|consumer|share", "only groups of this protocol"},
     {"lag", NULL, "wait for the lag of every group (default: what is known within two seconds)"},
     {0},
 };
 static const struct args_option describe_options[] = {
-    {"group", "ID", "the group (required)"},
+    {"group", "ID", "the group or a pattern (required); repeatable"},
+    NAMES_REGEX_OPTION,
     {"members", NULL, "show one row per member instead of one per partition"},
     {"watch", NULL, "repeat until interrupted; JSON output has one document per line"},
     {"interval", "SECONDS", "pause between two rounds of --watch (default: 2)"},
@@ -181,6 +219,7 @@ static const struct args_option reset_options[] = {
     {"group", "ID", "the group (required); it must have no members"},
     {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated"},
     {"all-topics", NULL, "all partitions that the group has offsets for"},
+    {"to", "WHERE", "to start, end, a date or @SECONDS; without --topic, in all topics"},
     {"to-earliest", NULL, "to the start of the log"},
     {"to-latest", NULL, "to the end of the log"},
     {"to-current", NULL, "to the committed offset; with --export this saves the offsets"},
@@ -203,11 +242,16 @@ static const struct args_option alter_options[] = {
 };
 static const struct args_option delete_options[] = {
     {"group", "ID", "the group (required); may be repeated"},
+    NAMES_REGEX_OPTION,
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option delete_offsets_options[] = {
     {"group", "ID", "the group (required)"},
     {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); may be repeated"},
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option remove_members_options[] = {
@@ -219,13 +263,13 @@ static const struct args_option remove_members_options[] = {
 
 const struct admin_verb groups_verbs[] = {
     {{.name = "groups list",
+      .positional = "[GROUP]...",
       .purpose = "list consumer groups and share groups with their lag",
       .options = list_options,
       .example = "kraft-admin groups list"},
      run_list},
     {{.name = "groups describe",
-      .positional = "GROUP",
-      .refuses_repeats = true,
+      .positional = "GROUP...",
       .purpose = "show a group's members, offsets and lag",
       .options = describe_options,
       .example = "kraft-admin groups describe billing --watch"},
@@ -248,6 +292,7 @@ const struct admin_verb groups_verbs[] = {
       .positional = "GROUP...",
       .purpose = "delete empty groups with their offsets",
       .options = delete_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin groups delete billing"},
      run_delete},
     {{.name = "groups delete-offsets",
@@ -255,6 +300,7 @@ const struct admin_verb groups_verbs[] = {
       .refuses_repeats = true,
       .purpose = "delete a group's offsets of topics it no longer reads",
       .options = delete_offsets_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin groups delete-offsets billing --topic orders"},
      run_delete_offsets},
     {{.name = "groups remove-members",

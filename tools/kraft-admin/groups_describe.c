@@ -7,9 +7,10 @@
 #include "core/base/strbuf.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/consumer_protocol_assignment.h"
+#include "tools/cli/terminal.h"
 #include "tools/kraft-admin/configs.h"
 #include "tools/kraft-admin/groups.h"
-#include "tools/kraft-admin/topics.h"
+#include "tools/kraft-admin/names.h"
 
 #define LIST_GROUPS_VERSION 5
 #define DESCRIBE_GROUPS_VERSION 5 // an unknown group is "Dead", not an error
@@ -96,101 +97,11 @@ int group_lookup(struct group_client *g, json_t **out)
     return group_check(g, r);
 }
 
-// ---- lag
-
-static void add_owners(json_t *table, const json_t *group)
-{
-    json_t *member, *topic, *p;
-    for (size_t i = 0; (member = field_at(group, "members", i)); i++)
-        for (size_t k = 0; (topic = field_at(member, "assignment", k)); k++)
-            for (size_t n = 0; (p = field_at(topic, "partitions", n)); n++) {
-                json_t *row = group_row(table, field_text(topic, "topic"), json_integer_value(p));
-                json_object_set(row, "member_id", json_object_get(member, "member_id"));
-                json_object_set(row, "host", json_object_get(member, "host"));
-            }
-}
-
-static json_t *duration_text(int64_t ms)
-{
-    long long s = ms / 1000;
-    if (s < 60)
-        return ms ? json_sprintf("%.1fs", (double)ms / 1000) : json_string("0s");
-    if (s < 3600)
-        return json_sprintf("%lldm%02llds", s / 60, s % 60);
-    if (s < 86400)
-        return json_sprintf("%lldh%02lldm", s / 3600, s / 60 % 60);
-    return json_sprintf("%lldd%02lldh", s / 86400, s / 3600 % 24);
-}
-
-// -1 stands for unknown.
-static void set_lag(json_t *object, int64_t records, int64_t ms)
-{
-    json_object_set_new(object, "lag", records < 0 ? json_null() : json_integer(records));
-    json_object_set_new(object, "lag_ms", ms < 0 ? json_null() : json_integer(ms));
-    json_object_set_new(object, "lag_time", ms < 0 ? json_null() : duration_text(ms));
-}
-
-static int64_t distance(int64_t from, int64_t to)
-{
-    if (from < 0 || to < 0)
-        return -1;
-    return to > from ? to - from : 0;
-}
-
-// The coordinator computes a share group's lag, because records after its start offset may be finished.
-static int64_t lag_of(const json_t *row)
-{
-    if (json_object_get(row, "lag"))
-        return field_number(row, "lag");
-    return distance(field_number(row, "committed_offset"), field_number(row, "end_offset"));
-}
-
-// The lag in time is the age of the first record that is not committed. A group has its partitions' worst.
-static void sum_lag(json_t *group, json_t *rows)
-{
-    json_t *unknown = json_pack("{s:n, s:n, s:n, s:n, s:n}", "committed_offset", "end_offset",
-                                "next_timestamp", "member_id", "host"),
-           *row;
-    int64_t now = group_wall_ms(), total = -1, worst_ms = -1;
-    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
-        int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
-        json_object_update_missing(row, unknown);
-        set_lag(row, lag, ms);
-        if (lag >= 0)
-            total = total < 0 ? lag : total + lag;
-        worst_ms = ms > worst_ms ? ms : worst_ms;
-    }
-    set_lag(group, total, worst_ms);
-    json_decref(unknown);
-}
-
-// Adds the lag to a group, and gives the rows that it is made of.
-static int add_lag(struct group_client *g, json_t *group, json_t **rows)
-{
-    json_t *table, *behind = group_hold(g, json_object());
-    g->share = strcasecmp(field_text(group, "type"), "share") == 0;
-    int status = g->share ? share_group_offsets(g, &table) : group_committed(g, &table);
-    if (!g->share)
-        add_owners(table, group);
-    if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, table, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
-    for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it))
-        if (lag_of(json_object_iter_value(it)) > 0)
-            json_object_set(behind, json_object_iter_key(it), json_object_iter_value(it));
-    if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, behind, &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
-    *rows = group_sorted(g, table, "topic");
-    sum_lag(group, *rows);
-    return status;
-}
-
 // ---- describe
 
 #define HEADLINE                                                                                             \
     "group {group}: {state}, {member_count} member{member_count#}, {type} protocol, coordinator "            \
-    "{coordinator}, lag {lag|-} ({lag_time|-})"
+    "{coordinator}, lag {lag_partial?at least :}{lag|-} ({lag_time|-})"
 
 static const struct view offsets_view = {.line = HEADLINE,
                                          .rows = "partitions",
@@ -255,33 +166,67 @@ static void explain_stalls(struct admin *a, const json_t *rows)
     }
 }
 
-static int describe_once(struct group_client *g, bool watch)
+static int describe_group(struct group_client *g, json_t *groups)
 {
     struct admin *a = g->a;
     json_t *group, *rows;
     int status = group_lookup(g, &group);
-    if (status == ADMIN_OK && !group)
-        return admin_refused(a, "group %s does not exist; 'kraft-admin groups list' shows those that do",
-                             g->id);
-    if (status || (status = add_lag(g, group, &rows)) ||
+    if (status == ADMIN_OK && !group) {
+        const char *similar = names_suggest(a, NAMES_GROUP, slice_str(g->id));
+        return admin_refused(a, "group %s does not exist%s", g->id,
+                             *similar ? similar : "; 'kraft-admin groups list' shows those that do");
+    }
+    if (status || (status = groups_add_lag(g, group, &rows)) ||
         (g->share && (status = add_share_details(g, group, rows))))
         return status;
     json_object_set(group, "partitions", rows);
+    json_array_append(groups, group);
+    return ADMIN_OK;
+}
+
+static void print_group(struct admin *a, json_t *group)
+{
+    static const struct view uncommitted = {
+        .line = "Not in the lag, because the group has no commit in them:",
+        .rows = "uncommitted",
+        .columns = {{"TOPIC", "{topic}"}, {"PARTITION", "{partition}"}, {"RECORDS", "{records|-}"}}};
+    bool share = strcmp(field_text(group, "type"), "share") == 0;
+    view_print(args_flag(&a->args, "members") ? &members_view
+               : share                        ? &share_view
+                                              : &offsets_view,
+               group, stdout);
+    if (field_at(group, "uncommitted", 0))
+        view_print(&uncommitted, group, stdout);
+    explain_stalls(a, json_object_get(group, "partitions"));
+}
+
+// The JSON answer is an object for one name, and an array for several or for a pattern.
+static int describe_once(struct group_client *g, const json_t *names, bool watch)
+{
+    struct admin *a = g->a;
+    json_t *groups = group_hold(g, json_array());
+    int status = ADMIN_OK;
+    for (size_t i = 0; status != ADMIN_UNREACHABLE && (g->id = names_at(names, i)); i++) {
+        g->coordinator = -1;
+        int one = describe_group(g, groups);
+        status = one == ADMIN_OK ? status : one;
+    }
+    if (json_array_size(groups) == 0)
+        return status;
+    json_t *answer = names_is_single(a, NAMES_GROUP) ? json_array_get(groups, 0) : groups;
     if (watch && !a->json && isatty(STDOUT_FILENO))
-        (void)fputs(CLEAR_SCREEN, stdout);
+        terminal_control(STDOUT_FILENO, CLEAR_SCREEN);
     if (watch && a->json)
-        json_dumpf(group, stdout, JSON_COMPACT);
-    else
-        (void)admin_print(a, json_incref(group),
-                          args_flag(&a->args, "members") ? &members_view
-                          : g->share                     ? &share_view
-                                                         : &offsets_view);
+        json_dumpf(answer, stdout, JSON_COMPACT);
+    else if (a->json)
+        (void)admin_print_json(json_incref(answer));
+    for (size_t i = 0; !a->json && i < json_array_size(groups); i++) {
+        (void)fputs(i > 0 ? "\n" : "", stdout);
+        print_group(a, json_array_get(groups, i));
+    }
     if (watch)
         putchar('\n');
-    status = admin_flush(a);
-    if (!a->json)
-        explain_stalls(a, rows);
-    return status;
+    return status ? status : admin_flush(a);
 }
 
 int groups_describe(struct group_client *g)
@@ -291,8 +236,9 @@ int groups_describe(struct group_client *g)
     int64_t seconds;
     if (!args_number(&g->a->args, "interval", 1, 86400, 2, &seconds))
         return admin_usage(g->a, "%s", g->a->args.error);
-    int status;
-    while ((status = describe_once(g, watch)) == ADMIN_OK && watch) {
+    json_t *names;
+    int status = names_select(g->a, NAMES_GROUP, true, &names);
+    while (status == ADMIN_OK && (status = describe_once(g, names, watch)) == ADMIN_OK && watch) {
         g->retry_until = &never;
         group_release(g);
         nanosleep(&(struct timespec){.tv_sec = seconds}, NULL);
@@ -338,6 +284,31 @@ static int list_broker(struct group_client *g, node_id broker, json_t *groups)
     return 0;
 }
 
+int groups_list_names(struct admin *a, json_t *names)
+{
+    struct group_client g;
+    json_t *found = NULL;
+    int status = group_open(&g, a), rc = status ? 0 : kclient_refresh(a->client, &a->err);
+    if (status == ADMIN_OK)
+        status = rc ? admin_failed(a, rc) : group_list_cluster(&g, list_broker, &found);
+    for (void *it = json_object_iter(found); it; it = json_object_iter_next(found, it))
+        json_array_append_new(names, json_string(json_object_iter_key(it)));
+    admin_sort(names, NULL);
+    group_close(&g);
+    return status;
+}
+
+// Leaves the groups that the command line names.
+static void keep_named(json_t *groups, const json_t *names)
+{
+    json_t *kept = json_object();
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_object_get(groups, names_at(names, i)))
+            json_object_set(kept, names_at(names, i), json_object_get(groups, names_at(names, i)));
+    json_object_clear(groups);
+    json_object_update_new(groups, kept);
+}
+
 // A lag that nobody asked for must neither fail the list nor hold it up for long.
 static void add_lag_if_quick(struct group_client *g, json_t *groups)
 {
@@ -351,8 +322,8 @@ static void add_lag_if_quick(struct group_client *g, json_t *groups)
     for (size_t i = 0; (group = json_array_get(groups, i)); i++) {
         g->id = field_text(group, "group");
         g->coordinator = (node_id)field_number(group, "coordinator");
-        if (kclient_now_ms() >= deadline || add_lag(g, group, &rows) != ADMIN_OK) {
-            set_lag(group, -1, -1);
+        if (kclient_now_ms() >= deadline || groups_add_lag(g, group, &rows) != ADMIN_OK) {
+            groups_forget_lag(group);
             missed++;
         }
         group_release(g);
@@ -372,13 +343,18 @@ int groups_list(struct group_client *g)
     int rc = kclient_refresh(a->client, &a->err);
     if (rc)
         return admin_failed(a, rc);
-    json_t *found, *group, *rows;
-    int status = group_list_cluster(g, list_broker, &found), lag_status = ADMIN_OK;
+    json_t *found, *group, *rows, *names;
+    int status = names_select(a, NAMES_GROUP, false, &names), lag_status = ADMIN_OK;
+    if (status)
+        return status;
+    status = group_list_cluster(g, list_broker, &found);
+    if (args_flag(&a->args, "group"))
+        keep_named(found, names);
     json_t *groups = json_incref(group_sorted(g, found, "group"));
     for (size_t i = 0; lag && lag_status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
         g->id = field_text(group, "group");
         g->coordinator = (node_id)field_number(group, "coordinator");
-        lag_status = add_lag(g, group, &rows);
+        lag_status = groups_add_lag(g, group, &rows);
         group_release(g);
     }
     if (!lag)
@@ -389,7 +365,7 @@ int groups_list(struct group_client *g)
                                           {"TYPE", "{type}"},
                                           {"PROTOCOL", "{protocol_type|-}"},
                                           {"COORDINATOR", "{coordinator}"},
-                                          {"LAG", "{lag|-}"},
+                                          {"LAG", "{lag_partial?at least :}{lag|-}"},
                                           {"TIME LAG", "{lag_time|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;

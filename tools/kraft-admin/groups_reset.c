@@ -2,15 +2,18 @@
 // kraft-admin groups reset-offsets: plans the new offsets, checks all of them, then commits them in one
 // request.
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "tools/cli/named_file.h"
 #include "tools/cli/quantity.h"
 #include "tools/kraft-admin/groups.h"
 #include "tools/kraft-admin/lines.h"
+#include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/time_text.h"
 #include "tools/kraft-admin/topics.h"
+
+#define EPOCH_DIGITS_MIN 10 // a shorter number was probably meant as an offset
 
 enum reset_kind {
     TO_EARLIEST,
@@ -33,6 +36,7 @@ struct reset {
     const char *text;  // value of its option
     int64_t number;    // offset, shift or timestamp
     json_t *committed; // table of the group's offsets
+    bool is_new;       // the group does not exist yet
     json_t *plan;      // table of the partitions to reset
 };
 
@@ -45,7 +49,8 @@ static int read_number(struct reset *r)
     if ((r->kind == TO_OFFSET || r->kind == SHIFT_BY) &&
         !args_number(&a->args, kind_options[r->kind], low, INT64_MAX, 0, &r->number))
         return admin_usage(a, "%s", a->args.error);
-    if (r->kind == TO_DATETIME && !time_text_datetime(r->text, &r->number))
+    if (r->kind == TO_DATETIME && !(*r->text == '@' ? time_text_moment(r->text, now, &r->number)
+                                                    : time_text_datetime(r->text, &r->number)))
         return admin_usage(a, "--to-datetime needs a time such as 2025-03-31T14:00:00+02:00, not %s",
                            r->text);
     if (r->kind == BY_DURATION && !quantity_duration_any_case(r->text, &r->number))
@@ -55,9 +60,28 @@ static int read_number(struct reset *r)
     return ADMIN_OK;
 }
 
+// Turns --to into the options that it stands for. As in rpk, a bare number is a time since 1970.
+static void translate_to(struct admin *a)
+{
+    const char *to = args_value(&a->args, "to");
+    if (!to)
+        return;
+    if (strcmp(to, "start") == 0 || strcmp(to, "earliest") == 0)
+        (void)args_add(&a->args, "to-earliest", NULL);
+    else if (strcmp(to, "end") == 0 || strcmp(to, "latest") == 0)
+        (void)args_add(&a->args, "to-latest", NULL);
+    else if (strspn(to, "0123456789") == strlen(to) && strlen(to) >= EPOCH_DIGITS_MIN)
+        (void)args_add(&a->args, "to-datetime", arena_printf(&a->arena, "@%s", to));
+    else
+        (void)args_add(&a->args, "to-datetime", to);
+    if (!args_flag(&a->args, "topic"))
+        (void)args_add(&a->args, "all-topics", NULL);
+}
+
 static int read_options(struct reset *r)
 {
     struct admin *a = r->g->a;
+    translate_to(a);
     int kinds = 0;
     for (int kind = 0; kind < RESET_KINDS; kind++)
         if (args_flag(&a->args, kind_options[kind])) {
@@ -124,7 +148,7 @@ static int read_line(struct reset *r, struct slice line, long long number)
 static int read_file(struct reset *r)
 {
     struct admin *a = r->g->a;
-    int fd = open(r->text, O_RDONLY | O_CLOEXEC), status = ADMIN_OK;
+    int fd = named_file_open(r->text, 0), status = ADMIN_OK;
     if (fd < 0)
         return admin_refused(a, "cannot read %s: %s", r->text, strerror(errno));
     struct lines lines;
@@ -165,7 +189,8 @@ static int select_committed(struct reset *r)
         if (json_object_get(existing, json_object_iter_key(it)))
             json_object_set(r->plan, json_object_iter_key(it), json_object_iter_value(it));
     if (status == ADMIN_OK && json_object_size(r->plan) == 0)
-        return admin_refused(r->g->a, "group %s has no committed offsets; name a --topic", r->g->id);
+        return admin_refused(r->g->a, "group %s has no committed offsets; name a --topic%s", r->g->id,
+                             names_suggest(r->g->a, NAMES_GROUP, slice_str(r->g->id)));
     return status;
 }
 
@@ -249,7 +274,7 @@ static void print_plan(const struct reset *r, bool dry_run)
 {
     static const struct view csv = {.line = "{topic},{partition},{new_offset}"};
     static const struct view table = {
-        .line = "group {group}: {dry_run?dry run, nothing was changed:offsets were reset}",
+        .line = "{new_group?new :}group {group}: {dry_run?dry run, nothing was changed:offsets were reset}",
         .rows = "partitions",
         .columns = {{"TOPIC", "{topic}"},
                     {"PARTITION", "{partition}"},
@@ -261,16 +286,21 @@ static void print_plan(const struct reset *r, bool dry_run)
     if (args_flag(&r->g->a->args, "export"))
         view_print(&csv, rows, stdout);
     else if (json_array_size(rows))
-        (void)admin_print(
-            r->g->a, json_pack("{s:s, s:b, s:O}", "group", r->g->id, "dry_run", dry_run, "partitions", rows),
-            &table);
+        (void)admin_print(r->g->a,
+                          json_pack("{s:s, s:b, s:b, s:O}", "group", r->g->id, "new_group", r->is_new,
+                                    "dry_run", dry_run, "partitions", rows),
+                          &table);
 }
 
-static int warn_of_members(struct group_client *g)
+static int inspect_group(struct reset *r, bool dry_run)
 {
+    struct group_client *g = r->g;
     json_t *group;
+    bool share = g->share;
     int status = group_lookup(g, &group);
-    if (status == ADMIN_OK && field_at(group, "members", 0))
+    g->share = share;
+    r->is_new = !group;
+    if (status == ADMIN_OK && dry_run && field_at(group, "members", 0))
         (void)admin_refused(g->a, "warning: group %s has members; stop its consumers before the reset",
                             g->id);
     return status;
@@ -281,13 +311,11 @@ int groups_reset_offsets(struct group_client *g)
     struct reset r = {.g = g, .plan = group_hold(g, json_object())};
     bool dry_run = args_flag(&g->a->args, "dry-run") || args_flag(&g->a->args, "export");
     int status = read_options(&r);
-    if (status || (status = plan(&r)))
+    if (status || (status = plan(&r)) || (status = inspect_group(&r, dry_run)))
         return status;
-    if (dry_run) {
-        status = warn_of_members(g);
-    } else if (g->share) {
+    if (!dry_run && g->share) {
         status = share_group_reset(g, r.plan);
-    } else {
+    } else if (!dry_run) {
         json_t *q = json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, r.plan)), *response;
         if ((status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response)))
             return status;
@@ -297,5 +325,9 @@ int groups_reset_offsets(struct group_client *g)
         status = group_check_rows(g, response, r.plan);
     }
     print_plan(&r, dry_run);
+    if (r.is_new && json_object_size(r.plan) > 0)
+        (void)admin_refused(g->a, "group %s %s%s", g->id,
+                            dry_run ? "does not exist and would be created" : "did not exist and was created",
+                            names_suggest(g->a, NAMES_GROUP, slice_str(g->id)));
     return status;
 }

@@ -4,10 +4,12 @@
 
 #include <stdlib.h>
 
+#include "core/base/bytes.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
+#include "core/protocol/kraft_tags.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
@@ -70,7 +72,7 @@ struct inventory_partition *inventory_partition(const struct inventory *inv, str
                                                 partition_id index)
 {
     struct inventory_partition key = {&(topic_info){.name = topic},
-                                      &(partition_info){.partition_index = index}, 0};
+                                      &(partition_info){.partition_index = index}, 0, false};
     return bsearch(&key, inv->partitions, (size_t)inv->partitions_count, sizeof key, compare_partitions);
 }
 
@@ -105,7 +107,7 @@ static struct inventory_broker *add_unregistered(struct admin *a, struct invento
 static void add_partition(struct admin *a, struct inventory *inv, const topic_info *t,
                           const partition_info *p)
 {
-    inv->partitions[inv->partitions_count++] = (struct inventory_partition){t, p, 0};
+    inv->partitions[inv->partitions_count++] = (struct inventory_partition){t, p, 0, false};
     for (int32_t i = 0; i < p->replicas_count; i++) {
         struct inventory_broker *b = inventory_broker(inv, p->replicas[i]);
         if (!b)
@@ -214,9 +216,25 @@ int inventory_read_last_known(struct admin *a, struct inventory *out)
     return ADMIN_OK;
 }
 
+static bool takes_replicas(const log_dir *dir)
+{
+    return dir->usable_bytes >= 0 && !dir->is_cordoned;
+}
+
+// The index of the broker's first directory on the same file system.
+static int64_t file_system_of(const struct inventory_broker *b, const log_dir *dir)
+{
+    struct slice first = kp_tag_get(&dir->unknown_tags, KP_TAG_SAME_FILE_SYSTEM);
+    return first.len == 4 ? (int64_t)bytes_load_be32(first.data) : dir - b->dirs.results;
+}
+
 static void add_sizes(struct inventory *inv, struct inventory_broker *b, const log_dir *dir)
 {
-    if (dir->usable_bytes >= 0 && !dir->is_cordoned)
+    bool counts = takes_replicas(dir);
+    for (const log_dir *earlier = b->dirs.results; earlier < dir; earlier++)
+        counts &= !takes_replicas(earlier) || file_system_of(b, earlier) != file_system_of(b, dir);
+    b->bytes_partial |= dir->error_code != KE_NONE;
+    if (counts)
         b->free_bytes = (b->free_bytes < 0 ? 0 : b->free_bytes) + dir->usable_bytes;
     for (int32_t i = 0; i < dir->topics_count; i++) {
         for (int32_t k = 0; k < dir->topics[i].partitions_count; k++) {
@@ -224,6 +242,8 @@ static void add_sizes(struct inventory *inv, struct inventory_broker *b, const l
             struct inventory_partition *p =
                 inventory_partition(inv, dir->topics[i].name, dir->topics[i].partitions[k].partition_index);
             b->bytes += size;
+            if (p)
+                p->measured = true;
             if (p && size > p->size)
                 p->size = size;
         }

@@ -18,6 +18,7 @@ struct inventory_partition {
     const topic_info *topic;    // whose
     const partition_info *info; // its replicas
     int64_t size;               // bytes of its largest replica; 0 until inventory_measure
+    bool measured;              // a broker has told its size
 };
 
 struct inventory_broker {
@@ -27,6 +28,7 @@ struct inventory_broker {
     int32_t in_sync;                           // of those
     int32_t leaders;                           // of those
     int64_t bytes;                             // in all its log directories; -1 unknown
+    bool bytes_partial;                        // an offline directory is missing from them
     int64_t free_bytes;                        // in its usable log directories; -1 unknown
     struct kp_describe_log_dirs_response dirs; // empty until inventory_measure
 };

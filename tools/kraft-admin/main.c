@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin: looks at a running cluster and changes it.
+#include "tools/cli/terminal.h"
 #include "tools/kraft-admin/admin.h"
 #include "tools/kraft-admin/tier.h"
 
@@ -53,11 +54,82 @@ static const struct args_option common_options[] = {
 };
 
 // No command may have two options that share a letter.
-static const char *const letters[] = {
-    "compression,z", "config,c",       "exit-eof,e",  "format,f",     "group,g", "header,H",
-    "key,k",         "max-messages,n", "partition,p", "partitions,p", "quiet,q", "replication-factor,r",
-    "topic,t",       "user,u",         "wait,w",      "yes,y",        NULL};
+static const char *const letters[] = {"compression,z",
+                                      "config,c",
+                                      "exit-eof,e",
+                                      "format,f",
+                                      "group,g",
+                                      "header,H",
+                                      "key,k",
+                                      "max-messages,n",
+                                      "partition,p",
+                                      "partitions,p",
+                                      "quiet,q",
+                                      "regex,r",
+                                      "replication-factor,r",
+                                      "topic,t",
+                                      "user,u",
+                                      "wait,w",
+                                      "yes,y",
+                                      NULL};
 static const char *const single[] = {"broker", "client", "ip", "partition", "user", NULL};
+
+static const struct args_section sections[] = {
+    {"Cluster", "health,cluster,profiles"},
+    {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
+                           "delete,topics,produce,consume,configs,apply,export"},
+    {"Groups and transactions", "groups,txn"},
+    {"Access", "users,acls,quotas"},
+    {"Brokers and replicas", "brokers list,brokers describe,brokers,brokers unregister,rebalance,partitions"},
+    {"Storage", "log-dirs,tier,replay"},
+    {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
+    {"Benchmarks", "bench"},
+    {0},
+};
+
+// Mostly the spellings of rpk.
+static const struct args_alias aliases[] = {
+    {"acls add", "acls create", NULL},
+    {"acls add", "security acls create", NULL},
+    {"acls list", "acls ls", NULL},
+    {"acls list", "security acls list", NULL},
+    {"acls remove", "acls delete", NULL},
+    {"acls remove", "security acls delete", NULL},
+    {"brokers list", "brokers ls", NULL},
+    {"cluster", "cluster info", NULL},
+    {"cluster", "cluster metadata", NULL},
+    {"cluster", "cluster status", NULL},
+    {"consume", "topics consume", NULL},
+    {"groups delete", "groups rm", NULL},
+    {"groups delete-offsets", "groups offset-delete", NULL},
+    {"groups list", "groups ls", NULL},
+    {"groups reset-offsets", "groups seek", NULL},
+    {"health", "cluster health", NULL},
+    {"log-dirs", "cluster logdirs describe", NULL},
+    {"produce", "topics produce", NULL},
+    {"profiles list", "profiles ls", NULL},
+    {"topics alter", "topics alter-config", NULL},
+    {"topics delete", "topics rm", NULL},
+    {"topics list", "topics ls", NULL},
+    {"users delete", "security users delete", NULL},
+    {"users list", "security users list", NULL},
+    {"users list", "users ls", NULL},
+    {NULL, "--brokers", "bootstrap-server"},
+    {NULL, "--no-confirm", "yes"},
+    {NULL, "--replicas", "replication-factor"},
+    {"configs alter", "--config", "set"},
+    {"configs alter", "--delete-config", "delete"},
+    {"consume", "--num", "max-messages"},
+    {"consume", "--read-committed", "committed"},
+    {"groups alter", "--delete", "delete-config"},
+    {"groups alter", "--set", "config"},
+    {"groups reset-offsets", "--topics", "topic"},
+    {"topics alter", "--delete", "delete-config"},
+    {"topics alter", "--set", "config"},
+    {"topics create", "--set", "config"},
+    {"topics create", "--topic-config", "config"},
+    {0},
+};
 
 int main(int argc, char **argv)
 {
@@ -72,12 +144,16 @@ int main(int argc, char **argv)
         .options = common_options,
         .letters = letters,
         .single = single,
+        .sections = sections,
+        .aliases = aliases,
+        .complete = admin_complete,
         .footer =
             "Nouns may be singular, as in 'topic list'. SECONDS, MS and BYTES take units, such as 7d or "
-            "50MB.\n"
+            "50MB. A FILE of - is standard input or output.\n"
             "Exit status: 0 success, 1 refused by the cluster, 2 bad command line, 3 no server reachable.",
     };
     struct args args;
+    terminal_guard();
     int status = args_parse(&args, &program, argc, argv);
     return status == ARGS_RUN ? admin_run(&args) : status;
 }

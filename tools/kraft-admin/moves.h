@@ -15,7 +15,8 @@
 #define MOVE_OPTIONS \
     {"wait", NULL, "show progress until the moves have finished; interrupting leaves them running"}, \
     {"throttle", "RATE", "bytes per second copied from or to each broker, such as 50MB (default: 0, no limit)"}, \
-    {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}
+    {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}, \
+    {"yes", NULL, "do not ask at a terminal before a move that pauses writes"}
 // clang-format on
 
 struct move_goal {

@@ -212,8 +212,8 @@ static int report_brokers(const struct draft *d, json_t *report)
 }
 
 // min.insync.replicas is capped by the number of replicas, and a move raises that number before the ISR
-// grows.
-static void warn_of_write_pauses(const struct draft *d)
+// grows. Returns whether it has warned.
+static bool warn_of_write_pauses(const struct draft *d)
 {
     const topic_info *last = NULL;
     for (int32_t i = 0; i < d->input.partitions_count; i++) {
@@ -230,6 +230,7 @@ static void warn_of_write_pauses(const struct draft *d)
             "copied. To avoid that, set the topic's min.insync.replicas to %d for the move.",
             SLICE_ARG(topic->name), topic->min_insync_replicas, p->replicas.count);
     }
+    return last != NULL;
 }
 
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
@@ -250,7 +251,9 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;
     collect_moves(&d, request, report);
-    warn_of_write_pauses(&d);
+    if (warn_of_write_pauses(&d) && !goal->dry_run &&
+        !admin_confirm(a, "producers with acks=all will have to wait."))
+        return admin_refused(a, "no replica was moved");
     return report_brokers(&d, report);
 }
 

@@ -66,6 +66,25 @@ bool no_quorum_find(struct admin *a, const struct kclient_conn *conn)
     return a->no_quorum != NULL;
 }
 
+bool no_quorum_ends_retries(struct admin *a, int64_t since_ms)
+{
+    struct errmsg failure = a->err;
+    struct kclient_conn *conn = NULL;
+    int64_t now = kclient_now_ms();
+    if (a->patient || a->majority_lost || now - since_ms < FIRST_LOOK_MS ||
+        now - a->voters_seen_ms < NEXT_LOOK_MS)
+        return a->majority_lost;
+    a->voters_seen_ms = now;
+    a->majority_lost =
+        kclient_any(a->client, &conn, NULL) == 0 && no_quorum_find(a, conn) && lacks_majority(a->no_quorum);
+    a->no_quorum = NULL; // the caller may reset the arena
+    if (a->majority_lost)
+        err_prefix(&a->err, "%.120s", failure.text);
+    else
+        a->err = failure;
+    return a->majority_lost;
+}
+
 bool no_quorum_applies(const struct kclient_conn *conn, int api_key)
 {
     return kp_api_find(api_key)->forwarded && kclient_version(conn, api_key, -1) >= 0 &&
@@ -87,11 +106,12 @@ static bool await_response(struct admin *a, struct kclient_conn *conn)
         bool hopeless = no_quorum_find(a, conn) && lacks_majority(a->no_quorum);
         if (wait_until(conn, 0, 0))
             return true;
-        if ((hopeless && a->impatient) || kclient_now_ms() >= deadline)
+        if ((hopeless && (a->impatient || (told && !a->patient))) || kclient_now_ms() >= deadline)
             return false;
+        int64_t left_ms = a->patient ? deadline - kclient_now_ms() : NEXT_LOOK_MS; // for a quick restart
         if (hopeless && !told)
             (void)admin_refused(a, "%s. Waiting up to %lld s more", a->err.text,
-                                (long long)(deadline - kclient_now_ms() + 999) / 1000);
+                                (long long)(left_ms + 999) / 1000);
         told = told || hopeless;
     }
     return true;
@@ -112,10 +132,15 @@ int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, cons
         kclient_hangup(conn);
         a->client->first = NULL;
     }
-    if (rc == 0)
+    if (rc == 0) {
         a->no_quorum = NULL;
+        a->patient = true; // a command of several steps is not given up halfway
+    }
     if (!a->no_quorum)
         return rc;
+    if (!a->patient && !a->impatient)
+        (void)admin_refused(
+            a, "the request may still take effect if the quorum returns soon; --timeout waits for that");
     explain(a->no_quorum, &a->err); // a broker closes the connection when it gives up forwarding
     return ERR_TIMEOUT;
 }

@@ -9,10 +9,14 @@
 // Whether brokers forward this API, and this server can describe the voters.
 bool no_quorum_applies(const struct kclient_conn *conn, int api_key);
 // kclient_call that looks at the voters while the answer is late. If no majority runs, it says so at once and
-// keeps waiting, or gives up if a->impatient. A failure for want of a leader sets a->no_quorum.
+// waits a few seconds: not at all if a->impatient, and until --timeout if a->patient. A failure for want of a
+// leader sets a->no_quorum.
 int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, const void *request,
                    void *response);
 // Asks the server for the voters. True if none is active: a->no_quorum and a->err are set then.
 bool no_quorum_find(struct admin *a, const struct kclient_conn *conn);
+// For a loop that has retried since `since_ms`: true if no majority of the voters runs, so that no leader can
+// change, and the command is not patient. a->err then says that too.
+bool no_quorum_ends_retries(struct admin *a, int64_t since_ms);
 
 #endif

@@ -44,6 +44,8 @@ static int print_elections(struct admin *a, const struct kp_elect_leaders_respon
                                                   "partition", p->partition_id));
         }
     }
+    admin_sort(rows, "partition");
+    admin_sort(rows, "topic");
     const struct view view = {.line = "{topic}-{partition} has a new leader",
                               .empty = status ? NULL : "no election is needed"};
     (void)admin_print(a, rows, &view);
@@ -136,8 +138,8 @@ static int log_dirs(struct admin *a)
                                                  {"DIRECTORY", "{directory}"},
                                                  {"STATE", "{status}"},
                                                  {"REPLICAS", "{replicas}"},
-                                                 {"USED MB", "{bytes/MB}"},
-                                                 {"FREE MB", "{usable_bytes/MB}"}}};
+                                                 {"USED", "{bytes/size}"},
+                                                 {"FREE", "{usable_bytes/size}"}}};
     int64_t only = -1;
     int status = ADMIN_OK, rc;
     bool found = false;
@@ -169,6 +171,7 @@ static int log_dirs(struct admin *a)
     }
     if (!found && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
+    admin_sort(rows, "broker");
     (void)admin_print(a, json_incref(rows), &view);
     static const struct view uncleanable = {
         .line = "broker {broker} cannot compact {topic}-{partition}: {reason}"};
@@ -194,7 +197,7 @@ static const struct args_option trim_options[] = {
     {"before", "WHERE",
      "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
     {"dry-run", NULL, "show the new start offsets, and delete nothing"},
-    {"yes", NULL, "do not ask before trimming all partitions"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option log_dirs_options[] = {
@@ -213,6 +216,7 @@ const struct admin_verb partitions_verbs[] = {
       .positional = "TOPIC",
       .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin topics trim orders --all-partitions --before 7d\n"
                  "kraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},

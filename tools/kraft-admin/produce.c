@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin produce: sends the lines of a file or of standard input as records.
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
+#include "tools/cli/named_file.h"
 #include "tools/kraft-admin/group_client.h"
+#include "tools/kraft-admin/json_stream.h"
 #include "tools/kraft-admin/lines.h"
+#include "tools/kraft-admin/profile.h"
 #include "tools/kraft-admin/record_text.h"
+#include "tools/kraft-admin/time_text.h"
+#include "tools/kraft-admin/units.h"
 
 #define IDLE_MS 20       // a pause in the input after which collected records are sent
 #define PROGRESS_MS 1000 // between progress lines
@@ -17,7 +21,9 @@ struct produce {
     struct lines lines;                                    // the input
     const char *separator;                                 // between key and value; NULL if there are no keys
     struct producer_record common;                         // the key and headers of --key and --header
-    struct arena decoded;                                  // the current line of JSON input
+    struct json_stream objects;                            // of JSON input
+    struct arena decoded;                                  // the current one
+    int64_t early_count;                                   // of those whose timestamp seems to be in seconds
     bool quiet, skip_blank, json, tombstones, repartition; // options
     int64_t blank_count, first_blank;                      // blank lines that were sent as records
     int64_t started_ms, shown_ms;                          // for progress lines
@@ -31,8 +37,9 @@ static void show_progress(struct produce *c, bool last)
         return;
     double seconds = (double)(now - c->started_ms) / 1000.0 + 0.0005;
     c->shown_ms = now;
-    fprintf(stderr, "%lld records, %.1f MB in %.1f s: %.0f records/s, %.1f MB/s\n", (long long)p->records,
-            (double)p->bytes / 1e6, seconds, (double)p->records / seconds, (double)p->bytes / 1e6 / seconds);
+    fprintf(stderr, "%lld records, %s in %.1f s: %.0f records/s, %s/s\n", (long long)p->records,
+            units_bytes(p->bytes).text, seconds, (double)p->records / seconds,
+            units_bytes((int64_t)((double)p->bytes / seconds)).text);
 }
 
 static int refuse_keyless(struct produce *c, struct slice line)
@@ -55,17 +62,31 @@ static bool is_blank(struct slice line)
     return true;
 }
 
-static int add_json(struct produce *c, struct slice line, struct producer_record *r)
+// Stores the records before the bad one first.
+static int refuse_json(struct produce *c, const char *why)
 {
-    struct errmsg why;
-    arena_reset(&c->decoded);
-    if (record_from_json(line, &c->decoded, r, &why) != 0) {
-        int status = producer_flush(&c->producer);
-        return status ? status
-                      : admin_refused(c->producer.a, "line %lld: %s", (long long)c->lines.number, why.text);
+    int status = producer_flush(&c->producer);
+    return status ? status : admin_refused(c->producer.a, "line %lld: %s", (long long)c->objects.line, why);
+}
+
+static int add_json(struct produce *c, struct slice line, const struct producer_record *common)
+{
+    int status = ADMIN_OK;
+    while (status == ADMIN_OK && json_stream_next(&c->objects, &line, c->lines.number)) {
+        struct producer_record r = *common;
+        struct errmsg why;
+        arena_reset(&c->decoded);
+        if (record_from_json(strbuf_slice(&c->objects.text), &c->decoded, &r, &why) != 0)
+            return refuse_json(c, why.text);
+        if (time_text_looks_like_seconds(r.timestamp) && c->early_count++ == 0)
+            (void)admin_refused(c->producer.a,
+                                "warning: line %lld: timestamps are milliseconds, so %lld is before 1974, "
+                                "and retention may delete the record at once",
+                                (long long)c->objects.line, (long long)r.timestamp);
+        r.partition = c->repartition ? -1 : r.partition;
+        status = producer_add(&c->producer, &r, c->objects.line);
     }
-    r->partition = c->repartition ? -1 : r->partition;
-    return producer_add(&c->producer, r, c->lines.number);
+    return status;
 }
 
 static int add_line(struct produce *c, struct slice line)
@@ -113,6 +134,8 @@ static int produce_lines(struct produce *c)
     if (c->lines.failed)
         return admin_refused(p->a, "the input cannot be read after line %lld: %s", (long long)c->lines.number,
                              strerror(c->lines.failed));
+    if (json_stream_is_open(&c->objects))
+        return refuse_json(c, "the input ends inside the JSON that begins or continues here");
     if (c->blank_count > 0 && !c->lines.binary)
         fprintf(stderr,
                 "kraft-admin produce: blank lines were sent as empty records (%lld, the first at line %lld); "
@@ -176,6 +199,33 @@ static int read_record_options(struct produce *c, struct record_header *headers)
     return ADMIN_OK;
 }
 
+#define PLAIN_SERIALIZERS                                                                                    \
+    "org.apache.kafka.common.serialization.StringSerializer|org.apache.kafka.common.serialization."          \
+    "ByteArraySerializer"
+// clang-format off
+#define ACKS(key) {key, "0", "acks", "0", "acks|idempotent"}, {key, "1", "acks", "1", NULL}, {key, "all|-1", NULL, NULL, NULL}
+#define CODEC(key, name) {key, name, "compression", name, "compression"}
+#define CODECS(key) CODEC(key, "none"), CODEC(key, "gzip"), CODEC(key, "snappy"), CODEC(key, "lz4"), CODEC(key, "zstd")
+// clang-format on
+
+static void apply_properties(struct admin *a)
+{
+    static const struct profile_option table[] = {ACKS("acks"),
+                                                  ACKS("request.required.acks"),
+                                                  CODECS("compression.type"),
+                                                  CODECS("compression.codec"),
+                                                  {"enable.idempotence", "true", "idempotent", NULL, "acks"},
+                                                  {"enable.idempotence", "false", NULL, NULL, NULL},
+                                                  {"partitioner", "murmur2_random", NULL, NULL, "partition"},
+                                                  {"key.serializer", PLAIN_SERIALIZERS, NULL, NULL, NULL},
+                                                  {"value.serializer", PLAIN_SERIALIZERS, NULL, NULL, NULL},
+                                                  {0}};
+    static const char *const of_consumers[] = {
+        "auto.offset.reset",      "enable.auto.*",  "group.*", "isolation.level",
+        "partition.assignment.*", "*.deserializer", NULL};
+    profile_apply(a, table, of_consumers);
+}
+
 static int produce(struct admin *a)
 {
     struct produce c = {.producer.a = a,
@@ -188,16 +238,22 @@ static int produce(struct admin *a)
     struct producer *p = &c.producer;
     struct record_header headers[ARGS_OPTIONS_MAX];
     const char *file = args_value(&a->args, "file");
-    int status = read_options(p), fd = STDIN_FILENO;
+    file = file ? file : "-";
+    apply_properties(a);
+    int status = read_options(p);
     if (status || (status = read_record_options(&c, headers)))
         return status;
-    if (file && (fd = open(file, O_RDONLY | O_CLOEXEC)) < 0)
+    int fd = named_file_open(file, 0);
+    if (fd < 0)
         return admin_usage(a, "%s: %s", file, strerror(errno));
     lines_init(&c.lines, fd);
     c.lines.binary = args_flag(&a->args, "binary");
     c.lines.keep_cr = c.lines.binary || args_flag(&a->args, "keep-cr");
     status = producer_open(p);
     c.started_ms = c.shown_ms = kclient_now_ms();
+    if (status == ADMIN_OK && isatty(fd) && !c.quiet)
+        (void)admin_refused(a, "waiting for input: type records for %s, one per line; Ctrl-D ends it",
+                            p->topic);
     if (status == ADMIN_OK)
         status = produce_lines(&c);
     show_progress(&c, true);
@@ -208,15 +264,16 @@ static int produce(struct admin *a)
     producer_close(p);
     lines_fini(&c.lines);
     arena_fini(&c.decoded);
-    if (file)
-        close(fd);
+    strbuf_fini(&c.objects.text);
+    close(fd);
     return status;
 }
 
 static const struct args_option produce_options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"file", "FILE", "the input (default: standard input)"},
-    {"format", "value|json", "json reads what consume --format json prints (default: value)"},
+    {"format", "value|json",
+     "json reads the records that consume, rpk or kcat -J prints, also after jq (default: value)"},
     {"key", "KEY", "the key of every record"},
     {"key-separator", "TEXT", "split each line into key and value at the first TEXT"},
     {"header", "KEY=VALUE", "add a header to every record; repeatable"},

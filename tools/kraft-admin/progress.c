@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "core/base/strbuf.h"
+#include "tools/cli/terminal.h"
 #include "tools/client/kclient.h"
 #include "tools/kraft-admin/units.h"
 
@@ -22,7 +23,7 @@ struct progress progress_begin(void)
 void progress_clear(const struct progress *p)
 {
     if (p->terminal)
-        (void)fputs("\r\033[K", stderr);
+        terminal_control(STDERR_FILENO, "\r\033[K");
 }
 
 void progress_sample(struct progress *p, int64_t bytes)

@@ -68,7 +68,8 @@ static int backup(struct admin *a)
 }
 
 static const struct args_option options[] = {
-    {"file", "FILE", "where to store the backup; an existing file is replaced (required)"},
+    {"file", "FILE",
+     "where to store the backup, or - for standard output; an existing file is replaced (required)"},
     {0},
 };
 

@@ -239,6 +239,7 @@ static const struct args_option remove_options[] = {
     ENTITY_OPTIONS,
     {"quota", "KEY", "the quota to remove; repeatable (default: all of this entity)"},
     {"dry-run", NULL, "validate the request without changing anything"},
+    ADMIN_YES_OPTION,
     {0},
 };
 
@@ -260,6 +261,7 @@ const struct admin_verb quotas_verbs[] = {
     {{.name = "quotas remove",
       .purpose = "remove quotas",
       .options = remove_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin quotas remove --user alice --quota producer_byte_rate"},
      quotas_remove},
     {.run = NULL},

@@ -26,7 +26,7 @@ static json_t *data_json(struct slice s)
     return text;
 }
 
-static void print_json(int32_t partition, const struct record *r, FILE *out)
+static void print_json(const char *topic, int32_t partition, const struct record *r, FILE *out)
 {
     struct slice left = r->headers;
     struct record_header h;
@@ -34,8 +34,8 @@ static void print_json(int32_t partition, const struct record *r, FILE *out)
     while (record_header_next(&left, &h))
         json_array_append_new(headers,
                               json_pack("{s:o, s:o}", "key", data_json(h.key), "value", data_json(h.value)));
-    json_t *line = json_pack("{s:i, s:I, s:I, s:o, s:o, s:o}", "partition", partition, "offset",
-                             (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp, "key",
+    json_t *line = json_pack("{s:s*, s:i, s:I, s:I, s:o, s:o, s:o}", "topic", topic, "partition", partition,
+                             "offset", (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp, "key",
                              data_json(r->key), "value", data_json(r->value), "headers", headers);
     json_dumpf(line, out, JSON_COMPACT);
     json_decref(line);
@@ -114,11 +114,11 @@ bool record_format_parse(const char *name, const char *key_separator, struct rec
 {
     static const char *const names[RECORD_TEMPLATE] = {"value", "key-value", "json"};
     for (enum record_format_kind kind = 0; kind < RECORD_TEMPLATE; kind++) {
-        *out = (struct record_format){kind, key_separator};
+        *out = (struct record_format){kind, key_separator, false};
         if (strcmp(name, names[kind]) == 0)
             return true;
     }
-    *out = (struct record_format){RECORD_TEMPLATE, name};
+    *out = (struct record_format){RECORD_TEMPLATE, name, false};
     return is_template(name);
 }
 
@@ -130,7 +130,7 @@ void record_print(const struct record_format *format, const char *topic, int32_t
         fputs(format->text, out);
     }
     if (format->kind == RECORD_JSON)
-        print_json(partition, r, out);
+        print_json(format->with_topic ? topic : NULL, partition, r, out);
     else if (format->kind == RECORD_TEMPLATE)
         print_template(format->text, topic, partition, r, out);
     else
@@ -161,6 +161,22 @@ static int read_data(const json_t *value, const char *what, struct arena *arena,
     return 0;
 }
 
+// Headers may also be an object, or kcat's array of alternating keys and values.
+static json_t *as_pairs(json_t *headers)
+{
+    bool flat = json_is_string(json_array_get(headers, 0));
+    if (!flat && !json_is_object(headers) && !json_is_null(headers))
+        return json_incref(headers);
+    json_t *pairs = json_array();
+    for (size_t i = 0; i < json_array_size(headers); i += 2)
+        json_array_append_new(pairs, json_pack("{s:O, s:O*}", "key", json_array_get(headers, i), "value",
+                                               json_array_get(headers, i + 1)));
+    for (void *it = json_object_iter(headers); it; it = json_object_iter_next(headers, it))
+        json_array_append_new(pairs, json_pack("{s:s, s:O}", "key", json_object_iter_key(it), "value",
+                                               json_object_iter_value(it)));
+    return pairs;
+}
+
 static int read_headers(const json_t *list, struct arena *arena, struct producer_record *out,
                         struct errmsg *msg)
 {
@@ -189,31 +205,46 @@ static bool is_number_in(const json_t *value, int64_t low, int64_t high)
     return json_is_integer(value) && json_integer_value(value) >= low && json_integer_value(value) <= high;
 }
 
-static int read_field(const char *name, const json_t *value, struct arena *arena, struct producer_record *out,
+static int read_field(const char *name, json_t *value, struct arena *arena, struct producer_record *out,
                       struct errmsg *msg)
 {
     if (strcmp(name, "key") == 0)
         return read_data(value, name, arena, &out->key, msg);
-    if (strcmp(name, "value") == 0)
+    if (strcmp(name, "value") == 0 || strcmp(name, "payload") == 0)
         return read_data(value, name, arena, &out->value, msg);
-    if (strcmp(name, "headers") == 0)
-        return read_headers(value, arena, out, msg);
+    if (strcmp(name, "headers") == 0) {
+        json_t *pairs = as_pairs(value);
+        int rc = read_headers(pairs, arena, out, msg);
+        json_decref(pairs);
+        return rc;
+    }
     if (strcmp(name, "partition") == 0) {
         out->partition = (int32_t)json_integer_value(value);
         return is_number_in(value, 0, INT32_MAX)
                    ? 0
                    : err_set(msg, ERR_INVALID, "partition must be a number from 0");
     }
-    if (strcmp(name, "timestamp") == 0) {
+    if (strcmp(name, "timestamp") == 0 || strcmp(name, "ts") == 0) {
         out->timestamp = json_integer_value(value);
         return is_number_in(value, -TIMESTAMP_MAX, TIMESTAMP_MAX)
                    ? 0
                    : err_set(msg, ERR_INVALID, "timestamp must be in milliseconds since 1970");
     }
-    if (strcmp(name, "offset") == 0 || strcmp(name, "topic") == 0)
+    if (strcmp(name, "offset") == 0 || strcmp(name, "topic") == 0 || strcmp(name, "tstype") == 0 ||
+        strcmp(name, "broker") == 0)
         return 0;
     return err_set(msg, ERR_INVALID,
                    "a record has only key, value, headers, timestamp, partition and offset");
+}
+
+// Other JSON must not be taken for a tombstone. rpk omits the value of one, but gives its position.
+static bool is_record(const json_t *record)
+{
+    bool placed = json_object_get(record, "topic") && json_object_get(record, "partition") &&
+                  json_object_get(record, "offset");
+    if (json_object_get(record, "payload"))
+        return !json_object_get(record, "value");
+    return json_object_get(record, "value") || (placed && json_object_get(record, "timestamp"));
 }
 
 int record_from_json(struct slice line, struct arena *arena, struct producer_record *out, struct errmsg *msg)
@@ -222,10 +253,9 @@ int record_from_json(struct slice line, struct arena *arena, struct producer_rec
     json_t *record =
         json_loadb((const char *)line.data, line.len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
     if (!record)
-        return err_set(msg, ERR_INVALID, "it is not JSON from column %d on", error.column);
-    // Any other JSON would otherwise be taken for a tombstone.
+        return err_set(msg, ERR_INVALID, "it is not JSON: %s", error.text);
     int rc =
-        json_object_get(record, "value")
+        is_record(record)
             ? 0
             : err_set(msg, ERR_INVALID, "a record needs \"value\"; to send JSON as the value, omit --format");
     for (void *it = json_object_iter(record); it && rc == 0; it = json_object_iter_next(record, it))

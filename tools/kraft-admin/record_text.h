@@ -12,6 +12,7 @@ enum record_format_kind { RECORD_VALUE, RECORD_KEY_VALUE, RECORD_JSON, RECORD_TE
 struct record_format {
     enum record_format_kind kind; // how a record is printed
     const char *text;             // the key separator, or the template
+    bool with_topic;              // JSON names it
 };
 
 // Takes "value", "key-value", "json" or a template. False: it is none of them.
@@ -19,8 +20,8 @@ bool record_format_parse(const char *name, const char *key_separator, struct rec
 void record_print(const struct record_format *format, const char *topic, int32_t partition,
                   const struct record *r, FILE *out);
 
-// Reads a line of RECORD_JSON into `arena`. Fields that the line lacks keep their values in `out`.
-// ERR_INVALID.
+// Reads a record as RECORD_JSON, rpk or kcat prints it into `arena`. Fields that it lacks keep their values
+// in `out`. ERR_INVALID.
 int record_from_json(struct slice line, struct arena *arena, struct producer_record *out, struct errmsg *msg);
 
 #endif

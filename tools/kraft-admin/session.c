@@ -19,6 +19,7 @@ static int load_settings(struct admin *a, struct admin_session *s)
     const char *servers = profile_resolve(a, &s->properties);
     if (!servers || kclient_security_of_client(&s->security, &s->properties, &a->err) != 0)
         return ERR_INVALID;
+    profile_warn_of_security_keys(a);
     s->servers = arena_printf(&s->properties.arena, "%s", servers);
     if (args_value(&a->args, "client-id"))
         s->options.client_id = args_value(&a->args, "client-id");
@@ -63,6 +64,31 @@ void admin_disconnect(struct admin *a)
     a->client = NULL;
 }
 
+const struct config_values *admin_properties(const struct admin *a)
+{
+    return &a->session->properties;
+}
+
+// Shows on standard error what the command would delete, and asks. Returns ADMIN_OK to go on.
+static int preview(struct admin *a, const struct admin_verb *v)
+{
+    FILE *output = stdout;
+    bool json = a->json;
+    if (!args_add(&a->args, "dry-run", NULL))
+        return admin_usage(a, "too many names and options");
+    stdout = stderr;
+    a->json = false;
+    int status = v->run(a);
+    a->args.options_count--;
+    a->json = json;
+    stdout = output;
+    bool agreed = status == ADMIN_OK && (a->rows_printed == 0 || admin_confirm(a, "this cannot be undone."));
+    if (agreed || status == ADMIN_USAGE)
+        return status;
+    (void)admin_refused(a, "nothing was deleted");
+    return status == ADMIN_OK ? ADMIN_REFUSED : status;
+}
+
 int admin_run(const struct args *args)
 {
     const struct admin_verb *v = (const struct admin_verb *)args->command;
@@ -74,11 +100,16 @@ int admin_run(const struct args *args)
         !args_number(&a.args, "retry-connect", 0, SECONDS_MAX, 0, &s.retry_seconds))
         return admin_usage(&a, "%s", a.args.error);
     a.timeout_ms = (int)seconds * 1000;
+    a.patient = args_flag(args, "timeout") || args_flag(args, "retry-connect") || args_flag(args, "wait");
     config_values_init(&s.properties);
     arena_init(&a.arena);
     int status = v->command.flags & ADMIN_OFFLINE ? ADMIN_OK : admin_connect(&a);
+    if (status == ADMIN_OK && (v->command.flags & ADMIN_DELETES) && admin_may_ask(&a) &&
+        !args_flag(args, "dry-run"))
+        status = preview(&a, v);
     if (status == ADMIN_OK)
         status = v->run(&a);
+    json_decref(a.names);
     admin_disconnect(&a);
     kclient_security_fini(&s.security);
     config_values_fini(&s.properties);

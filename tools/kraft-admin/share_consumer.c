@@ -57,15 +57,16 @@ static void take_assignment(struct share_consumer *s, const json_t *assignment)
     c->sources = mem_calloc(json_array_size(json_object_get(topic, "partitions")) + 1, sizeof *c->sources);
     (void)uuid_parse(slice_str(field_text(topic, "topicId")), &s->topic_id);
     for (size_t i = 0; (p = field_at(topic, "partitions", i)); i++)
-        c->sources[c->sources_count++] =
-            (struct source_partition){.index = (int32_t)json_integer_value(p), .leader = -1};
+        c->sources[c->sources_count++] = (struct source_partition){
+            .topic = c->topics, .index = (int32_t)json_integer_value(p), .leader = -1};
     s->stale = true;
 }
 
 static json_t *heartbeat_request(const struct share_consumer *s, json_int_t epoch)
 {
     return json_pack("{s:s, s:s, s:I, s:o}", "groupId", s->group.id, "memberId", s->member_id, "memberEpoch",
-                     epoch, "subscribedTopicNames", epoch == 0 ? json_pack("[s]", s->c->topic) : json_null());
+                     epoch, "subscribedTopicNames",
+                     epoch == 0 ? json_pack("[s]", s->c->topics->name) : json_null());
 }
 
 static int heartbeat(struct share_consumer *s)
@@ -116,7 +117,7 @@ static int find_leaders(struct share_consumer *s)
 {
     struct consumer *c = s->c;
     struct kp_metadata_response m;
-    int rc = admin_find_leaders(c->a, c->topic, &m);
+    int rc = admin_find_leaders(c->a, c->topics->name, &m);
     s->sessions = mem_realloc(s->sessions, (size_t)(c->sources_count + 1) * sizeof *s->sessions);
     s->sessions_count = 0;
     s->stale = false;
@@ -128,7 +129,7 @@ static int find_leaders(struct share_consumer *s)
         if (p->leader >= 0)
             add_session(s, p->leader);
         else if (rc == 0)
-            (void)err_set(&c->a->err, ERR_AGAIN, "%s-%d has no leader", c->topic, p->index);
+            (void)err_set(&c->a->err, ERR_AGAIN, "%s-%d has no leader", c->topics->name, p->index);
         s->stale |= p->leader < 0;
     }
     return rc == ERR_NOTFOUND ? admin_failed(c->a, rc) : ADMIN_OK;
@@ -139,8 +140,8 @@ static int handle_error(struct share_consumer *s, int error, struct slice messag
 {
     struct consumer *c = s->c;
     if (!kafka_error_is_retriable(error) || error == KE_CORRUPT_MESSAGE)
-        return admin_refusal(c->a, slice_str(c->topic), error, message);
-    (void)err_set(&c->a->err, ERR_AGAIN, "%s: %s", c->topic, kafka_error_name(error));
+        return admin_refusal(c->a, slice_str(c->topics->name), error, message);
+    (void)err_set(&c->a->err, ERR_AGAIN, "%s: %s", c->topics->name, kafka_error_name(error));
     s->stale = true;
     return ADMIN_OK;
 }
@@ -206,7 +207,7 @@ static bool settle(struct walk *w, int64_t end, enum ack_type type)
 
 static int take_batch(struct consumer *c, struct walk *w, const uint8_t *batch)
 {
-    const struct source_partition source = {.index = w->from->partition_index};
+    const struct source_partition source = {.topic = c->topics, .index = w->from->partition_index};
     struct record_iter it;
     struct record r;
     int rc = batch_check_crc(batch, &c->a->err);
@@ -222,7 +223,7 @@ static int take_batch(struct consumer *c, struct walk *w, const uint8_t *batch)
         record_iter_fini(&it);
     }
     if (rc && rc != ERR_NOTFOUND) {
-        err_prefix(&c->a->err, "%s-%d, offset %lld", c->topic, source.index,
+        err_prefix(&c->a->err, "%s-%d, offset %lld", c->topics->name, source.index,
                    (long long)batch_base_offset(batch));
         return admin_failed(c->a, rc);
     }
@@ -363,7 +364,7 @@ static int run_round(struct share_consumer *s, bool wait, bool *acquired)
 static int is_drained(struct share_consumer *s, bool *drained)
 {
     json_t *offsets, *partitions, *topic = group_hold(&s->group, json_object());
-    (void)group_row(topic, s->c->topic, 0);
+    (void)group_row(topic, s->c->topics->name, 0);
     int status = share_group_offsets(&s->group, &offsets);
     if (status || (status = group_partitions(&s->group, topic, &partitions)))
         return status;
@@ -410,11 +411,10 @@ static int draw_member_id(struct share_consumer *s)
 int share_consumer_run(struct consumer *c)
 {
     struct share_consumer s = {.c = c};
-    json_t *partitions;
     int status = group_open(&s.group, c->a);
     s.group.id = args_value(&c->a->args, "share-group");
-    if (status == ADMIN_OK && (status = draw_member_id(&s)) == ADMIN_OK)
-        status = group_select(&s.group, &partitions); // the topic must exist
+    if (status == ADMIN_OK)
+        status = draw_member_id(&s);
     s.group.retry_until = consumer_only_follows(c) ? c->interrupted : NULL;
     if (status == ADMIN_OK)
         status = run(&s);

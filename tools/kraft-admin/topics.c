@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin topics: list, create, delete, alter.
+// kraft-admin topics: the table of its commands, create and alter.
 #include <stdlib.h>
 
 #include "core/metadata/topic_name.h"
@@ -7,13 +7,10 @@
 #include "core/protocol/gen/create_partitions_response.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
-#include "core/protocol/gen/delete_topics_request.h"
-#include "core/protocol/gen/delete_topics_response.h"
 #include "tools/kraft-admin/configs.h"
 #include "tools/kraft-admin/moves.h"
+#include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/topics.h"
-
-#define TOPICS_WAIT_MS 30000 // how long the servers may take until all see the change
 
 // ---- create
 
@@ -153,118 +150,6 @@ static int topics_create(struct admin *a)
     return create_all(a, &q);
 }
 
-// ---- delete
-
-static const struct {
-    const char *topic, *warning, *loss;
-} internal[] = {
-    {TOPIC_CONSUMER_OFFSETS, "the committed offsets of all groups",
-     "all groups lost their committed offsets and will restart at auto.offset.reset"},
-    {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions",
-     "all transactional ids are lost, and open transactions block "
-     "read_committed consumers until you abort them"},
-    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups",
-     "all share groups lost their delivery state"},
-};
-#define INTERNAL_COUNT (sizeof internal / sizeof *internal)
-
-static bool confirm_if_internal(struct admin *a, const char *topic)
-{
-    for (size_t i = 0; i < INTERNAL_COUNT; i++)
-        if (strcmp(topic, internal[i].topic) == 0)
-            return admin_confirm(a, "%s is an internal topic. Deleting it destroys %s.", topic,
-                                 internal[i].warning);
-    return true;
-}
-
-static void warn_if_internal(struct admin *a, struct slice topic)
-{
-    for (size_t i = 0; i < INTERNAL_COUNT; i++)
-        if (slice_equal_str(topic, internal[i].topic))
-            (void)admin_refused(a, "warning: %s was an internal topic: %s", internal[i].topic,
-                                internal[i].loss);
-}
-
-// Adds the deleted topics to `rows`. If the quota held some back and is worth waiting for, they stay in `q`.
-static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json_t *rows, int64_t *since_ms)
-{
-    struct kp_delete_topics_response r;
-    int rc = admin_call(a, KP_API_DELETE_TOPICS, q, &r), status = ADMIN_OK;
-    int32_t asked = q->topics_count;
-    q->topics_count = q->topic_names_count = 0;
-    if (rc)
-        return admin_failed(a, rc);
-    bool throttled = false;
-    for (int32_t i = 0; i < r.responses_count; i++)
-        throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
-    bool again = throttled && admin_wait_for_quota(a, r.throttle_time_ms, since_ms);
-    for (int32_t i = 0; i < r.responses_count; i++) {
-        const struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
-        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
-            continue;
-        if (t->error_code == KE_THROTTLING_QUOTA_EXCEEDED && again && q->topics_count < asked) {
-            q->topics[q->topics_count++].name = q->topic_names[q->topic_names_count++] = t->name;
-        } else if (t->error_code) {
-            status = admin_refusal(a, t->name, t->error_code, t->error_message);
-        } else {
-            warn_if_internal(a, t->name);
-            json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
-        }
-    }
-    return status;
-}
-
-int topics_delete_one(struct admin *a, const char *name)
-{
-    struct kp_delete_topics_request_delete_topic_state topic = {.name = slice_str(name)};
-    struct kp_delete_topics_request q = {.topics = &topic,
-                                         .topics_count = 1,
-                                         .topic_names = &topic.name,
-                                         .topic_names_count = 1,
-                                         .timeout_ms = TOPICS_WAIT_MS};
-    json_t *rows = json_array();
-    int status = ADMIN_OK;
-    for (int64_t since_ms = 0; q.topics_count > 0;)
-        status = delete_some(a, &q, rows, &since_ms);
-    json_decref(rows);
-    return status;
-}
-
-static int topics_delete(struct admin *a)
-{
-    struct kp_delete_topics_request q;
-    struct kp_delete_topics_request_delete_topic_state topics[ARGS_OPTIONS_MAX];
-    int next = 0, status = ADMIN_OK;
-    kp_delete_topics_request_init(&q);
-    for (const char *name; (name = topics_next_named(a, &next));) {
-        if (!confirm_if_internal(a, name))
-            return admin_refused(a, "nothing was deleted");
-        kp_delete_topics_request_delete_topic_state_init(&topics[q.topics_count]);
-        topics[q.topics_count++].name = slice_str(name);
-    }
-    if (q.topics_count == 0)
-        return admin_usage(a, "--topic is needed");
-    q.topics = topics;
-    q.topic_names =
-        arena_zalloc(&a->arena, (size_t)q.topics_count * sizeof(*q.topic_names)); // servers before v6
-    q.topic_names_count = q.topics_count;
-    for (int32_t i = 0; i < q.topics_count; i++)
-        q.topic_names[i] = topics[i].name;
-    q.timeout_ms = TOPICS_WAIT_MS;
-    json_t *rows = json_array();
-    for (int64_t since_ms = 0; q.topics_count > 0;) {
-        int step = delete_some(a, &q, rows, &since_ms);
-        status = step == ADMIN_OK ? status : step;
-    }
-    if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0) {
-        json_decref(rows);
-        return status;
-    }
-    static const struct view view = {.line = "deleted topic {topic}"};
-    (void)admin_print(a, rows, &view);
-    return status;
-}
-
 // ---- alter
 
 int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only)
@@ -341,7 +226,10 @@ static int topics_alter(struct admin *a)
 }
 
 static const struct args_option list_options[] = {
+    {"topic", "NAME", "a topic, or a pattern such as 'ord*'; repeatable (default: all)"},
+    NAMES_REGEX_OPTION,
     {"internal", NULL, "include internal topics"},
+    {"ids", NULL, "show the topic ids"},
     {"size", NULL, "add sizes to JSON output too"},
     {0},
 };
@@ -356,14 +244,17 @@ static const struct args_option create_options[] = {
     {0},
 };
 static const struct args_option describe_options[] = {
-    {"topic", "NAME", "the topic; name several as operands (default: all)"},
+    {"topic", "NAME", "the topic or a pattern; name several as operands (default: all)"},
+    NAMES_REGEX_OPTION,
     {"unhealthy", NULL, "show only offline and under-replicated partitions"},
     {0},
 };
 static const struct args_option delete_options[] = {
-    {"topic", "NAME", "the topic (required); repeatable"},
+    {"topic", "NAME", "the topic, or a pattern such as 'tmp-*' (required); repeatable"},
+    NAMES_REGEX_OPTION,
     {"if-exists", NULL, "succeed if the topic does not exist"},
-    {"yes", NULL, "do not ask before deleting an internal topic"},
+    {"dry-run", NULL, "show the topics with their records and groups, and delete nothing"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option alter_options[] = {
@@ -383,6 +274,7 @@ static const struct args_option offsets_options[] = {
 
 const struct admin_verb topics_verbs[] = {
     {{.name = "topics list",
+      .positional = "[TOPIC]...",
       .purpose = "list the topics and their sizes",
       .options = list_options,
       .example = "kraft-admin topics list"},
@@ -404,6 +296,7 @@ const struct admin_verb topics_verbs[] = {
       .positional = "TOPIC...",
       .purpose = "delete topics and their records",
       .options = delete_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin topics delete orders"},
      topics_delete},
     {{.name = "topics alter",

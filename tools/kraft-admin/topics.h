@@ -5,6 +5,9 @@
 
 #include "tools/kraft-admin/admin.h"
 
+#define TOPICS_WAIT_MS 30000 // how long the servers may take until all see a change
+
+int topics_delete(struct admin *a);
 int topics_list(struct admin *a);
 int topics_describe(struct admin *a);
 int topics_trim(struct admin *a);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "tools/kraft-admin/configs.h"
+#include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
@@ -67,9 +68,13 @@ int topics_describe(struct admin *a)
                     {"IN SYNC", "{isr}"},
                     {"STATE", "{state}"}}};
     bool unhealthy_only = args_flag(&a->args, "unhealthy"), answered = false;
+    json_t *names;
+    int status = names_select(a, NAMES_TOPIC, true, &names);
+    if (status)
+        return status;
     json_t *out = json_array();
-    int next = 0, status = ADMIN_OK;
-    const char *name = topics_next_named(a, &next); // NULL asks for all
+    size_t next = 0;
+    const char *name = names_at(names, next); // NULL asks for all
     do {
         struct kp_metadata_response m;
         int one = admin_metadata(a, name, &m);
@@ -77,7 +82,9 @@ int topics_describe(struct admin *a)
         for (int32_t i = 0; one == ADMIN_OK && i < m.topics_count; i++)
             one = describe_one(a, &m.topics[i], unhealthy_only, out);
         status = one == ADMIN_OK ? status : one;
-    } while (status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next)));
+    } while (status != ADMIN_UNREACHABLE && (name = names_at(names, ++next)));
+    if (json_array_size(names) == 0)
+        admin_sort(out, "topic");
     if (answered)
         (void)admin_print(a, out, &view);
     else

@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/topics.h"
 
 #define SIZES_MS 3000 // the list does not wait longer for the brokers' sizes
@@ -85,16 +86,37 @@ static int64_t total_of(const struct topic_size *t)
     return total;
 }
 
+// Leaves in the response the topics that the command line selects.
+static int select_topics(struct admin *a, struct kp_metadata_response *m)
+{
+    json_t *names, *missing = json_object();
+    int status = names_select(a, NAMES_TOPIC, false, &names);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        json_object_set_new(missing, names_at(names, i), json_null());
+    int32_t kept = 0;
+    for (const topic_metadata *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (args_flag(&a->args, "topic")
+                ? json_object_deln(missing, (const char *)t->name.data, t->name.len) == 0
+                : !t->is_internal || args_flag(&a->args, "internal"))
+            m->topics[kept++] = *t;
+    m->topics_count = kept;
+    for (void *it = json_object_iter(missing); it; it = json_object_iter_next(missing, it))
+        status =
+            admin_refusal(a, slice_str(json_object_iter_key(it)), KE_UNKNOWN_TOPIC_OR_PARTITION, SLICE_NULL);
+    json_decref(missing);
+    return status;
+}
+
 int topics_list(struct admin *a)
 {
-    static const struct view view = {.columns = {{"TOPIC", "{topic}"},
-                                                 {"PARTITIONS", "{partitions}"},
-                                                 {"REPLICAS", "{replication_factor}"},
-                                                 {"ID", "{topic_id}"},
-                                                 {"SIZE", "{bytes/size}"}}};
+    const struct view view = {.columns = {{"TOPIC", "{topic}"},
+                                          {"PARTITIONS", "{partitions}"},
+                                          {"REPLICAS", "{replication_factor}"},
+                                          {"SIZE", "{bytes/size}"},
+                                          {args_flag(&a->args, "ids") ? "ID" : NULL, "{topic_id}"}}};
     struct kp_metadata_response m;
     int status = admin_metadata(a, NULL, &m);
-    if (status)
+    if (status || ((status = select_topics(a, &m)) && m.topics_count == 0))
         return status;
     // Scripts poll and compare the JSON form, so it costs one request and holds nothing that grows.
     bool sized = !a->json || args_flag(&a->args, "size");
@@ -103,8 +125,6 @@ int topics_list(struct admin *a)
     for (const topic_metadata *topic = m.topics; topic < m.topics + m.topics_count; topic++) {
         char id[UUID_TEXT_BYTES];
         int replicas = topic->partitions_count > 0 ? topic->partitions[0].replica_nodes_count : 0;
-        if (topic->is_internal && !args_flag(&a->args, "internal"))
-            continue;
         uuid_format(topic->topic_id, id);
         json_t *row = json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(topic->name), "topic_id", id,
                                 "partitions", topic->partitions_count, "replication_factor", replicas,
@@ -113,5 +133,7 @@ int topics_list(struct admin *a)
             json_object_set_new(row, "bytes", json_integer(total_of(find_topic(&sizes, topic->name))));
         json_array_append_new(rows, row);
     }
-    return admin_print(a, rows, &view);
+    admin_sort(rows, "topic");
+    (void)admin_print(a, rows, &view);
+    return status;
 }

@@ -166,9 +166,6 @@ int topics_trim(struct admin *a)
     int status = choose_partitions(&t, (int32_t)only);
     if (status != ADMIN_OK)
         return status;
-    if (only < 0 && !t.dry_run &&
-        !admin_confirm(a, "This deletes records in every partition of %s; --dry-run shows how far.", t.name))
-        return admin_refused(a, "nothing was deleted");
     plan_offsets(&t);
     status = t.dry_run ? ADMIN_OK : trim_all(&t);
     int reported = report(&t, only >= 0);

@@ -33,6 +33,21 @@ struct units_text units_duration(int64_t ms)
     return out;
 }
 
+struct units_text units_period(int64_t ms)
+{
+    static const struct {
+        const char *name;
+        int64_t ms;
+    } units[] = {{"d", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}};
+    struct units_text out;
+    size_t i = 0;
+    while (i + 1 < sizeof units / sizeof *units && ms < units[i].ms)
+        i++;
+    (void)snprintf(out.text, sizeof out.text, "%.*f %s", ms % units[i].ms != 0,
+                   (double)ms / (double)units[i].ms, units[i].name);
+    return out;
+}
+
 bool units_parse_rate(const char *text, int64_t *bytes_per_second)
 {
     return quantity_bytes(text, "/s", bytes_per_second);

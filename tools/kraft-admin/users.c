@@ -10,6 +10,7 @@
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "tools/cli/named_file.h"
 
 #define SALT_BYTES 24
 
@@ -20,11 +21,9 @@ static json_t *credential_row(struct slice user, int mechanism)
                      known ? scram_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN");
 }
 
-static int users_list(struct admin *a)
+// Prints the credentials that --user and --mechanism select.
+static int print_credentials(struct admin *a, const struct view *view)
 {
-    static const struct view view = {
-        .empty = "no SCRAM users",
-        .columns = {{"USER", "{user}"}, {"MECHANISM", "{mechanism}"}, {"ITERATIONS", "{iterations}"}}};
     struct kp_describe_user_scram_credentials_request_user_name only = {
         .name = slice_str(args_value(&a->args, "user"))};
     struct kp_describe_user_scram_credentials_request q = {.users = &only,
@@ -42,10 +41,22 @@ static int users_list(struct admin *a)
         for (int32_t k = 0; k < r.results[i].credential_infos_count; k++) {
             json_t *row = credential_row(r.results[i].user, r.results[i].credential_infos[k].mechanism);
             json_object_set_new(row, "iterations", json_integer(r.results[i].credential_infos[k].iterations));
-            json_array_append_new(rows, row);
+            const char *mechanism = json_string_value(json_object_get(row, "mechanism"));
+            if (!args_flag(&a->args, "mechanism") || args_is(&a->args, "mechanism", mechanism))
+                json_array_append(rows, row);
+            json_decref(row);
         }
     }
-    return admin_print(a, rows, &view);
+    admin_sort(rows, "user");
+    return admin_print(a, rows, view);
+}
+
+static int users_list(struct admin *a)
+{
+    static const struct view view = {
+        .empty = "no SCRAM users",
+        .columns = {{"USER", "{user}"}, {"MECHANISM", "{mechanism}"}, {"ITERATIONS", "{iterations}"}}};
+    return print_credentials(a, &view);
 }
 
 int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
@@ -122,13 +133,13 @@ static void read_first_line(FILE *file, struct strbuf *line)
 
 int users_read_password(struct admin *a, const char *path, const char **out)
 {
-    FILE *file = path ? fopen(path, "re") : stdin;
+    path = path ? path : "-";
+    FILE *file = named_file_stream(path);
     if (!file)
         return err_set(&a->err, ERR_INVALID, "%s: %s", path, strerror(errno));
     struct strbuf line = {0};
     read_first_line(file, &line);
-    if (path)
-        (void)fclose(file);
+    (void)fclose(file);
     size_t len = strcspn(strbuf_text(&line), "\r\n");
     bool has_nul = len < line.len && line.data[len] == '\0';
     const char *password = *out = arena_printf(&a->arena, "%.*s", (int)len, strbuf_text(&line));
@@ -146,7 +157,7 @@ int users_read_password(struct admin *a, const char *path, const char **out)
 static int read_password(struct admin *a, const char **out)
 {
     const char *path = args_value(&a->args, "password-file");
-    if (!path && isatty(STDIN_FILENO))
+    if ((!path || strcmp(path, "-") == 0) && isatty(STDIN_FILENO))
         return prompt_password(a, out);
     return users_read_password(a, path, out) == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
 }
@@ -180,7 +191,10 @@ static int users_set(struct admin *a)
 
 static int users_delete(struct admin *a)
 {
+    static const struct view preview = {.line = "would delete the {mechanism} credential of {user}"};
     const char *user = admin_need(a, "user");
+    if (user && args_flag(&a->args, "dry-run"))
+        return print_credentials(a, &preview);
     return user ? alter_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
 }
 
@@ -200,6 +214,8 @@ static const struct args_option set_options[] = {
 static const struct args_option delete_options[] = {
     {"user", "NAME", "the user to delete"},
     {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "delete only this credential (default: both)"},
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
     {0},
 };
 
@@ -220,6 +236,7 @@ const struct admin_verb users_verbs[] = {
       .positional = "USER",
       .purpose = "delete a SCRAM user",
       .options = delete_options,
+      .flags = ADMIN_DELETES,
       .example = "kraft-admin users delete alice",
       .details = "The user's ACLs remain, and its connections stay open until they must re-authenticate."},
      users_delete},

@@ -3,24 +3,13 @@
 #include "tools/kraft-admin/view.h"
 
 #include "core/base/strbuf.h"
+#include "tools/cli/terminal.h"
 #include "tools/kraft-admin/units.h"
-
-// Control characters are escaped: names and values come from other users and must not drive the terminal.
-static void add_text(struct strbuf *b, const char *text, size_t len)
-{
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)text[i];
-        if (c < ' ' || c == 0x7f)
-            strbuf_printf(b, "\\x%02x", c);
-        else
-            strbuf_add_char(b, text[i]);
-    }
-}
 
 static void add_scalar(struct strbuf *b, const json_t *value)
 {
     if (json_is_string(value))
-        add_text(b, json_string_value(value), json_string_length(value));
+        terminal_escape(b, slice_of(json_string_value(value), json_string_length(value)), "");
     else if (json_is_integer(value))
         strbuf_printf(b, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     else if (json_is_real(value))
@@ -61,12 +50,8 @@ static void add_field(struct strbuf *b, const json_t *object, const char *field)
     case '/':
         if (*text == 's')
             strbuf_add_str(b, units_bytes(json_integer_value(value)).text);
-        else if (*text == 'e')
-            strbuf_printf(b, "%.15g", json_number_value(value));
-        else if (json_number_value(value) < 0) // unknown
-            strbuf_add_str(b, "-");
         else
-            strbuf_printf(b, "%.1f", json_number_value(value) / 1e6);
+            strbuf_printf(b, "%.15g", json_number_value(value));
         break;
     default:
         add_value(b, value);
@@ -106,7 +91,7 @@ static void print_object(const struct view *v, json_t *object, struct strbuf *b,
     json_t *pairs = v->pairs ? json_object_get(object, v->pairs) : NULL;
     for (void *it = json_object_iter(pairs); it; it = json_object_iter_next(pairs, it)) {
         strbuf_clear(b);
-        add_text(b, json_object_iter_key(it), json_object_iter_key_len(it));
+        terminal_escape(b, slice_of(json_object_iter_key(it), json_object_iter_key_len(it)), "");
         strbuf_add_char(b, '=');
         add_value(b, json_object_iter_value(it));
         fprintf(out, "  %s\n", strbuf_text(b));

@@ -8,13 +8,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tools/cli/named_file.h"
 #include "tools/kraft-dump/dump.h"
 
 int dump_file_open(struct dump_file *f, const char *path)
 {
     struct stat info;
     *f = (struct dump_file){.path = path, .bytes = SLICE_LIT("")};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = named_file_open(path, 0);
     if (fd < 0 || fstat(fd, &info) != 0) {
         fprintf(stderr, "kraft-dump: %s: %s\n", path, strerror(errno));
         if (fd >= 0)

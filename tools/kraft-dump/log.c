@@ -28,7 +28,7 @@ static show_file *kind_of(const char *path)
 {
     static const char *const behind[] = {".deleted", ".cleaned", ".swap", ".part"};
     size_t len = strlen(path);
-    if (ends_with(path, len, ".cutoff") || strstr(dump_base_name(path), ".cutoff."))
+    if (strcmp(path, "-") == 0 || ends_with(path, len, ".cutoff") || strstr(dump_base_name(path), ".cutoff."))
         return dump_segment;
     for (size_t i = 0; i < sizeof(behind) / sizeof(behind[0]); i++)
         if (ends_with(path, len, behind[i])) {

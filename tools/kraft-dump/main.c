@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/cli/terminal.h"
 #include "tools/kraft-dump/dump.h"
 
 static const struct args_command *const commands[] = {&dump_log.command, &dump_metadata.command,
@@ -29,6 +30,7 @@ static int finish(int status)
 int main(int argc, char **argv)
 {
     struct args args;
+    terminal_guard();
     int status = args_parse(&args, &program, argc, argv);
     return finish(status == ARGS_RUN ? ((const struct dump_command *)args.command)->run(&args) : status);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/base/uuid.h"
+#include "tools/cli/terminal.h"
 #include "tools/kraft-format/command.h"
 
 static const struct args_option format_options[] = {
@@ -132,6 +133,7 @@ int main(int argc, char **argv)
         .footer = "Exit status: 0 success, 1 refused, 2 bad command line, 3 I/O error.",
     };
     struct args args;
+    terminal_guard();
     int status = args_parse(&args, &program, argc, argv);
     for (size_t i = 0; status == ARGS_RUN && i < COMMANDS_COUNT; i++) {
         if (args.command == listed[i])

@@ -161,6 +161,8 @@ int survey_read_path(struct survey *s, const char *path, bool as_backup, struct 
                      struct errmsg *msg)
 {
     struct vfs_stat st;
+    if (strcmp(path, "-") == 0)
+        return err_set(msg, ERR_IO, "a copy cannot be read from standard input; save it in a file");
     int err = s->local->fs->ops->stat(s->local->fs, path, &st);
     if (err)
         return err_set(msg, ERR_IO, "%s cannot be read: %s", path, err_text(err));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The survey's options and logins, and its requests to running nodes.
 #include "core/base/mem.h"
+#include "tools/cli/client_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/survey.h"
 
@@ -12,7 +13,7 @@ static int load_logins(struct survey *s, struct errmsg *msg)
     const struct server_config *c = s->local->config;
     int err = 0;
     if (s->client_file) {
-        err = load_properties(s->client_file, &s->client, msg);
+        err = client_properties_load(s->client_file, &s->client, msg);
         err = err ? err : kclient_security_of_client(&s->logins[s->logins_count], &s->client, msg);
         s->logins_count += err == 0;
     }

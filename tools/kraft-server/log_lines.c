@@ -172,6 +172,8 @@ static bool write_whole(int fd, const char *text, size_t len)
 
 static int open_file(const char *path)
 {
+    if (strcmp(path, "-") == 0)
+        return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
 }
 

@@ -41,12 +41,12 @@ reset_offsets() {
     fi
 }
 
-delete() { show '.[] | "Deletion of requested consumer groups (\u0027\(.group)\u0027) was successful."' groups delete --group="$1"; }
+delete() { show '.[] | "Deletion of requested consumer groups (\u0027\(.group)\u0027) was successful."' groups delete --group="$1" --yes; }
 
 delete_offsets() {
     arguments=()
     pass topic
-    show empty groups delete-offsets --group="$1" "${arguments[@]}"
+    show empty groups delete-offsets --group="$1" --yes "${arguments[@]}"
     echo "Request succeeded for deleting offsets from group $1."
 }
 

@@ -6,6 +6,7 @@
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/security/acl.h"
+#include "tools/cli/named_file.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/units.h"
 
@@ -53,7 +54,7 @@ static int load(struct apply *p, const char *path, struct node **root)
     const char *slash = strrchr(path, '/');
     p->file = is_stdin ? "standard input" : path;
     p->directory = arena_printf(&a->arena, "%.*s", slash ? (int)(slash + 1 - path) : 0, path);
-    FILE *f = is_stdin ? stdin : fopen(path, "re");
+    FILE *f = named_file_stream(path);
     if (!f)
         return admin_usage(a, "%s: %s", path, strerror(errno));
     struct strbuf text = {0};
@@ -61,8 +62,7 @@ static int load(struct apply *p, const char *path, struct node **root)
     while (!feof(f) && !ferror(f) && text.len <= FILE_BYTES_MAX)
         strbuf_add(&text, piece, fread(piece, 1, sizeof piece, f));
     int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
-    if (!is_stdin)
-        (void)fclose(f);
+    (void)fclose(f);
     int err = error ? err_set(&a->err, ERR_IO, " %s", strerror(error))
                     : document_read(strbuf_slice(&text), &a->arena, root, &a->err);
     strbuf_fini(&text);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeLogDirs: the log directories of this broker, their space and the partitions in them.
 #include <stdlib.h>
+#include "core/base/bytes.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -9,6 +10,7 @@
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_manager.h"
 #include "storage/compaction/compaction.h"
+#include "storage/vfs.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_topic topic_answer;
@@ -121,6 +123,25 @@ static int by_topic(const void *a, const void *b)
     return c != 0 ? c : (x->index > y->index) - (x->index < y->index);
 }
 
+// Lets a client count the free space of a file system once.
+static void tag_file_system(struct finding *f, struct broker *b, unsigned index, dir_answer *a)
+{
+    struct vfs_stat own, other;
+    if (index == 0 || b->vfs->ops->stat(b->vfs, replica_manager_dir_path(b->replicas, index), &own) != 0)
+        return;
+    for (unsigned i = 0; i < index; i++) {
+        if (replica_manager_dir_is_online(b->replicas, i) &&
+            b->vfs->ops->stat(b->vfs, replica_manager_dir_path(b->replicas, i), &other) == 0 &&
+            other.fs == own.fs) {
+            uint8_t first[4];
+            bytes_store_be32(first, i);
+            kp_tag_add(&a->unknown_tags, KP_TAG_SAME_FILE_SYSTEM, slice_of(first, sizeof first),
+                       &f->rq->arena);
+            return;
+        }
+    }
+}
+
 static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_answer *a)
 {
     kp_describe_log_dirs_response_describe_log_dirs_result_init(a);
@@ -139,6 +160,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
     if (log_dir_space(dir, &free_bytes, &total_bytes) == 0) {
         a->total_bytes = (int64_t)total_bytes;
         a->usable_bytes = (int64_t)free_bytes;
+        tag_file_system(f, b, index, a);
     }
     a->topics = arena_alloc(&f->rq->arena, f->count * sizeof *a->topics);
     partition_answer *parts = arena_alloc(&f->rq->arena, f->count * sizeof *parts);
