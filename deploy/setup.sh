@@ -63,8 +63,11 @@ apt() {
     return 1
 }
 
+# One call for all missing packages: without a package cache, as in slim images, each call takes seconds.
+# shellcheck disable=SC2086
+read_candidates() { candidates=$(LC_ALL=C apt-cache policy $missing | awk '/^[^ ]/ { name = $1; sub(/:.*/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name, $2 }'); }
+candidate() { printf '%s\n' "$candidates" | awk -v name="$1" '$1 == name { print $2; exit }'; }
 offered() { apt-cache madison "$1" | awk '$NF == "Packages" { print $3 }'; } # newest first
-candidate() { LC_ALL=C apt-cache policy "$1" | awk '$1 == "Candidate:" && $2 != "(none)" { print $2 }'; }
 
 request() { # the argument that makes apt install a good version of this package; empty if there is none
     if is_new_enough "$1" "$(candidate "$1")"; then
@@ -84,7 +87,8 @@ try_backports() { # try_backports PACKAGE
     list=${lists:?}$3-backports.list
     [ ! -e "$list" ] || return 0
     printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s %s-backports main\n' "$2" "$3" | as_root tee "$list" >/dev/null
-    if apt update -qq && [ -n "$(request "$1")" ]; then say "added $list for $1"; else as_root rm "$list"; fi
+    say "looking for $1 in $3-backports"
+    if apt update -qq && read_candidates && [ -n "$(request "$1")" ]; then say "added $list for $1"; else as_root rm "$list"; fi
 }
 
 install_packages() {
@@ -95,9 +99,10 @@ install_packages() {
     say "installing:$missing"
     [ -n "${updated:-}" ] || apt update -qq || die "apt-get update failed (see above); is the mirror reachable?"
     updated=yes
+    read_candidates
     for package in $missing; do
-        [ -n "$(request "$package")" ] || try_backports "$package"
         wanted=$(request "$package")
+        [ -n "$wanted" ] || { try_backports "$package" && wanted=$(request "$package"); }
         requests="$requests $wanted"
         [ -z "$wanted" ] || continue
         needed=$(oldest "$package") version=$(offered "$package" | head -1)
@@ -108,7 +113,7 @@ install_packages() {
     # Java's packages fail on images without manual pages, for want of this folder.
     case $requests in *jdk*) as_root mkdir -p /usr/share/man/man1 ;; esac
     # shellcheck disable=SC2086
-    apt install -y --no-install-recommends $requests || die "apt-get install failed (see above)"
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $requests || die "apt-get install failed (see above)"
     say "done"
 }
 

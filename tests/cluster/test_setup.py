@@ -14,7 +14,8 @@ APT = {
     'id': 'echo 0',
     'dpkg-query': '[ "$4" = libraft-dev ] || echo "install ok installed 1:99.0"',
     'apt-config': 'echo "lists=$SYSTEM/"',
-    'apt-cache': '''if [ $1 = policy ]; then echo "  Candidate: $(cat $SYSTEM/main)"; exit; fi
+    'apt-cache': '''echo $1 >>$SYSTEM/asked
+                    if [ $1 = policy ]; then shift; for name; do echo "$name:"; echo "  Candidate: $(cat $SYSTEM/main)"; done; exit; fi
                     [ ! -e $SYSTEM/base-backports.list ] || echo "$2 | $(cat $SYSTEM/backports) | mirror Packages"
                     echo "$2 | $(cat $SYSTEM/main) | mirror Packages"''',
     'apt-get': 'case $1 in indextargets) printf "mirror base-updates\\nmirror base\\n" ;; install) echo "$@" >$SYSTEM/installed ;; esac',
@@ -52,6 +53,13 @@ def test_versions_decide_what_apt_installs(tmp_path, main, backports, wanted):
     else:
         assert done.returncode == 1 and 'libraft-dev 0.22.1 or later: apt offers 0.9.0-1' in done.stderr
         assert not (tmp_path / 'installed').exists()
+
+
+def test_apt_is_asked_once_about_all_packages_and_shows_its_progress(tmp_path):
+    (tmp_path / 'main').write_text('99.0')
+    done = run_on(tmp_path, APT | {'dpkg-query': 'exit 1', 'apt-get': 'echo "progress of $*"'}, 'setup.sh', 'build')
+    assert done.returncode == 0 and 'progress of install' in done.stdout and 'libuv1-dev' in done.stdout.split('progress of install')[1]
+    assert (tmp_path / 'asked').read_text() == 'policy\n'
 
 
 def test_without_apt_or_docker_the_quickstart_lists_exactly_what_is_missing(tmp_path):
