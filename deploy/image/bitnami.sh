@@ -4,6 +4,12 @@
 BITNAMI_CONFIG=${BITNAMI_CONFIG:-/opt/bitnami/kafka/config} # where the image keeps its files; /bitnami/kafka/config is for mounts
 users=() passwords=() scram_options=()
 
+may_be_empty() { # may_be_empty KEY
+    local said
+    said=$(env -i "$(command -v kraft-server)" --check-config /dev/null --override={node.id=1,process.roles=broker,log.dirs=/data,listeners=PLAINTEXT://:9092} \
+        --override={controller.listener.names=CONTROLLER,controller.quorum.voters=2@localhost:9093,"$1="} 2>&1) && [[ $said != *"key $1 "* ]]
+}
+
 collect_bitnami_variables() {
     local name key
     for name in KAFKA_{CLIENT_{USERS,PASSWORDS},{INTER_BROKER,CONTROLLER}_{USER,PASSWORD},CERTIFICATE_PASSWORD,KRAFT_CLUSTER_ID}_FILE; do
@@ -14,7 +20,8 @@ collect_bitnami_variables() {
     done
     for name in "${!KAFKA_CFG_@}"; do
         key=$(key_of "${name#KAFKA_CFG_}")
-        [ -z "${!name}" ] || put "${key/#listener.name.sasl.@(ssl|plaintext)./listener.name.sasl_$(cut -d. -f4 <<<"$key").}" "${!name}"
+        key=${key/#listener.name.sasl.@(ssl|plaintext)./listener.name.sasl_$(cut -d. -f4 <<<"$key").}
+        if [ -n "${!name}" ] || may_be_empty "$key"; then put "$key" "${!name}"; else warn "ignoring $name, which is empty"; fi
         unset "$name"
     done
 }
@@ -150,6 +157,7 @@ write_bitnami_client_properties() {
             echo '# Written at each start.'
             entry security.protocol "$protocol"
             [[ $protocol != *SSL ]] || client_tls_properties "$listener"
+            [[ $protocol != *SSL ]] || ! is_emptied ssl.endpoint.identification.algorithm || entry ssl.endpoint.identification.algorithm ''
             [[ $protocol == SASL_* && ${#passwords[@]} -gt 0 ]] || exit 0
             entry sasl.mechanism "$mechanism"
             entry sasl.jaas.config "$(jaas_module "$mechanism")$(jaas_option username "${users[0]}")$(jaas_option password "${passwords[0]}");"

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # KAFKA_CREATE_TOPICS of wurstmeister's image: NAME:PARTITIONS:REPLICAS[:CLEANUP-POLICY], separated by commas.
-topics=() most_replicas=0
+# Also KRAFT_APPLY, which names a file for kraft-admin apply.
+apply_file='' topics=() most_replicas=0
 
 read_topics() {
     local entries topic
@@ -15,6 +16,25 @@ read_topics() {
         topics+=("$topic")
     done
     unset KAFKA_CREATE_TOPICS KAFKA_CREATE_TOPICS_SEPARATOR
+}
+
+read_apply_file() {
+    apply_file=${KRAFT_APPLY:-}
+    [[ -z $apply_file || (-f $apply_file && -r $apply_file) ]] || die "KRAFT_APPLY: cannot read the file $apply_file"
+    unset KRAFT_APPLY
+}
+
+# Other brokers may still be starting, or applying the same file.
+apply() {
+    local output status said=''
+    while kill -0 $$ 2>/dev/null; do
+        status=0
+        output=$(kraft-admin apply "$apply_file" --bootstrap-server "$(own_address)" --command-config "$config.client" 2>&1 </dev/null) || status=$?
+        [[ $status != [02] ]] && ((SECONDS < ${START_TIMEOUT:-600})) || break
+        if [ "$output" != "$said" ] && ((SECONDS > 15)); then warn "KRAFT_APPLY: trying again: $output" && said=$output; fi
+        sleep 1
+    done
+    warn "KRAFT_APPLY: ${output:-}"
 }
 
 create_topic() { # create_topic ENTRY
@@ -33,9 +53,10 @@ create_topic() { # create_topic ENTRY
 
 create_topics_when_ready() {
     local topic
-    [ ${#topics[@]} -gt 0 ] && is_broker || return 0
+    [[ ${#topics[@]} -gt 0 || -n $apply_file ]] && is_broker || return 0
     (
         until kraft-server --health "$config" 2>/dev/null; do kill -0 $$ 2>/dev/null && sleep 0.1 || exit 0; done
         for topic in "${topics[@]}"; do create_topic "$topic"; done
+        [ -z "$apply_file" ] || apply
     ) &
 }

@@ -76,17 +76,27 @@ collect_secrets() {
     done
 }
 
-# Kafka's sample files describe such a node too, and scripts that name one often override its listeners.
-default_to_single_node() {
+# A node without a role is a combined one, as in Kafka's sample files and in the image confluent-local.
+# Scripts that name a sample often override its listeners.
+default_to_combined_node() {
     ! has process.roles || return 0
-    [ -n "$sample" ] || { ! has node.id && ! has broker.id && ! has listeners; } || return 0
-    local controller
-    controller=$(listener_address CONTROLLER) controller=${controller:-:9093}
+    local controller voters id
+    voters=$(items controller.quorum.voters)
+    id=$(get node.id) id=${id:-$(get broker.id)}
+    [[ -n $id || $voters == *$'\n'* ]] || id=${voters%%@*}
+    if [ -z "$sample" ] && { [ -n "$id" ] || has listeners; }; then # it may be one of several nodes
+        if [ -n "$voters" ]; then grep -q "^$id@" <<<"$voters" || return 0; else [ "${id:-1}" = 1 ] && ! has controller.quorum.bootstrap.servers || return 0; fi
+    fi
     put process.roles broker,controller
-    default node.id 1
+    default node.id "${id:-1}"
+    if [[ $(get listeners)$(get advertised.listeners) == *PLAINTEXT_HOST://* ]] && ! has listener.security.protocol.map; then
+        put listener.security.protocol.map CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT
+        default listeners PLAINTEXT://:29092,CONTROLLER://:29093,PLAINTEXT_HOST://:9092
+    fi
     has listeners || default advertised.listeners PLAINTEXT://localhost:9092
     if [ -n "$sample" ] && has controller.quorum.bootstrap.servers; then return; fi
-    default controller.quorum.voters "$(get node.id)@localhost:${controller##*:}"
+    controller=$(controller_listener) controller=$(listener_address "${controller:-CONTROLLER}") controller=${controller:-:9093}
+    default controller.quorum.voters "$(get node.id)@${controller/#?(0.0.0.0|\[::\]):/localhost:}"
 }
 
 default_listeners() {
@@ -189,17 +199,18 @@ save_for_tools() (
 
 collect_settings "$@"
 read_topics
+read_apply_file
 apply_pod_ordinal
 collect_secrets
 has log.dir || default log.dirs "$(mounted_data_directory)"
 replace_zookeeper
-default_to_single_node
+default_to_combined_node
 drop_broker_address_of_controller
 default_listeners
 collect_bitnami_certificates
 collect_bitnami_logins
 write_bitnami_client_properties
-[ -z "${DEFAULT_HTTP_LISTENER:-}" ] || default http.listener "$DEFAULT_HTTP_LISTENER"
+[ -z "${DEFAULT_HTTP_LISTENER:-}" ] || is_emptied http.listener || default http.listener "$DEFAULT_HTTP_LISTENER"
 data_directories | while read -r dir; do check_directory "$dir"; done
 save_for_tools
 

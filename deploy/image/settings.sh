@@ -66,6 +66,11 @@ drop() { # drop KEY
 }
 
 has() { [ -n "$(get "$1")" ]; }
+is_emptied() { # is_emptied KEY: it is set, to nothing
+    local names
+    variables_of "$1"
+    ! has "$1" && [[ -v ${names[0]} || -v ${names[1]} || -n ${settings[$1]+set} ]]
+}
 default() { has "$1" || put "$1" "$2"; }
 force() { drop "$1" && put "$1" "$2"; }
 

@@ -214,3 +214,37 @@ def test_the_default_node_keeps_its_static_voter_beside_bootstrap_servers(cluste
     image.launch(node, '--format-only', KAFKA_LOG_DIRS=node.data, KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=node.bootstrap)
     assert node.process.wait(60) == 0, node.log_tail()
     assert 'controller.quorum.voters=1@localhost:9093\n' in pathlib.Path(node.config).read_text()
+
+
+def test_an_empty_variable_of_bitnami_empties_a_key_that_can_be_empty(cluster):
+    node = cluster.add(1)
+    image.start_like_a_container(node, **image.variables(node, 'KAFKA_CFG_'), KAFKA_CFG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM='', KAFKA_CFG_NUM_PARTITIONS='',
+                                 KAFKA_CFG_HTTP_LISTENER='', DEFAULT_HTTP_LISTENER=f'{node.host}:{kraft.free_ports(1)[0]}')
+    row, = json.loads(kraft.admin(node.address, 'configs', 'describe', '--broker', '1', '--all', '--key', 'ssl.endpoint.identification.algorithm', '-o', 'json').stdout)
+    assert row['value'] == ''
+    assert 'ignoring KAFKA_CFG_NUM_PARTITIONS' in node.log_tail(100) and 'serving HTTP' not in node.log_tail(100)
+
+
+@pytest.mark.parametrize('voter', [None, 1, 5])
+def test_a_file_for_confluent_local_needs_no_role_or_id(cluster, voter):
+    node = cluster.add(voter or 1)
+    outside = f'{node.host}:{kraft.free_ports(1)[0]}'
+    image.start_like_a_container(node, KAFKA_LOG_DIRS=node.data, KAFKA_ADVERTISED_LISTENERS=f'PLAINTEXT://{node.address},PLAINTEXT_HOST://{outside}',
+                                 KAFKA_LISTENERS=f'PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap},PLAINTEXT_HOST://{outside}',
+                                 **({'KAFKA_CONTROLLER_QUORUM_VOTERS': f'{voter}@{node.bootstrap}'} if voter else {}))
+    assert kraft.live_brokers(node.port) == [node.id]
+
+
+def test_one_of_several_nodes_without_a_role_founds_no_cluster(cluster):
+    node = cluster.add(2)
+    image.launch(node, KAFKA_NODE_ID='2', KAFKA_LOG_DIRS=node.data, KAFKA_LISTENERS=f'PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}')
+    assert node.process.wait(60) != 0 and 'process.roles' in node.log_tail()
+
+
+def test_a_file_is_applied_once_the_broker_runs(cluster, tmp_path):
+    node = cluster.add(1)
+    assert 'KRAFT_APPLY: cannot read' in image.refusal(node, KRAFT_APPLY=str(tmp_path / 'cluster.yaml'), **image.variables(node, 'KAFKA_'))
+    (tmp_path / 'cluster.yaml').write_text('topics: [{name: orders, partitions: 3}]')
+    image.start_like_a_container(node, KRAFT_APPLY=str(tmp_path / 'cluster.yaml'), **image.variables(node, 'KAFKA_'))
+    kraft.wait_for('the topic', lambda: 'orders' in quorum.topics(node), 60, 0.1)
+    assert described(node.address)['orders']['partition_count'] == 3
