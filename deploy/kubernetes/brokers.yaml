@@ -27,7 +27,7 @@ metadata:
   name: kraft-broker
 spec:
   serviceName: kraft-broker
-  replicas: 3
+  replicas: 3 # to lower it, see scale-guard.yaml
   selector:
     matchLabels: {app: kraft, role: broker}
   template:
@@ -44,6 +44,7 @@ spec:
                   matchLabels: {app: kraft, role: broker}
       containers:
         - name: kraft
+          readinessProbe: {httpGet: {path: "/readyz?replicas=1"}}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: NODE_ID_OFFSET, value: "100"}

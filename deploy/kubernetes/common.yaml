@@ -6,11 +6,12 @@ metadata:
   name: common
 spec:
   podManagementPolicy: Parallel # a quorum needs several pods at once
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   template:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # their KRAFT_* variables would be read as settings
-      terminationGracePeriodSeconds: 240
+      terminationGracePeriodSeconds: 86520 # the wait of preStop, and two minutes to stop
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
@@ -22,6 +23,7 @@ spec:
           imagePullPolicy: IfNotPresent
           env:
             - {name: CLUSTER_ID, value: kraft-on-kubernetes}
+            - {name: BROKERS, value: "kraft-broker:9092"}
           ports:
             - {name: http, containerPort: 9404}
           resources:
@@ -31,23 +33,29 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          startupProbe:
+          startupProbe: # with kraft.http.tls=true, add scheme: HTTPS to the three probes
             httpGet: {path: /startupz, port: http}
             periodSeconds: 2
             failureThreshold: 900
+            terminationGracePeriodSeconds: 120
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
-          readinessProbe:
-            httpGet: {path: "/readyz?replicas=1", port: http} # a rolling update waits for the replicas
+            terminationGracePeriodSeconds: 120
+          readinessProbe: # an update or a drain of hosts goes on once this pod is in sync and DNS caches have its new address
+            httpGet: {port: http}
+            initialDelaySeconds: 35 # CoreDNS keeps the old address for 30
             periodSeconds: 2
           lifecycle:
             preStop: # wait while stopping would cost a partition or the quorum
               exec:
-                command: [timeout, "120", sh, -c, "until wget -q -O /dev/null http://127.0.0.1:9404/can-restart; do sleep 1; done"]
+                command: [timeout, "86400", bash, /etc/kraft/lifecycle.sh, wait-to-stop]
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
+            - {name: lifecycle, mountPath: /etc/kraft}
             - {name: config, mountPath: /mnt/shared/config}
       volumes:
+        - name: lifecycle
+          configMap: {name: kraft-lifecycle}
         - name: config
           configMap: {name: kraft}

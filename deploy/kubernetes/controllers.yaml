@@ -44,6 +44,8 @@ spec:
                   matchLabels: {app: kraft, role: controller}
       containers:
         - name: kraft
+          args: [bash, /etc/kraft/lifecycle.sh, start-controller]
+          readinessProbe: {httpGet: {path: "/readyz?quorum=1"}}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: NODE_ID_OFFSET, value: "0"}

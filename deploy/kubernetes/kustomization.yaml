@@ -5,8 +5,12 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 images:
   - {name: kraft, newName: kraft, newTag: latest} # the image in your registry
-resources: [controllers.yaml, brokers.yaml]
+resources:
+  - controllers.yaml
+  - brokers.yaml
+  - scale-guard.yaml # needs Kubernetes 1.30 and rights on the whole cluster; remove this line without them
 patches:
   - {path: common.yaml, target: {kind: StatefulSet}}
 configMapGenerator: # its name includes a hash, so a change restarts the pods
   - {name: kraft, files: [server.properties]}
+  - {name: kraft-lifecycle, files: [lifecycle.sh], options: {disableNameSuffixHash: true}}

@@ -136,7 +136,7 @@ def containers_of(stateful_set, mounts, values):
             source = next(iter(entry.get('valueFrom', {'': {}}).values()))
             env[entry['name']] = re.sub(r'\$\((\w+)\)', lambda m, env=env: env[m[1]], entry.get('value') or values[source.get('key') or source['fieldPath']])
         yield host, {'image': 'kraft', 'pull_policy': 'never', 'hostname': host, 'environment': env, 'read_only': True, 'cap_drop': ['ALL'],
-                     'networks': {'default': {'aliases': [f'{host}.{name}', f'{host}.{name}.shop.svc']}},
+                     'command': pod.get('args'), 'networks': {'default': {'aliases': [f'{host}.{name}', f'{host}.{name}.shop.svc']}},
                      'volumes': [f'{mounts[m["name"]]}:{m["mountPath"]}:ro' for m in pod['volumeMounts'] if m['name'] != 'data'],
                      'healthcheck': {'test': ['CMD', 'wget', '-qO-', f'http://127.0.0.1:9404{pod["readinessProbe"]["httpGet"]["path"]}']}}
 
@@ -146,6 +146,7 @@ def test_the_pods_of_the_secured_chart_form_a_cluster(compose, tmp_path):  # noq
     objects, authority = chart.objects(chart.template(chart.SECURED)), certificates.Authority(tmp_path)
     identity = authority.issue('kraft', 'DNS:*.kraft-controller,DNS:*.kraft-controller.shop.svc,DNS:*.kraft-broker.shop.svc')
     files = {'config': {'server.properties': objects['ConfigMap', 'kraft']['data']['server.properties']},
+             'lifecycle': objects['ConfigMap', 'kraft-lifecycle']['data'],
              'tls': {'tls.key': certificates.text(identity.key), 'tls.crt': certificates.text(identity.cert), 'ca.crt': certificates.text(authority.cert)}}
     for volume, contents in files.items():  # links into a hidden directory, as a kubelet makes them
         (tmp_path / volume / '..data').mkdir(parents=True)

@@ -20,24 +20,28 @@ VARIANTS = {
                 'external': {'type': 'LoadBalancer', 'host': 'k{ordinal}.example.com', 'annotations': {'dns': 'k{ordinal}'}, 'sourceRanges': ['192.0.2.0/24']},
                 'brokers': {'onePerHost': True, 'nodeSelector': {'disk': 'ssd'}, 'tolerations': [{'operator': 'Exists'}], 'podAnnotations': {'a': 'b'},
                             'env': [{'name': 'KAFKA_BROKER_RACK', 'value': 'one'}]}},
+    'extras': {'serviceAccount': {'create': True, 'annotations': {'role': 'bucket'}}, 'labels': {'team': 'shop'}, 'update': {'strategy': 'OnDelete'},
+               'brokers': {'podLabels': {'team': 'shop'}, 'volumes': [{'name': 'ca', 'configMap': {'name': 'ca'}}], 'volumeMounts': [{'name': 'ca', 'mountPath': '/ca'}]},
+               'apply': {'topics': [{'name': 'orders', 'configs': {'retention.ms': 604800000}}], 'secretName': 'passwords', 'prune': ['acls']}},
 }
 
 
 def essence(manifests):
-    """Without what Helm and Kustomize each add to track a release and a changed ConfigMap."""
-    found = chart.objects(manifests)
+    """Without what Helm and Kustomize each add to track a release and a changed ConfigMap, and their guards of a change."""
+    found = {name: one for name, one in chart.objects(manifests).items() if one['kind'] != 'Job' and not one['kind'].startswith('Validating')}
     for one in found.values():
         one['metadata'] = one['metadata']['name']
         if one['kind'] == 'ConfigMap':
-            one['data'] = [line for line in one['data']['server.properties'].splitlines() if not line.startswith('#')]
+            one['data'] = {name: [line for line in text.splitlines() if not line.startswith('#')] for name, text in one['data'].items()}
         if one['kind'] == 'StatefulSet':
             one['spec']['template']['metadata'].pop('annotations', None)
+            one['spec']['template']['spec']['containers'][0]['env'].sort(key=lambda variable: variable['name'])
     return found
 
 
 def test_the_plain_manifests_equal_the_charts_defaults():
     plain = chart.run('kubectl', 'kustomize', PLAIN)
-    hashed = re.search(r'kind: ConfigMap\nmetadata:\n  name: (\S+)', plain)[1]
+    hashed = re.search(r'kind: ConfigMap\nmetadata:\n  name: (kraft-(?!lifecycle)\S+)', plain)[1]
     assert essence(plain.replace(hashed, 'kraft')) == essence(chart.template({}))
 
 
@@ -58,6 +62,17 @@ def test_lint(name, tmp_path):
     ({'tls': {'clientAuth': 'required'}}, 'need tls.secretName'),
     ({'broker': {'replicas': 5}}, 'broker'),
     ({'brokers': {'replicas': 0}}, 'replicas'),
+    ({'config': {'log.message.timestamp.after.max.ms': 2 ** 63 - 1}}, 'after.max.ms is too large'),
+    ({'apply': {'topics': [{'name': 't', 'configs': {'retention.bytes': 2 ** 53 + 1}}]}}, 'retention.bytes is too large'),
+    ({'image': {'tag': 20261226}}, 'image.tag was read as a number'),
+    ({'config': {'broker.rack': 1.10}}, 'broker.rack is text'),
+    ({'config': {'kraft.http.console': False}}, 'kraft.http.console is text'),
+    ({'brokers': {'env': [{'name': 'A', 'value': 1.10}]}}, 'string'),
+    ({'controllers': {'podAnnotations': {'a': 1}}}, 'string'),
+    ({'brokers': {'podLabels': {'app': 'other'}}}, 'cannot set app'),
+    ({'config': {'http.listener': ':8080'}}, 'port 9404'),
+    ({'config': {'listener.name.http.ssl.client.auth': 'required'}}, 'no certificate'),
+    ({'config': {'kraft.http.metrics': 'token'}, 'monitoring': {'podMonitor': True}}, 'consoleSecretName'),
 ])
 def test_bad_values_are_refused(values, message):
     assert message in chart.template(values, check=False)
@@ -67,6 +82,34 @@ def test_settings_keep_their_form():
     text = chart.template({**chart.SECURED, 'config': {'log.retention.bytes': 10 ** 12, 'log.cleaner.min.cleanable.ratio': 0.25, 'super.users': 'User:ops'}})
     lines = chart.objects(text)['ConfigMap', 'kraft']['data']['server.properties'].splitlines()
     assert lines[-3:] == ['super.users=User:kraft-node;User:ops', 'log.cleaner.min.cleanable.ratio=0.25', 'log.retention.bytes=1000000000000']
+
+
+def pod_of(found, name):
+    return found['Job' if 'before' in name or 'after' in name else 'StatefulSet', name]['spec']['template']
+
+
+@pytest.mark.parametrize('where', ['config', 'env'])
+def test_probes_and_scraping_follow_the_token_and_tls(where):
+    env = {'env': [{'name': 'KRAFT_HTTP_TLS', 'value': 'true'}, {'name': 'KAFKA_KRAFT_HTTP_METRICS', 'value': 'token'}]}
+    values = {'config': {'kraft.http.tls': True, 'kraft.http.metrics': 'token'}} if where == 'config' else {'brokers': env, 'controllers': env}
+    found = chart.objects(chart.template(chart.SECURED | values))
+    for name in 'kraft-broker', 'kraft-controller':
+        container, = pod_of(found, name)['spec']['containers']
+        assert [container[f'{probe}Probe']['httpGet']['scheme'] for probe in ('startup', 'liveness', 'readiness')] == ['HTTPS'] * 3
+    endpoint, = found['PodMonitor', 'kraft']['spec']['podMetricsEndpoints']
+    assert endpoint['scheme'] == 'https' and endpoint['tlsConfig']['ca']['secret']['name'] == 'tls'
+    assert endpoint['authorization']['credentials'] == {'name': 'console', 'key': 'token'}
+
+
+def test_account_labels_volumes_and_the_file_to_apply():
+    found = chart.objects(chart.template(VARIANTS['extras']))
+    assert all(one['metadata']['labels']['team'] == 'shop' for one in found.values())
+    assert found['ServiceAccount', 'kraft']['metadata']['annotations'] == {'role': 'bucket'}
+    for pod in pod_of(found, 'kraft-broker'), pod_of(found, 'kraft-after-change'):
+        assert pod['metadata']['labels']['team'] == 'shop' and pod['spec']['serviceAccountName'] == 'kraft'
+        assert pod['spec']['volumes'][-1]['name'] == pod['spec']['containers'][0]['volumeMounts'][-1]['name'] == 'ca'
+    assert '"retention.ms": 604800000' in found['ConfigMap', 'kraft-apply']['data']['apply.json']
+    assert 'post-install' in found['Job', 'kraft-after-change']['metadata']['annotations']['helm.sh/hook']
 
 
 @pytest.fixture
@@ -98,7 +141,7 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
         return chart.run('kubectl', *api_server, '--warnings-as-errors', *args, **options)
 
     def helm_install(name, values, **options):
-        return chart.run('helm', *api_server, 'upgrade', '--install', name, chart.CHART, '-n', name, '--values', '-', input=json.dumps(values), **options)
+        return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', name, chart.CHART, '-n', name, '--values', '-', input=json.dumps(values), **options)
 
     for kind in 'PodMonitor', 'PrometheusRule':  # stand-ins for the definitions of the Prometheus operator
         kubectl('create', '-f', '-', input=json.dumps({
@@ -114,5 +157,24 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     for name, values in VARIANTS.items():
         kubectl('create', '-n', name, '--dry-run=server', '--validate=strict', '-f', '-', input=chart.template(values))
         helm_install(name, values)
-    helm_install('default', {'brokers': {'replicas': 5}})
+    helm_install('default', {'brokers': {'replicas': 5}, 'update': {'strategy': 'OnDelete'}})
+    assert 'this release has 5 brokers' in helm_install('default', {'brokers': {'replicas': 3}}, check=False)
+    helm_install('default', {'brokers': {'drainOnScaleDown': True}})
     assert 'cannot change' in helm_install('default', {'controllers': {'replicas': 5}}, check=False)
+
+    def pod_template():
+        return kubectl('get', '-n', 'small', 'statefulset/small-kraft-broker', '-o', 'jsonpath={.spec.template}')
+    before = pod_template()
+    for count in 2, 3:
+        helm_install('small', VARIANTS['small'] | {'brokers': VARIANTS['small']['brokers'] | {'replicas': count}})
+    assert 'default.replication.factor=1\nmin.insync.replicas=1\n' in kubectl('get', '-n', 'small', 'configmap/small-kraft', '-o', r'jsonpath={.data.server\.properties}')
+    assert pod_template() == before
+
+    shrink = 'patch', '-n', 'plain', 'statefulset/kraft-broker', '-p', '{"spec": {"replicas": 2}}'
+    assert 'first drain' in kubectl(*shrink, check=False)
+    assert 'first drain' in kubectl('scale', '-n', 'plain', 'statefulset/kraft-broker', '--replicas', 2, check=False)
+    assert 'cannot be lowered' in kubectl('scale', '-n', 'plain', 'statefulset/kraft-controller', '--replicas', 2, check=False)
+    kubectl('annotate', '-n', 'plain', 'statefulset/kraft-broker', 'kraft/drained-to=2')
+    kubectl(*shrink)
+    for count in 4, 0, 4:
+        kubectl('scale', '-n', 'plain', 'statefulset/kraft-broker', '--replicas', count)

@@ -2,12 +2,24 @@
 # With these defaults, a release named kraft equals deploy/kubernetes. See docs/kubernetes.md.
 image:
   repository: kraft # the image in your registry
-  tag: latest
+  tag: latest # in quotes if it looks like a number
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
 clusterId: kraft-on-kubernetes # cannot change after the first start
 fsGroup: 1000 # null on OpenShift, which assigns one
+labels: {} # of every object; podLabels are for the pods
+
+serviceAccount:
+  create: false
+  name: "" # default: the release's if it is created, or else the namespace's default account
+  annotations: {} # such as eks.amazonaws.com/role-arn
+
+update:
+  requireHealthy: true # refuse an upgrade while `kraft-admin health` fails
+  waitSeconds: 86400 # how long a pod that is told to stop waits until that is safe
+  dnsCacheSeconds: 35 # a new pod is not ready before DNS caches have dropped its old address; CoreDNS keeps it for 30
+  strategy: RollingUpdate # or OnDelete: a pod changes only when you delete it
 
 controllers:
   replicas: 3 # cannot change after the first start
@@ -20,10 +32,14 @@ controllers:
   tolerations: []
   topologySpreadConstraints: []
   podAnnotations: {}
+  podLabels: {}
   env: []
+  volumes: []
+  volumeMounts: []
 
 brokers:
-  replicas: 3 # drain a broker before you lower it
+  replicas: 3
+  drainOnScaleDown: false # true lets you lower replicas: the upgrade first moves the data off those brokers
   storage: {size: 50Gi, className: ""}
   resources:
     requests: {cpu: 100m, memory: 128Mi}
@@ -33,10 +49,22 @@ brokers:
   tolerations: []
   topologySpreadConstraints: []
   podAnnotations: {}
+  podLabels: {}
   env: []
+  volumes: []
+  volumeMounts: []
 
-# Keys of server.properties, for all nodes. They override the chart's own.
+# Keys of server.properties, for all nodes. They override the chart's own. Write text and numbers above 2^53 in quotes.
 config: {}
+
+# Topics, users, ACLs and quotas in the format of `kraft-admin apply`, applied after each installation and upgrade.
+apply:
+  topics: [] # [{name: orders, partitions: 12, configs: {retention.ms: 604800000}}]
+  users: [] # [{name: alice, passwordFile: alice}]
+  acls: [] # [{principal: "User:alice", topic: orders, operations: [read, write]}]
+  quotas: []
+  secretName: "" # a Secret whose keys are the users' password files
+  prune: [] # kinds to delete if they are not listed, such as [acls, quotas]
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients and between nodes.

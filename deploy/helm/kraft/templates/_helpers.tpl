@@ -1,14 +1,41 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Names, and the nodes' server.properties. */}}
+{{/* Values that are newer than 0.2.0 are read with a default, because `helm upgrade --reuse-values` leaves them out. */}}
 
 {{- define "kraft.name" -}}
 {{ contains "kraft" .Release.Name | ternary .Release.Name (print .Release.Name "-kraft") | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "kraft.labels" -}}
-app.kubernetes.io/name: kraft
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{ dict "app.kubernetes.io/name" "kraft" "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/managed-by" .Release.Service
+  | mergeOverwrite (deepCopy (.Values.labels | default dict)) | toYaml }}
+{{- end }}
+
+{{- define "kraft.serviceAccount" -}}
+{{ with .Values.serviceAccount }}{{ .name | default (.create | default false | ternary (include "kraft.name" $) "") }}{{ end }}
+{{- end }}
+
+{{/* (list ROOT ROLE-VALUES KEY): the value that a node gets for KEY from its `env`, or else from `config`. */}}
+{{- define "kraft.setting" -}}
+{{- $key := last . }}
+{{- $value := dig $key "" (first .).Values.config }}
+{{- $name := $key | replace "." "_" | upper }}
+{{- $env := (index . 1).env }}
+{{- range $variable := list (print "KAFKA_CFG_" $name) (print "KAFKA_" $name) ($name | trimPrefix "KRAFT_" | print "KRAFT_") (print "KRAFT_" $name) }}
+{{- range $env }}
+{{- if eq .name $variable }}
+{{- $value = required (printf "the chart must know %s: set it in config, or give %s a plain value" $key .name) .value }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $value | toString | trim | lower }}
+{{- end }}
+
+{{/* (list ROOT KEY VALUE): VALUE, but never more than the installed release has. Existing topics could not meet a higher minimum. */}}
+{{- define "kraft.installedDefault" -}}
+{{- $root := first . }}
+{{- $live := lookup "v1" "ConfigMap" $root.Release.Namespace (include "kraft.name" $root) | dig "data" "server.properties" "" }}
+{{- regexFind (printf "(?m)^%s=[0-9]+" (index . 1)) $live | splitList "=" | last | default (last .) | int | min (last .) }}
 {{- end }}
 
 {{/* Of all listeners. It is also the name of the brokers' internal one. */}}
@@ -25,13 +52,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "kraft.properties" -}}
 {{- $name := include "kraft.name" . }}
 {{- $protocol := include "kraft.protocol" . }}
-{{- $voters := list }}
+{{- $servers := list }}
 {{- range until (int .Values.controllers.replicas) }}
-{{- $voters = append $voters (printf "%d@%s-controller-%d.%s-controller:9093" . $name . $name) }}
+{{- $servers = append $servers (printf "%s-controller-%d.%s-controller:9093" $name . $name) }}
 {{- end -}}
-controller.quorum.voters={{ join "," $voters }}
-default.replication.factor={{ min 3 (int .Values.brokers.replicas) }}
-min.insync.replicas={{ ge (int .Values.brokers.replicas) 3 | ternary 2 1 }}
+controller.quorum.bootstrap.servers={{ join "," $servers }}
+default.replication.factor={{ include "kraft.installedDefault" (list . "default.replication.factor" (min 3 (int .Values.brokers.replicas))) }}
+min.insync.replicas={{ include "kraft.installedDefault" (list . "min.insync.replicas" (ge (int .Values.brokers.replicas) 3 | ternary 2 1)) }}
 log.dirs=/var/lib/kafka/data/log
 {{- if or (ne $protocol "PLAINTEXT") .Values.external.type }}
 listener.security.protocol.map={{ $protocol }}:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if .Values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}
@@ -66,10 +93,30 @@ super.users=User:kraft-node{{ with index .Values.config "super.users" }};{{ . }}
 {{- end }}
 {{- end }}
 {{- range $key, $value := .Values.config }}
-{{- if and (kindIs "float64" $value) (eq (floor $value) $value) }}
-{{ $key }}={{ int64 $value }}
+{{- if not (kindIs "string" $value) }}
+{{ $key }}={{ toJson $value }}
 {{- else if not (and (eq $key "super.users") $.Values.sasl.secretName $.Values.sasl.acls) }}
-{{ $key }}={{ toString $value | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{ $key }}={{ $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
 {{- end }}
 {{- end }}
 {{ end }}
+
+{{/* The file for kraft-admin apply; {} if there is nothing to apply. */}}
+{{- define "kraft.applyFile" -}}
+{{- $file := dict }}
+{{- range $section, $entries := pick (.Values.apply | default dict) "topics" "users" "acls" "quotas" }}
+{{- if or $entries $.Values.apply.prune }}{{ $_ := set $file $section $entries }}{{ end }}
+{{- end }}
+{{- toPrettyJson $file }}
+{{- end }}
+
+{{/* (list PATH VALUE): fails on a number that YAML's floating point has rounded, at any depth. */}}
+{{- define "kraft.checkNumbers" }}
+{{- $path := first . }}
+{{- $value := last . }}
+{{- if or (kindIs "map" $value) (kindIs "slice" $value) }}
+{{- range $key, $inner := $value }}{{ include "kraft.checkNumbers" (list (print $path "." $key) $inner) }}{{ end }}
+{{- else if and (kindIs "float64" $value) (or (ge $value 9007199254740992.0) (le $value -9007199254740992.0)) }}
+{{- fail (printf "%s is too large to keep its digits as a number: write it in quotes" (trimPrefix "." $path)) }}
+{{- end }}
+{{- end }}

@@ -10,6 +10,39 @@
 {{- if and (not .tls.secretName) (or .tls.combinedPem (ne .tls.clientAuth "none")) }}
 {{- fail "tls.combinedPem and tls.clientAuth need tls.secretName" }}
 {{- end }}
+{{- if and .serviceAccount .serviceAccount.annotations (not .serviceAccount.create) }}
+{{- fail "serviceAccount.annotations need serviceAccount.create=true" }}
+{{- end }}
+
+{{/* YAML reads 1.10 as 1.1, 010 as 8 and off as false, which matters where text is meant. */}}
+{{- if kindIs "float64" .image.tag }}
+{{- fail "image.tag was read as a number: write it in quotes" }}
+{{- end }}
+{{- range $key, $value := .config }}
+{{- if and (not (kindIs "string" $value)) (regexMatch "\\.(password|secret|token|key|id|name|prefix|rack|version|region|console|audience|issuer|scope|topics)$" $key) (not (regexMatch "(broker|node).id$|\\.max\\.|^max\\." $key)) }}
+{{- fail (printf "config.%s is text, but was read as %v: write it in quotes" $key $value) }}
+{{- end }}
+{{- end }}
+{{- range $key, $value := omit .AsMap "global" }}{{ include "kraft.checkNumbers" (list $key $value) }}{{ end }}
+
+{{- range $values := list .controllers .brokers }}
+{{- $listener := include "kraft.setting" (list $ $values "http.listener") }}
+{{- if and $listener (not (regexMatch "^(0.0.0.0|\\[::\\]|):9404$" $listener)) }}
+{{- fail "the probes need http.listener on port 9404 of every address: leave it unset" }}
+{{- end }}
+{{- if eq (include "kraft.setting" (list $ $values "listener.name.http.ssl.client.auth")) "required" }}
+{{- fail "the kubelet's probes have no certificate, so listener.name.http.ssl.client.auth cannot be required" }}
+{{- end }}
+{{- range list "app" "role" }}
+{{- if hasKey ($values.podLabels | default dict) . }}{{ fail (printf "podLabels cannot set %s, by which the chart selects its pods" .) }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "kraft.name" .) "-broker") }}
+{{- if and (lt (int $.Values.brokers.replicas) (int .spec.replicas)) (not $.Values.brokers.drainOnScaleDown) }}
+{{- fail (printf "this release has %d brokers, and brokers.replicas is %d: restore it, or set brokers.drainOnScaleDown=true to drain and remove the others" (int .spec.replicas) (int $.Values.brokers.replicas)) }}
+{{- end }}
 {{- end }}
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "kraft.name" .) "-controller") }}

@@ -14,6 +14,23 @@ spec:
     matchLabels: {app: {{ $app }}}
   podMetricsEndpoints:
     - port: http
+      {{- range list "kraft.http.tls" "kraft.http.metrics" }}
+      {{- if ne (include "kraft.setting" (list $ $.Values.brokers .)) (include "kraft.setting" (list $ $.Values.controllers .)) }}
+      {{- fail (printf "monitoring.podMonitor needs the same %s on brokers and controllers: set it in config" .) }}
+      {{- end }}
+      {{- end }}
+      {{- if eq (include "kraft.setting" (list . .Values.brokers "kraft.http.tls")) "true" }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ $app }}
+        {{- with .Values.tls.secretName }}
+        ca: {secret: {name: {{ quote . }}, key: ca.crt}}
+        {{- end }}
+      {{- end }}
+      {{- if eq (include "kraft.setting" (list . .Values.brokers "kraft.http.metrics")) "token" }}
+      authorization:
+        credentials: {name: {{ required "with kraft.http.metrics=token, monitoring.podMonitor needs the token in monitoring.consoleSecretName" .Values.monitoring.consoleSecretName | quote }}, key: token}
+      {{- end }}
       relabelings: # the alerts and the dashboard select by these
         - {action: replace, targetLabel: job, replacement: kraft}
         - {action: replace, targetLabel: kafka_cluster, replacement: "{{ .Release.Namespace }}/{{ $app }}"}

@@ -2,11 +2,14 @@
 {{/* The controllers, with node ids from 0, and the brokers, with node ids from 100. */}}
 {{- $app := include "kraft.name" . }}
 {{- $protocol := include "kraft.protocol" . }}
+{{- $update := .Values.update | default dict }}
 {{- range $role, $values := dict "controller" .Values.controllers "broker" .Values.brokers }}
 {{- $name := print $app "-" $role }}
 {{- $broker := eq $role "broker" }}
 {{- $external := and $broker $.Values.external.type }}
 {{- $selector := dict "app" $app "role" $role | toJson }}
+{{- $pod := dict "root" $ "role" $role "values" $values "account" (include "kraft.serviceAccount" $) }}
+{{- $https := eq (include "kraft.setting" (list $ $values "kraft.http.tls")) "true" | ternary ", scheme: HTTPS" "" }}
 ---
 apiVersion: v1
 kind: Service
@@ -38,31 +41,31 @@ metadata:
   labels: {{- include "kraft.labels" $ | nindent 4 }}
   annotations:
     kraft/quorum: {{ printf "%d controllers of cluster %s" (int $.Values.controllers.replicas) $.Values.clusterId | quote }}
+    {{- if $broker }}
+    kraft/drained-to: {{ quote $values.replicas }} # for deploy/kubernetes/scale-guard.yaml; the chart makes its own check
+    {{- end }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ $values.replicas }}
   podManagementPolicy: Parallel # a quorum needs several pods at once
+  {{- if eq (dig "strategy" "" $update) "OnDelete" }}
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- else }}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   selector:
     matchLabels: {{ $selector }}
   template:
     metadata:
-      labels: {{ $selector }}
+      labels: {{ merge (fromJson $selector) ($values.podLabels | default dict) | toJson }}
       annotations:
         kraft/config: {{ include "kraft.properties" $ | sha256sum | quote }} # a change restarts the pods
         {{- with $values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false # their KRAFT_* variables would be read as settings
-      terminationGracePeriodSeconds: 240
-      {{- with $.Values.image.pullSecrets }}
-      imagePullSecrets: {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $key, $value := pick $values "nodeSelector" "tolerations" "topologySpreadConstraints" }}
-      {{- if $value }}
-      {{ $key }}: {{ toJson $value }}
-      {{- end }}
+      {{- include "kraft.pod" $pod | trim | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add (dig "waitSeconds" 86400 $update) 120 }}
+      {{- with $values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
       {{- end }}
       affinity:
         podAntiAffinity:
@@ -72,22 +75,15 @@ spec:
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $apart }}}]
           {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        {{- with $.Values.fsGroup }}
-        fsGroup: {{ int64 . }}
-        {{- end }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kraft
-          image: "{{ $.Values.image.repository }}:{{ $.Values.image.tag }}"
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- include "kraft.container" $pod | trim | nindent 10 }}
+          {{- if not $broker }}
+          args: [bash, /etc/kraft/lifecycle.sh, start-controller]
+          {{- end }}
           env:
-            - {name: CLUSTER_ID, value: {{ quote $.Values.clusterId }}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: NODE_ID_OFFSET, value: {{ $broker | ternary 100 0 | quote }}}
-            - {name: KAFKA_PROCESS_ROLES, value: {{ $role }}}
             {{- $advertised := printf "%s://%s-{ordinal}.%s.$(NAMESPACE).svc:%d" ($broker | ternary $protocol "CONTROLLER") $name $name ($broker | ternary 9092 9093) }}
             {{- if $external }}
             {{- $advertised = print $advertised ",EXTERNAL://" (include "kraft.externalAddress" $) }}
@@ -95,55 +91,35 @@ spec:
             - {name: KAFKA_LISTENERS, value: "{{ $protocol }}://:9092,EXTERNAL://:9094"}
             {{- end }}
             - {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: {{ quote $advertised }}}
-            {{- with $.Values.sasl.secretName }}
-            {{- range $prefix := list "KAFKA_INTER_BROKER" "KAFKA_CONTROLLER" }}
-            - {name: {{ $prefix }}_USER, value: kraft-node}
-            - {name: {{ $prefix }}_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote $.Values.sasl.secretName }}, key: node-password}}}
-            {{- end }}
-            {{- end }}
-            {{- if ne $protocol "PLAINTEXT" }}
-            - {name: KRAFT_COMMAND_CONFIG, value: /dev/shm/kraft-server.properties.client} # kraft-admin acts as the node
-            {{- end }}
-            {{- with $.Values.monitoring.consoleSecretName }}
-            - {name: KRAFT_HTTP_TOKEN, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: token}}}
-            {{- end }}
-            {{- with $values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- include "kraft.env" $pod | trim | nindent 12 }}
           ports:
             - {name: http, containerPort: 9404}
           resources: {{ toJson $values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           startupProbe:
-            httpGet: {path: /startupz, port: http}
+            httpGet: {path: /startupz, port: http{{ $https }}}
             periodSeconds: 2
             failureThreshold: 900
+            terminationGracePeriodSeconds: 120
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http{{ $https }}}
             timeoutSeconds: 5
-          readinessProbe:
-            httpGet: {path: "/readyz?replicas=1", port: http} # a rolling update waits for the replicas
+            terminationGracePeriodSeconds: 120
+          readinessProbe: # an update or a drain of hosts goes on once this pod is in sync and DNS caches have its new address
+            httpGet: {path: "/readyz?{{ $broker | ternary "replicas" "quorum" }}=1", port: http{{ $https }}}
+            initialDelaySeconds: {{ dig "dnsCacheSeconds" 35 $update | int }}
             periodSeconds: 2
-          {{- if gt (int $values.replicas) 2 }}
           lifecycle:
-            preStop: # wait while stopping would cost a partition or the quorum; with fewer pods, waiting cannot help
+            preStop: # wait while stopping would cost a partition or the quorum
               exec:
-                command: [timeout, "120", sh, -c, "until wget -q -O /dev/null http://127.0.0.1:9404/can-restart; do sleep 1; done"]
-          {{- end }}
+                command: [timeout, {{ dig "waitSeconds" 86400 $update | int | quote }}, bash, /etc/kraft/lifecycle.sh, wait-to-stop]
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
-            - {name: config, mountPath: /mnt/shared/config}
-            {{- if $.Values.tls.secretName }}
-            - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
-            {{- end }}
+            - {name: lifecycle, mountPath: /etc/kraft}
+            {{- include "kraft.volumeMounts" $pod | trim | nindent 12 }}
       volumes:
-        - name: config
-          configMap: {name: {{ $app }}}
-        {{- with $.Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ quote . }}}
-        {{- end }}
+        - {name: lifecycle, configMap: {name: {{ $app }}-lifecycle}}
+        - {name: config, configMap: {name: {{ $app }}}}
+        {{- include "kraft.volumes" $pod | trim | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

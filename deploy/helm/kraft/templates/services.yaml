@@ -8,6 +8,9 @@ metadata:
   name: {{ $app }}
   labels: {{- include "kraft.labels" . | nindent 4 }}
 spec:
+  {{- if eq (int .Values.brokers.replicas) 1 }}
+  publishNotReadyAddresses: true # there is no other broker to turn to
+  {{- end }}
   selector: {app: {{ $app }}, role: broker}
   ports:
     - {name: kafka, port: 9092}

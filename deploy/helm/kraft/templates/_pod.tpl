@@ -1,0 +1,79 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{/* What the pods of the nodes and of the hooks share. Each takes a dict of root, role, and the values of that role. */}}
+
+{{- define "kraft.pod" }}
+automountServiceAccountToken: false
+enableServiceLinks: false # their KRAFT_* variables would be read as settings
+{{- with .root.Values.image.pullSecrets }}
+imagePullSecrets: {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := pick .values "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- with .account }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  {{- if not (kindIs "invalid" .root.Values.fsGroup) }}
+  fsGroup: {{ int64 .root.Values.fsGroup }}
+  {{- end }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{- define "kraft.container" }}
+{{- with .root.Values.image }}
+image: {{ print .repository ":" .tag | quote }}
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- define "kraft.env" }}
+{{- $all := .root.Values }}
+- {name: KAFKA_PROCESS_ROLES, value: {{ .role }}}
+- {name: CLUSTER_ID, value: {{ quote $all.clusterId }}}
+- {name: BROKERS, value: "{{ include "kraft.name" .root }}-broker:9092"}
+{{- with $all.sasl.secretName }}
+{{- range $prefix := list "KAFKA_INTER_BROKER" "KAFKA_CONTROLLER" }}
+- {name: {{ $prefix }}_USER, value: kraft-node}
+- {name: {{ $prefix }}_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote $all.sasl.secretName }}, key: node-password}}}
+{{- end }}
+{{- end }}
+{{- if ne (include "kraft.protocol" .root) "PLAINTEXT" }}
+- {name: KRAFT_COMMAND_CONFIG, value: /dev/shm/kraft-server.properties.client} # kraft-admin acts as the node
+{{- end }}
+{{- with $all.monitoring.consoleSecretName }}
+- {name: KRAFT_HTTP_TOKEN, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: token}}}
+{{- end }}
+{{- range .values.env }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "kraft.volumeMounts" }}
+- {name: config, mountPath: /mnt/shared/config}
+{{- if .root.Values.tls.secretName }}
+- {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
+{{- end }}
+{{- range .values.volumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "kraft.volumes" }}
+{{- with .root.Values.tls.secretName }}
+- {name: tls, secret: {secretName: {{ quote . }}}}
+{{- end }}
+{{- range .values.volumes }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}

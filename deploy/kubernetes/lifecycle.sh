@@ -1,0 +1,130 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# What the pods and the Helm chart's hooks run around a node. It comes from a ConfigMap, so it also works with the previous release's image.
+#
+#   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
+#   wait-to-stop       returns when this node can stop without an outage
+#   before-change      fails if the cluster is unhealthy (with REQUIRE_HEALTHY), and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
+#   after-change       unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
+#
+# BROKERS is the address of the brokers' headless Service.
+set -eu
+shopt -s extglob
+run=/etc/kafka/docker/run
+properties=/mnt/shared/config/server.properties
+client=$KRAFT_HEALTH_PROPERTIES.client
+
+say() { printf 'kraft: %s\n' "$*" >&2; }
+die() { say "$*"; exit 1; }
+say_once() { [ "$1" = "${said:-}" ] || say "$1"; said=$1; }
+admin() { kraft-admin --command-config "$client" --bootstrap-server "$BROKERS" "$@"; }
+
+# The start script writes the client properties with which tools act as the node.
+log_in() {
+    local output scratch=$KRAFT_HEALTH_PROPERTIES.scratch
+    output=$($run --config="$properties" --override={log.dirs,metadata.log.dir}="$scratch" \
+        --format-only --format-option={--dry-run,--no-initial-controllers} 2>&1) || [ -e "$client" ] || die "$output"
+}
+
+# DNS answers, but does not know the name: its pod or its Service is gone.
+is_gone() { ! getent hosts "$1" >/dev/null && getent hosts kubernetes.default >/dev/null; }
+
+# survey ADDRESS...: prints `dynamic` or `static` if the other controllers have a leader, `new` if none of them knows any voter, or nothing.
+survey() {
+    local address answer new=new
+    for address; do
+        if answer=$(kraft-admin --command-config "$client" --bootstrap-server "$address" --timeout 3 quorum describe --output json 2>&1); then
+            grep -v ^kraft-admin <<<"$answer" | jq -r 'if any(.replicas[]; .role == "leader" and .directory == null) then "static" else "dynamic" end'
+            return
+        fi
+        [[ $answer == *NOT_LEADER_OR_FOLLOWER* ]] || new='' # a follower says this too, but then kraft-format refuses to found a quorum
+    done
+    echo "$new"
+}
+
+# Only the first controller founds a quorum, and only when all others have shown that they belong to none.
+start_controller() {
+    local ordinal=${HOSTNAME%%.*} servers state=/var/lib/kafka/data kind=dynamic voters='' id
+    ordinal=${ordinal##*-}
+    ! grep -q '^controller\.quorum\.voters=' "$properties" || exec $run --config="$properties"
+    trap 'exit 0' TERM
+    IFS=, read -ra servers < <(sed -n 's/^controller\.quorum\.bootstrap\.servers=//p' "$properties" | tail -1)
+    if [ -n "$(find "$state" -maxdepth 3 -name meta.properties 2>/dev/null)" ]; then
+        ! grep -qs '"data_version":0' "$state"/{,*/}__cluster_metadata-0/quorum-state || kind=static
+    else
+        log_in
+        until kind=$(survey "${servers[@]:0:ordinal}" "${servers[@]:ordinal+1}") && [[ -n $kind || $ordinal != 0 ]]; do
+            say_once "the volume is empty; waiting for the other controllers, to learn whether the cluster exists"
+            sleep 1
+        done
+        [ "$kind" != static ] || export KRAFT_DISK_REPLACED=true
+    fi
+    case $ordinal-$kind in
+    *-static) # as earlier releases installed it
+        for id in "${!servers[@]}"; do voters+=${voters:+,}$id@${servers[id]}; done
+        KAFKA_CONTROLLER_QUORUM_VOTERS=$voters exec $run --config="$properties"
+        ;;
+    0-new)
+        id=${KAFKA_CFG_ADVERTISED_LISTENERS#*://}
+        exec $run --config="$properties" --format-option=--initial-controllers="0@${id//"{ordinal}"/0}:$(kraft-format random-uuid)"
+        ;;
+    esac
+    # After a lost volume, the quorum still counts the old directory as this voter.
+    (while sleep 5 && kill -0 $$ && ! kraft-server --health; do admin --timeout 10 quorum replace "$ordinal" || true; done 2>/dev/null) &
+    KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE=true exec $run --config="$properties" --format-option=--no-initial-controllers
+}
+
+# It does not wait for a node that serves nobody, or while the cluster is being deleted.
+wait_to_stop() {
+    local ordinal=${HOSTNAME%%.*} unready=0 answer own=$BROKERS
+    [[ $KAFKA_PROCESS_ROLES != *broker* ]] || own=localhost:9092
+    until answer=$(BROKERS=$own admin --timeout 5 brokers can-restart $((NODE_ID_OFFSET + ${ordinal##*-})) 2>&1); do
+        if kraft-server --health 2>/dev/null; then unready=0; else unready=$((unready + 1)); fi
+        ((unready < 10)) && ! is_gone "${BROKERS%:*}" || return 0
+        say_once "waiting to stop; 'kubectl exec $HOSTNAME -- kill 1' stops the node now. $answer" 2>>"/proc/1/fd/2" || true
+        sleep 1
+    done
+    # The start script ignores SIGTERM.
+    for _ in {1..20}; do [[ $(cat /proc/1/comm) == @(run|run.sh) ]] || break; sleep 0.5; done
+}
+
+# surplus CONDITION: the ids of the StatefulSet's brokers beyond BROKER_COUNT that meet this condition of jq.
+surplus() {
+    local brokers
+    brokers=$(admin --timeout 10 brokers list --output json) || return
+    jq -r --arg pods "${BROKERS%:*}" "map(select(.broker >= 100 + $BROKER_COUNT and (.address // \$pods | startswith(\$pods)) and ($1)).broker) | join(\" \")" <<<"$brokers"
+}
+
+before_change() {
+    local undrained name=${BROKERS%:*}
+    if is_gone "$name"; then say "no broker is running" && return; fi
+    log_in
+    [ -z "${REQUIRE_HEALTHY:-}" ] || admin health --wait "20" ||
+        die "nothing was changed, because the cluster is not healthy. If this change is the remedy, set update.requireHealthy=false"
+    if ! undrained=$(surplus '.replicas > 0 or (.drained | not)'); then
+        is_gone "$name-$BROKER_COUNT.$name" || die "nothing was changed, because the cluster cannot tell whether $name-$BROKER_COUNT is drained"
+    fi
+    [ -n "$undrained" ] || return 0
+    [ -n "${DRAIN:-}" ] || die "nothing was changed, because brokers would be removed with their replicas. First run: kraft-admin brokers drain $undrained --wait"
+    # shellcheck disable=SC2086
+    admin brokers drain $undrained --wait
+}
+
+# A registered broker that is gone would keep the cluster unhealthy.
+after_change() {
+    local id status running
+    log_in
+    while running=$(surplus '.drained and .state != "fenced"') && [ -n "$running" ] && ((SECONDS < 240)); do sleep 2; done
+    for id in $(surplus '.drained and .replicas == 0 and .state == "fenced"'); do admin brokers unregister "$id"; done
+    [ -n "${APPLY_FILE:-}" ] || return 0
+    until admin --retry-connect 60 apply "$APPLY_FILE" ${APPLY_PRUNE:+--prune="$APPLY_PRUNE"} --yes; do
+        status=$?
+        ((status != 2 && SECONDS < 240)) || exit "$status" # the brokers may be starting or restarting
+        sleep 5
+    done
+}
+
+case ${1:-} in
+start-controller | wait-to-stop | before-change | after-change) "${1//-/_}" ;;
+*) die "usage: lifecycle.sh start-controller|wait-to-stop|before-change|after-change" ;;
+esac
