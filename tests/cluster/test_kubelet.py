@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart under a real kubelet, while a default producer writes. The two tests can run at the same time.
+
+The image is made from the built programs. KRAFT_IMAGE_ARCHIVE names another one instead: the output of `docker save kraft:latest`.
+"""
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import time
+
+import pytest
+
+import certificates
+import chart
+import kraft
+import kubelet
+from test_upgrade import THIRD_RELEASE, release_tools
+
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
+WAIT_SECONDS_MAX = 3
+PATIENCE = 600
+
+
+@pytest.fixture(scope='module')
+def previous(tmp_path_factory):
+    """The previous release's tree."""
+    kubelet.search_path()
+    tree = tmp_path_factory.mktemp('previous')
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', THIRD_RELEASE, 'deploy', 'LICENSE'], capture_output=True)
+    if archive.returncode:
+        pytest.skip(f'commit {THIRD_RELEASE} is not in this checkout')
+    subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
+    return tree
+
+
+@pytest.fixture(scope='module')
+def images(previous, tmp_path_factory):
+    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS'))
+    return [old, os.environ.get('KRAFT_IMAGE_ARCHIVE') or kubelet.make_image(tmp_path_factory.mktemp('new'), 'kraft:latest', kraft.TOP, f'{kraft.BUILD}/tools')]
+
+
+def step(text):
+    print(time.strftime('%T'), text, flush=True)
+
+
+class Release:
+    def __init__(self, node):
+        self.node, self.values, self.client = node, {}, {'bootstrap.servers': 'kraft:9092', 'log_level': 0}
+
+    def helm(self, *options, source=chart.CHART, **values):
+        return self.node.attempt('helm', 'upgrade', '--install', 'kraft', source, '--timeout', f'{PATIENCE}s', '--values', '-', *options,
+                                 input=json.dumps(self.values | values))
+
+    def change(self, *options, source=chart.CHART, **values):
+        self.values |= values
+        done = self.helm(*options, source=source)
+        assert done.returncode == 0, done.stdout + done.stderr
+        self.settle()
+
+    def admin(self, *args, **options):
+        return self.node.run('kubectl', 'exec', '-i', 'kraft-broker-0', '--', 'kraft-admin', *args, **options)
+
+    def json(self, *args):
+        return json.loads(self.admin(*args, '--output', 'json'))
+
+    def pods(self):
+        return {pod['metadata']['name']: pod['metadata'] for pod in self.node.get('pods', '-l', 'app=kraft')['items']}
+
+    def settle(self):
+        def updated(one):
+            counts = {one['status'].get(key) for key in ('replicas', 'readyReplicas', 'updatedReplicas')}
+            return counts == {one['spec']['replicas']} and one['status']['observedGeneration'] == one['metadata']['generation']
+        kraft.wait_for('end of the update', lambda: all(map(updated, self.node.get('statefulsets')['items'])), PATIENCE, 2)
+        self.admin('health', '--wait', PATIENCE)
+
+    def is_dynamic(self):
+        voters = [row for row in self.json('quorum', 'describe')['replicas'] if row['role'] != 'observer']
+        assert len(voters) == 3
+        return all(row['directory'] for row in voters)
+
+    @contextlib.contextmanager
+    def writing(self):
+        stop = self.node.directory / f'stop-{time.monotonic_ns()}'
+        writer = self.node.start(sys.executable, kubelet.FILES / 'writer.py', json.dumps(self.client), stop)
+        kraft.wait_for('first acknowledgement', writer.lines, PATIENCE, 0.5)
+        yield
+        stop.touch()
+        assert writer.wait(PATIENCE) == 0
+        print(*writer.lines(), sep='\n')
+        result = json.loads(writer.lines()[-1])
+        assert result['acked'] == result['sent'] and result['lost'] == 0 and result['longest'] <= WAIT_SECONDS_MAX
+
+    def roll(self):
+        step('restarting the brokers')
+        self.node.run('kubectl', 'rollout', 'restart', 'statefulset/kraft-broker')
+        self.settle()
+
+    def grow_and_shrink(self, shrink):
+        step('adding a broker')
+        before = self.pods()
+        self.change(brokers={'replicas': 4})
+        self.admin('rebalance', '--execute', '--wait')
+        assert self.json('brokers', 'list')[3]['replicas'] > 0
+        step('removing it')
+        assert 'drainOnScaleDown' in self.helm(brokers={'replicas': 3}).stderr
+        shrink()
+        self.settle()
+        assert [row['broker'] for row in self.json('brokers', 'list')] == [100, 101, 102]
+        assert {name: pod['uid'] for name, pod in self.pods().items()} == {name: pod['uid'] for name, pod in before.items()}
+
+    def lose_volumes(self, *pods):
+        step(f'losing the volumes of {pods}')
+        self.node.run('kubectl', 'delete', 'pvc', '--wait=false', *(f'data-{pod}' for pod in pods))
+        self.node.run('kubectl', 'delete', 'pod', *pods)
+        self.settle()
+
+
+@pytest.fixture
+def start(images, background, tmp_path):
+    nodes = []
+
+    def start_node(dns_seconds):
+        nodes.append(kubelet.Node(tmp_path / 'node', background, dns_seconds, images))
+        step('Kubernetes is ready')
+        return Release(nodes[0])
+    yield start_node
+    print(*(node.describe() for node in nodes))
+
+
+def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, previous):
+    release = start(dns_seconds=30)
+    release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft')
+    release.admin('topics', 'create', 'events', '--partitions', 12)
+    with release.writing():
+        step('upgrading')
+        release.change('--reuse-values', '--set', 'image.tag=latest')
+        assert not release.is_dynamic()
+        release.roll()
+        release.grow_and_shrink(lambda: release.node.run('helm', 'rollback', 'kraft', '--timeout', f'{PATIENCE}s'))
+        release.lose_volumes('kraft-controller-1', 'kraft-broker-1')
+        assert not release.is_dynamic()
+
+
+def secure(release, directory):
+    authority = certificates.Authority(directory)
+    names = 'kraft', '*.kraft-controller', '*.kraft-controller.default.svc', '*.kraft-broker.default.svc'
+    identity = authority.issue('kraft', names=','.join(f'DNS:{name}' for name in names))
+    for secret in (['tls', f'--from-file=tls.crt={identity.cert}', f'--from-file=tls.key={identity.key}', f'--from-file=ca.crt={authority.cert}'],
+                   ['logins', '--from-literal=node-password=of "the" $nodes', '--from-literal=shop=of the shop', '--from-literal=token=sixteen-characters']):
+        release.node.run('kubectl', 'create', 'secret', 'generic', *secret)
+    release.values = {'tls': {'secretName': 'tls'}, 'sasl': {'secretName': 'logins'}, 'monitoring': {'consoleSecretName': 'logins'}}
+    release.client |= {'security.protocol': 'SASL_SSL', 'ssl.ca.location': authority.cert, 'sasl.mechanism': 'SCRAM-SHA-512',
+                       'sasl.username': 'shop', 'sasl.password': 'of the shop'}
+
+
+def test_with_tls_and_logins(start, previous, tmp_path):
+    release = start(dns_seconds=5)
+    secure(release, tmp_path)
+    release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft')
+    release.admin('topics', 'create', 'events', '--partitions', 12)
+    release.admin('users', 'set', '--user', 'shop', input='of the shop')
+    release.admin('acls', 'add', '--principal', 'User:shop', '--operation', 'all', '--topic', 'events', '--group', 'check')
+    with release.writing():
+        step('upgrading')
+        release.change(update={'dnsCacheSeconds': 10}, config={'kraft.http.tls': True, 'kraft.http.metrics': 'token'}, serviceAccount={'create': True})
+
+    step('installing anew')
+    release.node.run('helm', 'uninstall', 'kraft')
+    kraft.wait_for('end of the pods', lambda: not release.pods(), PATIENCE, 2)
+    release.node.run('kubectl', 'delete', 'pvc', '--all')
+    release.change(apply={'topics': [{'name': 'events', 'partitions': 12}], 'users': [{'name': 'shop', 'passwordFile': 'shop'}], 'secretName': 'logins',
+                          'acls': [{'principal': 'User:shop', 'topic': 'events', 'group': 'check', 'operations': ['all']}]})
+    assert release.is_dynamic()
+    with release.writing():
+        release.grow_and_shrink(lambda: release.change(brokers={'replicas': 3, 'drainOnScaleDown': True}))
+        release.lose_volumes('kraft-controller-0', 'kraft-broker-1')
+        assert release.is_dynamic()
+
+        step('keeping a broker away')
+        release.node.run('kubectl', 'cordon', 'node')
+        release.node.run('kubectl', 'delete', 'pod', 'kraft-broker-1')
+        release.node.run('kubectl', 'rollout', 'restart', 'statefulset/kraft-broker')
+        kraft.wait_for('hold of the update', lambda: 'waiting to stop' in release.node.run('kubectl', 'logs', 'kraft-broker-2'), PATIENCE, 2)
+        tolerant = {'replicas': 3, 'tolerations': [{'operator': 'Exists'}]}  # for the hook's pod
+        assert release.helm(brokers=tolerant).returncode != 0
+        assert 'not healthy' in release.node.run('kubectl', 'logs', 'job/kraft-before-upgrade')
+        assert [row['state'] for row in release.json('brokers', 'list')] == ['running', 'fenced', 'running']
+        step('letting it back')
+        release.node.run('kubectl', 'uncordon', 'node')
+        release.settle()
