@@ -21,7 +21,8 @@ VARIANTS = {
                 'brokers': {'onePerHost': True, 'nodeSelector': {'disk': 'ssd'}, 'tolerations': [{'operator': 'Exists'}], 'podAnnotations': {'a': 'b'},
                             'env': [{'name': 'KAFKA_BROKER_RACK', 'value': 'one'}]}},
     'extras': {'serviceAccount': {'create': True, 'annotations': {'role': 'bucket'}}, 'labels': {'team': 'shop'}, 'update': {'strategy': 'OnDelete'},
-               'brokers': {'podLabels': {'team': 'shop'}, 'volumes': [{'name': 'ca', 'configMap': {'name': 'ca'}}], 'volumeMounts': [{'name': 'ca', 'mountPath': '/ca'}]},
+               'brokers': {'podLabels': {'team': 'shop'}, 'volumes': [{'name': 'ca', 'configMap': {'name': 'ca'}}],
+                           'volumeMounts': [{'name': 'ca', 'mountPath': '/ca'}]},
                'apply': {'topics': [{'name': 'orders', 'configs': {'retention.ms': 604800000}}], 'secretName': 'passwords', 'prune': ['acls']}},
 }
 
@@ -141,7 +142,8 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
         return chart.run('kubectl', *api_server, '--warnings-as-errors', *args, **options)
 
     def helm_install(name, values, **options):
-        return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', name, chart.CHART, '-n', name, '--values', '-', input=json.dumps(values), **options)
+        return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', name, chart.CHART, '-n', name, '--values', '-',
+                         input=json.dumps(values), **options)
 
     for kind in 'PodMonitor', 'PrometheusRule':  # stand-ins for the definitions of the Prometheus operator
         kubectl('create', '-f', '-', input=json.dumps({
@@ -167,7 +169,8 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     before = pod_template()
     for count in 2, 3:
         helm_install('small', VARIANTS['small'] | {'brokers': VARIANTS['small']['brokers'] | {'replicas': count}})
-    assert 'default.replication.factor=1\nmin.insync.replicas=1\n' in kubectl('get', '-n', 'small', 'configmap/small-kraft', '-o', r'jsonpath={.data.server\.properties}')
+    properties = kubectl('get', '-n', 'small', 'configmap/small-kraft', '-o', r'jsonpath={.data.server\.properties}')
+    assert 'default.replication.factor=1\nmin.insync.replicas=1\n' in properties
     assert pod_template() == before
 
     shrink = 'patch', '-n', 'plain', 'statefulset/kraft-broker', '-p', '{"spec": {"replicas": 2}}'

@@ -220,7 +220,8 @@ def test_an_empty_variable_of_bitnami_empties_a_key_that_can_be_empty(cluster):
     node = cluster.add(1)
     image.start_like_a_container(node, **image.variables(node, 'KAFKA_CFG_'), KAFKA_CFG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM='', KAFKA_CFG_NUM_PARTITIONS='',
                                  KAFKA_CFG_HTTP_LISTENER='', DEFAULT_HTTP_LISTENER=f'{node.host}:{kraft.free_ports(1)[0]}')
-    row, = json.loads(kraft.admin(node.address, 'configs', 'describe', '--broker', '1', '--all', '--key', 'ssl.endpoint.identification.algorithm', '-o', 'json').stdout)
+    key = 'ssl.endpoint.identification.algorithm'
+    row, = json.loads(kraft.admin(node.address, 'configs', 'describe', '--broker', '1', '--all', '--key', key, '-o', 'json').stdout)
     assert row['value'] == ''
     assert 'ignoring KAFKA_CFG_NUM_PARTITIONS' in node.log_tail(100) and 'serving HTTP' not in node.log_tail(100)
 
