@@ -9,6 +9,7 @@
 // takes a higher term and is elected again at once.
 #include "raft/kafka_voter.h"
 
+#include "core/base/backoff.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"
@@ -107,9 +108,8 @@ static bool may_outbid(struct quorum *q)
         q->raft.last_stored < raft_last_index(&q->raft)) // libraft would not stand
         return false;
     bool again = roll->outbid_pause_ms != 0 && since_ms < 2ULL * RAFT_OUTBID_PAUSE_MS_MAX;
-    roll->outbid_pause_ms = again ? 2 * roll->outbid_pause_ms : q->raft.election_timeout;
-    if (roll->outbid_pause_ms > RAFT_OUTBID_PAUSE_MS_MAX)
-        roll->outbid_pause_ms = RAFT_OUTBID_PAUSE_MS_MAX;
+    roll->outbid_pause_ms = (uint32_t)backoff_ms(again ? roll->outbid_pause_ms : q->raft.election_timeout,
+                                                 RAFT_OUTBID_PAUSE_MS_MAX, again ? 2 : 1);
     roll->outbid_at = node_clock(q->opts.node);
     return true;
 }

@@ -8,6 +8,7 @@
 // stops us.
 #include "raft/transport.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "raft/quorum_impl.h"
 
@@ -43,9 +44,8 @@ static void retry_fire(struct node_timer *t)
 static void retry_later(struct peer *p)
 {
     uint32_t first_ms = p->gone_suspected ? 1 : RAFT_DIAL_RETRY_MS_MIN;
-    p->retry_ms = p->retry_ms ? p->retry_ms * 2 : first_ms;
-    if (p->retry_ms > RAFT_DIAL_RETRY_MS_MAX)
-        p->retry_ms = RAFT_DIAL_RETRY_MS_MAX;
+    p->retry_ms = (uint32_t)backoff_ms(p->retry_ms ? p->retry_ms : first_ms, RAFT_DIAL_RETRY_MS_MAX,
+                                       p->retry_ms ? 2 : 1);
     node_timer_start(p->q->opts.loop, &p->retry, p->retry_ms);
 }
 

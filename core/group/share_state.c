@@ -8,12 +8,13 @@
 // - A call to initialize arrives late, when members already use the partition: each attempt has a higher
 //   state epoch than the one before, so the late call is fenced. A call to delete has no epoch.
 // - This coordinator was replaced without knowing it: every action follows a record, which it cannot commit.
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/group/footprint.h"
 #include "core/group/share_group.h"
 
 #define RETRY_MS_MIN 100
-#define RETRY_DOUBLINGS_MAX 6 // 6.4 s
+#define RETRY_MS_MAX 6400
 #define FAILURES_BEFORE_WARNING 3
 #define START_BY_POLICY (-1)
 
@@ -114,7 +115,7 @@ static struct share_group_action *start_deleting(struct share_group *c)
 
 int64_t share_group_retry_ms(const struct share_group *c)
 {
-    return (int64_t)RETRY_MS_MIN << (c->failures < RETRY_DOUBLINGS_MAX ? c->failures : RETRY_DOUBLINGS_MAX);
+    return (int64_t)backoff_ms(RETRY_MS_MIN, RETRY_MS_MAX, c->failures + 1);
 }
 
 static void retry_due(struct shard *s, struct shard_timer *t);
@@ -125,7 +126,7 @@ static void start_next(struct share_group *c)
     if (c->deleting.count == 0 && c->initializing.count == 0) {
         c->failures = 0;
     } else if (!share_groups_enabled(s->image, NULL)) {
-        shard_timer_start(s, &c->retry, RETRY_MS_MIN << RETRY_DOUBLINGS_MAX, retry_due);
+        shard_timer_start(s, &c->retry, RETRY_MS_MAX, retry_due);
     } else if (c->deleting.count > 0) {
         (void)start_deleting(c);
     } else {

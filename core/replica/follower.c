@@ -2,6 +2,7 @@
 // A follower's decisions: append, truncate, start over, or wait.
 #include "core/replica/follower.h"
 
+#include "core/base/backoff.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
 #include "core/record/legacy_message.h"
@@ -152,6 +153,5 @@ log_offset follower_truncation_offset(const struct follower_position *at, const 
 
 uint32_t follower_backoff_ms(unsigned failures, uint32_t limit_ms)
 {
-    uint32_t ms = failures <= 31 ? 1U << (failures - 1) : UINT32_MAX;
-    return ms < limit_ms ? ms : limit_ms;
+    return (uint32_t)backoff_ms(1, limit_ms, failures);
 }

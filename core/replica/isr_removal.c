@@ -2,6 +2,7 @@
 // A leader's decisions about followers that are silent or have a full disk.
 #include "core/replica/isr_removal.h"
 
+#include "core/base/backoff.h"
 #include "core/replica/partition_state.h"
 
 #define QUICK_ISR_MIN 2 // a leader that is wrong about its followers must not end up with the only copy
@@ -94,5 +95,5 @@ void rejoin_backoff_returned(struct rejoin_backoff *b, uint32_t period_ms, mono_
     if (!b->pending)
         return;
     b->pending = false;
-    b->until = now + ((mono_us)period_ms * 1000 << (b->removals - 1));
+    b->until = now + backoff_ms(period_ms, UINT64_MAX, b->removals) * 1000;
 }

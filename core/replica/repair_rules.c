@@ -21,6 +21,7 @@
 // gaps, even after its topic's cleanup.policy has changed.
 #include "core/replica/repair_rules.h"
 
+#include "core/base/backoff.h"
 #include "core/base/bytes.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
@@ -124,8 +125,7 @@ int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes)
 
 uint32_t repair_backoff_ms(unsigned failures)
 {
-    uint32_t ms = failures <= 16 ? BACKOFF_MS_MIN << (failures - 1) : BACKOFF_MS_MAX;
-    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
+    return (uint32_t)backoff_ms(BACKOFF_MS_MIN, BACKOFF_MS_MAX, failures);
 }
 
 void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES])

@@ -2,6 +2,7 @@
 // Fetches a key set or an access token and schedules the next attempt.
 #include "core/security/oauth_source.h"
 
+#include "core/base/backoff.h"
 #include "core/base/hash.h"
 #include "core/security/audit.h"
 #include "core/security/jwt.h"
@@ -98,12 +99,11 @@ int oauth_source_refresh(struct oauth_source *s, int64_t now_ms, time_ms wall, s
     strbuf_fini(&document);
     if (err != 0) {
         strbuf_fini(&value);
-        s->retry_ms = clamp(2 * s->retry_ms, s->retry_ms_min, s->retry_ms_max);
-        s->due_ms = now_ms + s->retry_ms;
+        s->due_ms = now_ms + (int64_t)backoff_ms(s->retry_ms_min, s->retry_ms_max, ++s->failures);
         err_prefix(msg, "%s", s->key);
         return err;
     }
-    s->retry_ms = 0;
+    s->failures = 0;
     s->due_ms = now_ms + clamp(period_ms, s->retry_ms_min, s->is_file ? FILE_PERIOD_MS : INT32_MAX);
     mutex_lock(&s->lock);
     strbuf_fini(&s->value);

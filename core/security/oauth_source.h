@@ -25,7 +25,7 @@ struct oauth_source {
     oauth_extract *extract;             // checks the document
     int64_t period_ms;                  // between refreshes
     int64_t retry_ms_min, retry_ms_max; // bounds of the pause after a failure
-    int64_t retry_ms;                   // that pause; 0 after a success
+    uint32_t failures;                  // in a row
     int64_t fetched_ms, due_ms;         // monotonic times of the last and the next refresh
     atomic_bool outdated;               // a reader missed something: refresh after retry_ms_max
     struct log_sink *log;               // for remarks on a document; may be NULL

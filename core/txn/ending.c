@@ -5,11 +5,12 @@
 // longer exists; a coordinator that loads a decision starts over with all its partitions.
 #include <inttypes.h>
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/txn/state.h"
 
 #define RETRY_MS_MIN 4
-#define RETRY_DOUBLINGS 7 // to about half a second; a failure that lasts so long is logged
+#define RETRY_MS_MAX 512 // a failure that lasts until this pause is logged
 #define ID_WAIT_MS 100
 #define WARNING_PERIOD_US 60000000
 
@@ -74,8 +75,9 @@ static void stop_deferring(struct shard *s, struct shard_timer *timer)
 
 static void retry_later(struct shard *s, struct txn *t, const struct txn_partition *failed)
 {
-    shard_timer_start(s, &t->timer, RETRY_MS_MIN << t->failures, send_markers);
-    if (t->failures < RETRY_DOUBLINGS)
+    int64_t pause_ms = (int64_t)backoff_ms(RETRY_MS_MIN, RETRY_MS_MAX, t->failures + 1U);
+    shard_timer_start(s, &t->timer, pause_ms, send_markers);
+    if (pause_ms < RETRY_MS_MAX)
         t->failures++;
     else if (log_limit_allow(&txn_shard_of(s)->marker_warnings, (mono_us)s->now * 1000, WARNING_PERIOD_US, 1,
                              NULL))

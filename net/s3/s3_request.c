@@ -6,13 +6,14 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "net/s3/sigv4.h"
 #include "net/s3/xml.h"
 
 #define ATTEMPTS_MAX 4
-#define BACKOFF_US 100000 // longest pause before the second attempt; doubles for each further one
-#define SKEW_SECONDS 240  // S3 tolerates 15 minutes, some other servers 5
+#define SKEW_SECONDS 240 // S3 tolerates 15 minutes, some other servers 5
+#define BACKOFF_MS 100   // longest pause before the second attempt; doubles for each further one
 
 // How often a request is sent before an error of this kind is returned.
 enum attempts { ONCE = 1, TWICE = 2, OFTEN = ATTEMPTS_MAX };
@@ -289,7 +290,7 @@ int s3_request_run(const struct s3_request *r, struct http_response *response, s
         struct outcome outcome = attempt(r, response, msg);
         if (sent >= outcome.attempts)
             return outcome.err;
-        uint32_t jitter = 0, limit_us = BACKOFF_US << (sent - 1);
+        uint32_t jitter = 0, limit_us = (uint32_t)backoff_ms(BACKOFF_MS, UINT32_MAX / 1000, sent) * 1000;
         (void)!getrandom(&jitter, sizeof jitter, GRND_NONBLOCK);
         if (!http_pause(limit_us / 2 + jitter % (limit_us / 2), (struct http_cancel){is_canceled, r}))
             return err_set(msg, ERR_CANCELED, "canceled");

@@ -13,6 +13,7 @@
 // takes 24 bytes in the map; growth and the bitmap of surviving offsets add at most a quarter to its limit.
 // If the map fills up, the pass compacts up to that offset and a later one continues from there.
 #include "core/base/assert.h"
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/compaction/compaction_impl.h"
@@ -319,10 +320,10 @@ int compaction_step(struct compaction *c, uint64_t io_bytes, struct compaction_s
 // ---- end --------------------------------------------------------------------------------------------------
 static void note_outcome(const struct compaction *c, struct log_loaded *l, time_ms now)
 {
-    int64_t wait = l->compaction_failure ? 2 * l->compaction_failure->wait_ms : c->options.retry_ms;
-    wait = wait < RETRY_MS_MIN ? RETRY_MS_MIN : wait;
-    wait = wait > RETRY_MS_MAX ? RETRY_MS_MAX : wait;
-    struct compaction_failure failure = {c->failure, wait, now + wait};
+    uint32_t failures = l->compaction_failure ? l->compaction_failure->failures + 1 : 1;
+    int64_t first_ms = c->options.retry_ms < RETRY_MS_MIN ? RETRY_MS_MIN : c->options.retry_ms;
+    int64_t wait = (int64_t)backoff_ms(first_ms, RETRY_MS_MAX, failures);
+    struct compaction_failure failure = {c->failure, failures, wait, now + wait};
     mem_free(l->compaction_failure);
     l->compaction_failure = c->failure.text[0] ? mem_dup(&failure, sizeof failure) : NULL;
     l->compaction = NULL;

@@ -11,8 +11,9 @@
 // Kept with a log whose last pass failed.
 struct compaction_failure {
     struct errmsg reason;
-    int64_t wait_ms;  // from the failure to the retry
-    time_ms retry_at; // wall clock
+    uint32_t failures; // in a row
+    int64_t wait_ms;   // from the failure to the retry
+    time_ms retry_at;  // wall clock
 };
 
 // A closed segment as it was when the pass began.

@@ -10,6 +10,7 @@
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
 #include "core/server/controller_client/log_reports.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/controller/log_survey.h"
 #include "core/metadata/image.h"
@@ -74,7 +75,7 @@ struct log_reports {
     struct list losses;                 // waiting for a place in `round`
     atomic_uint losses_count;           // all that have not ended
     struct node_timer timer;            // starts the next round
-    uint32_t pause_ms;                  // before it, if this one makes no progress
+    uint32_t rounds;                    // since the last progress or wake-up
     bool busy;                          // the job or the request is under way
     bool woken;                         // something changed meanwhile
     bool stopped;                       // no more rounds
@@ -271,10 +272,10 @@ static void end_round(struct log_reports *r, bool progress)
 {
     r->busy = false;
     if (progress || r->woken)
-        r->pause_ms = PAUSE_MS_MIN;
+        r->rounds = 0;
     r->woken = false;
-    node_timer_start(r->loop, &r->timer, progress ? 0 : r->pause_ms);
-    r->pause_ms = r->pause_ms * 2 < PAUSE_MS_MAX ? r->pause_ms * 2 : PAUSE_MS_MAX;
+    r->rounds++;
+    node_timer_start(r->loop, &r->timer, progress ? 0 : backoff_ms(PAUSE_MS_MIN, PAUSE_MS_MAX, r->rounds));
 }
 
 static int encode(struct channel_request *request, int16_t version, struct rope *out)
@@ -445,7 +446,7 @@ void log_reports_wake(struct log_reports *r)
         return;
     r->woken = r->busy;
     if (!r->busy) {
-        r->pause_ms = PAUSE_MS_MIN;
+        r->rounds = 0;
         node_timer_start(r->loop, &r->timer, 0);
     }
 }

@@ -3,6 +3,7 @@
 #include "core/server/controller_client/roll_call_client.h"
 
 #include "core/base/arena.h"
+#include "core/base/backoff.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
@@ -31,7 +32,7 @@ struct call {
     struct target target;           // to whom
     struct peer_line line;          // has one request outstanding
     struct node_timer timer;        // next dial
-    uint32_t pause_ms;              // before it
+    uint32_t failures;              // of dials in a row
     leader_epoch epoch;             // of the last leader that it has named; -1 none
 };
 
@@ -103,7 +104,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
         call->epoch = epoch;
         call->owner->opts.on_leader(call->owner->opts.data, leader, epoch);
     }
-    call->pause_ms = 0;
+    call->failures = 0;
     send_request(call);
     return 0;
 }
@@ -113,10 +114,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct call *call = LIST_ENTRY(l, struct call, line);
     if (err == ERR_CANCELED)
         return;
-    node_timer_start(l->opts.loop, &call->timer, call->pause_ms);
-    call->pause_ms = call->pause_ms * 2 + 10;
-    if (call->pause_ms > PAUSE_MS_MAX)
-        call->pause_ms = PAUSE_MS_MAX;
+    node_timer_start(l->opts.loop, &call->timer,
+                     backoff_ms(10, PAUSE_MS_MAX + 10, ++call->failures) - 10); // 0, 10, 30 ...
 }
 
 static void dial_cb(struct node_timer *t)

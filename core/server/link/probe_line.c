@@ -2,6 +2,7 @@
 // The probed broker's end of a probe connection.
 #include "core/server/link/probe_line.h"
 
+#include "core/base/backoff.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
@@ -26,7 +27,7 @@ struct probe_line {
     broker_id observer;          // its id
     char *host;                  // of its inter-broker listener
     uint16_t port;               // the same
-    uint32_t pause_ms;           // before the next dial
+    uint32_t failures;           // of dials in a row
     bool reached;                // the observer itself has answered at this address
 };
 
@@ -42,10 +43,7 @@ static void line_lost(struct peer_line *line, int err, bool was_ready)
     if (err == ERR_CANCELED)
         return;
     uint32_t pause_ms_max = l->reached ? PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
-    node_timer_start(l->opts.loop, &l->timer, l->pause_ms);
-    l->pause_ms = l->pause_ms == 0 ? PAUSE_MS_MIN : 2 * l->pause_ms;
-    if (l->pause_ms > pause_ms_max)
-        l->pause_ms = pause_ms_max;
+    node_timer_start(l->opts.loop, &l->timer, backoff_ms(PAUSE_MS_MIN, pause_ms_max, l->failures++));
     if (err == ERR_REFUSED && l->reached)
         l->opts.event(l->opts.data, PROBE_LINE_REFUSED);
 }
@@ -98,7 +96,7 @@ static int line_answer(struct peer_line *line, int32_t correlation, struct slice
     if (correlation != line->correlation || !is_probe(frame))
         return ERR_STATE;
     l->reached = true;
-    l->pause_ms = 0;
+    l->failures = 0;
     await_probe(l);
     l->opts.event(l->opts.data, PROBE_LINE_HEARD);
     return 0;

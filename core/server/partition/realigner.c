@@ -2,6 +2,7 @@
 // One job for each replica that waits for the store, repeated with a growing pause.
 #include "core/server/partition/realigner.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_realign.h"
 #include "core/server/partition/partition_tier.h"
@@ -103,8 +104,7 @@ static void attempt_done(struct node_job *job)
         mutex_unlock(&r->lock);
         realignment_free(a);
     } else if (!r->stopped) {
-        uint32_t ms = a->attempts < 16 ? PAUSE_MS_MIN << (a->attempts - 1) : PAUSE_MS_MAX;
-        node_timer_start(loop_of(r), &a->timer, ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX);
+        node_timer_start(loop_of(r), &a->timer, backoff_ms(PAUSE_MS_MIN, PAUSE_MS_MAX, a->attempts));
     }
 }
 

@@ -13,6 +13,7 @@
 // dead-letter topic raises both. A record beyond these limits gets a letter without key and value.
 #include "core/server/share/dead_letters.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/config/topic_config.h"
 #include "core/protocol/gen/create_topics_request.h"
@@ -480,10 +481,7 @@ void dead_letters_write(struct broker_loop *loop, struct dead_letter_write *w)
 
 uint32_t dead_letters_backoff_ms(uint32_t failures)
 {
-    uint32_t ms = BACKOFF_MS_FIRST;
-    for (; failures > 1 && ms < BACKOFF_MS_MAX; failures--)
-        ms *= 2;
-    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
+    return (uint32_t)backoff_ms(BACKOFF_MS_FIRST, BACKOFF_MS_MAX, failures > 0 ? failures : 1);
 }
 
 struct dead_letter_figures dead_letters_figures(const struct broker *b)

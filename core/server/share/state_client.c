@@ -9,6 +9,7 @@
 // Repeating a call is safe: all five operations are idempotent.
 #include "core/server/share/state_client.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
@@ -48,7 +49,7 @@ struct pending {
     struct node_timer retry;
     struct node_task give_up; // ends a call that was sent after the stop
     mono_us deadline;
-    uint32_t backoff_ms;
+    uint32_t failures;
     uint8_t name[]; // identifies its result in a response
 };
 
@@ -90,8 +91,8 @@ static void retry_cb(struct node_timer *t)
 
 static void retry_later(struct pending *p)
 {
-    node_timer_start(loop_of(p->client), &p->retry, p->backoff_ms);
-    p->backoff_ms = p->backoff_ms < BACKOFF_MS_MAX ? 2 * p->backoff_ms : BACKOFF_MS_MAX;
+    node_timer_start(loop_of(p->client), &p->retry,
+                     backoff_ms(BACKOFF_MS_FIRST, BACKOFF_MS_MAX, ++p->failures));
 }
 
 static bool is_passing(const struct pending *p, int16_t error)
@@ -300,8 +301,7 @@ void share_state_send(struct broker_loop *loop, struct share_state_call *call)
                           .call = call,
                           .retry.fire = retry_cb,
                           .give_up.run = give_up_cb,
-                          .deadline = node_now(loop_of(c)) + RETRY_FOR_US,
-                          .backoff_ms = BACKOFF_MS_FIRST};
+                          .deadline = node_now(loop_of(c)) + RETRY_FOR_US};
     list_add_tail(&c->calls, &p->link);
     if (c->stopped)
         node_loop_post(loop_of(c), &p->give_up);

@@ -5,6 +5,7 @@
 // what is due, apply retention, upload.
 #include "core/server/tier/tier_priv.h"
 
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
@@ -59,13 +60,9 @@ void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *
 {
     struct tier *t = task->tier;
     bool deleting = retry == &task->cleanup || task->key.burial;
-    int64_t pause = t->backoff_ms;
-    for (uint32_t i = 0; i < retry->failures && pause < t->backoff_ms_max && pause < DELAY_MS_MAX; i++)
-        pause *= 2;
-    pause = pause < t->backoff_ms_max ? pause : t->backoff_ms_max;
+    int64_t pause = (int64_t)backoff_ms(t->backoff_ms, t->backoff_ms_max, ++retry->failures);
     retry->at =
         tier_after(t, pause - (int64_t)(node_random_u64(t->broker->node) % (uint64_t)(pause / 4 + 1)));
-    retry->failures++;
     atomic_fetch_add(deleting ? &t->delete_errors : &t->copy_errors, 1);
     set_error(t, retry, error);
     if (tier__may_warn(t))

@@ -2,6 +2,7 @@
 // kraft-admin apply and export: topics, quotas, users and ACLs from and to a YAML file.
 #include <errno.h>
 
+#include "core/base/backoff.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
@@ -204,7 +205,9 @@ static void settle(const struct apply *applied, const struct entries *entries)
     struct admin *a = applied->a;
     a->muted = true;
     bool settled = false;
-    for (int64_t end = kclient_now_ms() + SETTLE_MS, pause = SETTLE_PAUSE_MS; !settled; pause *= 2) {
+    int64_t end = kclient_now_ms() + SETTLE_MS;
+    for (uint32_t tries = 1; !settled; tries++) {
+        int64_t pause = (int64_t)backoff_ms(SETTLE_PAUSE_MS, SETTLE_MS, tries);
         struct apply p = *applied;
         p.changes = json_array();
         strbuf_init(&p.steps);
