@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/config/check.h"
+#include "core/config/pools.h"
 #include "net/tls/checks.h"
 #include "net/tls/mapping_rules.h"
 #include "net/tls/subject.h"
@@ -255,7 +256,7 @@ void certificates_watch(struct tls_provider *p, struct node_loop *loop)
     if (!c)
         return;
     c->loop = loop;
-    set_pool(c, node_pool_create(node_loop_node(loop), "tls", 1));
+    set_pool(c, pool_create(node_loop_node(loop), POOL_TLS));
     node_loop_post(loop, &c->start);
 }
 

@@ -165,5 +165,7 @@ kraft_format = executable('kraft-format',
 # Only the image installs it.
 executable('kraft-peers', files('kraft-peers/main.c'))
 
+pools_manual = executable('pools-manual', files('generate/pools_manual.c'),
+  include_directories: root_inc, dependencies: [config_dep])
 config_manual = executable('config-manual', files('generate/config_manual.c'),
   include_directories: root_inc, dependencies: [config_dep, base_dep])

@@ -24,6 +24,7 @@ config_lib = static_library('config', files(
     'keys_topic.c',
     'listener_config.c',
     'normalize.c',
+    'pools.c',
     'resolve.c',
     'server_config.c',
     'server_listeners.c',

@@ -2,6 +2,7 @@
 // The monitor's life cycle and the routing of requests.
 #include "core/base/mem.h"
 #include "core/config/check.h"
+#include "core/config/pools.h"
 #include "core/group/pattern.h"
 #include "core/monitor/exposition.h"
 #include "core/monitor/reading.h"
@@ -100,13 +101,6 @@ const char *monitor_address(const struct image_broker *b, struct arena *arena)
     bool ipv6 = host.len > 0 && memchr(host.data, ':', host.len);
     return arena_printf(arena, ipv6 ? "[" SLICE_FMT "]:%u" : SLICE_FMT ":%u", SLICE_ARG(host),
                         b->endpoints->port);
-}
-
-struct node_pool *monitor_pool(struct monitor *m)
-{
-    if (!m->pool)
-        m->pool = node_pool_create(m->opts.node, "console", 1);
-    return m->pool;
 }
 
 static void take_if_newer(struct monitor *m, const struct image *image)
@@ -257,6 +251,7 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
     m->partition_topics = topics;
     m->started = node_wall(opts->node);
     m->tick.fire = tick_cb;
+    m->pool = pool_create(opts->node, POOL_CONSOLE);
     m->image = image_empty();
     m->image_changed = node_clock(opts->node);
     m->committed = -1;

@@ -58,7 +58,7 @@ struct monitor {
     struct node_timer render;   // runs while there are any
 
     struct viewers *viewers;   // NULL before the first
-    struct node_pool *pool;    // see monitor_pool
+    struct node_pool *pool;    // checks logins and unpacks records
     struct list readings;      // that wait for their turn
     unsigned readings_running; // the others
     struct list leader_lines;  // their connections
@@ -79,8 +79,7 @@ static inline mono_us monitor_now(const struct monitor *m)
 
 // monitor.c
 void monitor_refresh_image(struct monitor *m);
-void monitor_surveyed(struct monitor *m);          // a round has ended
-struct node_pool *monitor_pool(struct monitor *m); // checks logins and unpacks records
+void monitor_surveyed(struct monitor *m); // a round has ended
 // The topic's min.insync.replicas, and what that demands of one partition.
 int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t);
 static inline int32_t required_isr(const struct image_partition *p, int32_t min_isr)

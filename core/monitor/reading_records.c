@@ -183,7 +183,7 @@ static void take_fetched(struct browsing *b, int32_t throttle_ms)
         fetch(b);
     } else {
         b->job = (struct node_job){.work = page_work, .done = page_cb, .loop = b->base.monitor->loop};
-        node_pool_run(monitor_pool(b->base.monitor), &b->job);
+        node_pool_run(b->base.monitor->pool, &b->job);
     }
 }
 

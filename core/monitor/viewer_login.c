@@ -208,5 +208,5 @@ void viewer_log_in(struct monitor *m, struct http_call *call)
         attempt_free(a);
         return;
     }
-    node_pool_run(monitor_pool(m), &a->job);
+    node_pool_run(m->pool, &a->job);
 }

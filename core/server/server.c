@@ -5,6 +5,7 @@
 // then each half on its loop. Stop: the broker half hands over its leaderships and leaves while everything
 // still works; then its lines are closed, then the quorum; the owner ends the loops; last the logs are closed
 // and marked clean.
+#include "core/config/pools.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
 
@@ -275,9 +276,9 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     b->ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;
-    b->pool_read = node_pool_create(s->node, "read", b->threads.read_threads);
-    b->pool_failover = node_pool_create(s->node, "failover", b->threads.failover_threads);
-    b->pool_load = node_pool_create(s->node, "load", b->threads.load_threads);
+    b->pool_read = pool_create_sized(s->node, POOL_READ, b->threads.read_threads);
+    b->pool_failover = pool_create_sized(s->node, POOL_FAILOVER, b->threads.failover_threads);
+    b->pool_load = pool_create_sized(s->node, POOL_LOAD, b->threads.load_threads);
     b->pool_long = s->pool_long;
     b->disk_stats = s->opts.disk_stats;
     b->store = s->opts.store;
@@ -386,14 +387,14 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->broker.threads = thread_plan_make(c, opts->cores, opts->machine_bytes);
     if (opts->data_loops > 0)
         s->broker.threads.data_loops = opts->data_loops;
-    s->pool_short = node_pool_create(s->node, "short", s->broker.threads.short_threads);
+    s->pool_short = pool_create_sized(s->node, POOL_SHORT, s->broker.threads.short_threads);
     suspects_init(&s->suspects, c->failover_hold_ms, c->failover_linger_ms);
     s->incarnation = c->is_broker ? uuid_random(s->node) : UUID_ZERO;
     int err = server_sasl_create(s, msg);
     err = err ? err : refuse_foreign_data(s, msg);
     err = err ? err : lock_metadata_dir(s, msg);
     if (err == 0 && c->is_broker) {
-        s->pool_long = node_pool_create(s->node, "long", 1);
+        s->pool_long = pool_create(s->node, POOL_LONG);
         s->broker_loop = node_loop_create(s->node, "broker");
         s->data_loops_count = s->broker.threads.data_loops;
         s->data_loops = mem_calloc(s->data_loops_count, sizeof *s->data_loops);
@@ -416,7 +417,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         }
     }
     if (err == 0 && c->is_controller) {
-        s->pool_raft = node_pool_create(s->node, "raft-log", 1);
+        s->pool_raft = pool_create(s->node, POOL_RAFT_LOG);
         s->controller_loop = node_loop_create(s->node, "controller");
         fill_controller(s);
         s->controller_requests_list[0] = &s->controller_requests;

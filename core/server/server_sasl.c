@@ -3,6 +3,7 @@
 #include "core/server/server_sasl.h"
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/link/peer_login.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
@@ -224,7 +225,7 @@ void server_sasl_start(struct server *s)
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
     for (struct refresher *r = s->sasl->refreshers; r; r = r->next) {
-        r->pool = node_pool_create(s->node, "oauth", 1);
+        r->pool = pool_create(s->node, POOL_OAUTH);
         r->job.loop = server_signal_loop(s);
         node_loop_post(r->job.loop, &r->start);
     }

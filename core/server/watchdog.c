@@ -3,6 +3,7 @@
 #include "core/server/watchdog.h"
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/server_priv.h"
 #include "storage/log/log_dir.h"
@@ -276,7 +277,7 @@ void watchdog_start(struct watchdog *w)
 {
     struct server *s = w->server;
     w->loop = node_loop_create(s->node, "watchdog");
-    w->pool = node_pool_create(s->node, "disk-check", w->dirs_count);
+    w->pool = pool_create_sized(s->node, POOL_DISK_CHECK, w->dirs_count);
     for (unsigned i = 0; i < w->dirs_count; i++)
         w->dirs[i] = (struct watched_dir){.check = {.work = check_work, .done = check_done, .loop = w->loop},
                                           .watchdog = w};

@@ -118,7 +118,7 @@ static void stop_cb(struct node_task *t)
     resign_lost(l);
 }
 
-struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
+struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type, enum pool_kind pool,
                                        const char *commit_timeout_key, coordinator_perform *perform)
 {
     struct coordinator *c = mem_zalloc(sizeof *c + b->loops_count * sizeof *c->loops);
@@ -126,7 +126,7 @@ struct coordinator *coordinator_create(struct broker *b, const struct shard_type
     c->type = type;
     c->perform = perform;
     c->deltas = shared_deltas_create(b->loops_count);
-    c->pool = node_pool_create(b->node, type->name, 1);
+    c->pool = pool_create(b->node, pool);
     c->commit_timeout_ms = config_resolve_long(&(struct config_chain){.file = b->settings.config},
                                                CONFIG_KIND_BROKER, commit_timeout_key);
     for (unsigned i = 0; i < b->loops_count; i++) {

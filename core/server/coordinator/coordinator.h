@@ -6,6 +6,7 @@
 #ifndef KRAFT_SERVER_COORDINATOR_H
 #define KRAFT_SERVER_COORDINATOR_H
 
+#include "core/config/pools.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/broker.h"
 #include "core/shard/shard.h"
@@ -20,7 +21,7 @@ void coordinator_action_done(struct shard_action *action);
 
 // After broker_init. `commit_timeout_key` names the setting that limits how long an answer waits for
 // replication. `perform` is NULL if the state machine has no actions.
-struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type,
+struct coordinator *coordinator_create(struct broker *b, const struct shard_type *type, enum pool_kind pool,
                                        const char *commit_timeout_key, coordinator_perform *perform);
 void coordinator_stop(struct coordinator *c); // resigns all shards; any thread, once
 void coordinator_free(

@@ -175,7 +175,7 @@ static void stop_cb(struct node_task *t)
 
 void txn_service_create(struct broker *b)
 {
-    b->transactions = coordinator_create(b, &txn_shard_type, "offsets.commit.timeout.ms", perform);
+    b->transactions = coordinator_create(b, &txn_shard_type, POOL_TXN, "offsets.commit.timeout.ms", perform);
     for (struct broker_loop *loop = b->loops; loop < b->loops + b->loops_count; loop++) {
         loop->txn = mem_zalloc(sizeof *loop->txn);
         loop->txn->stop.run = stop_cb;

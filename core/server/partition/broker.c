@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/metadata/delta.h"
 #include "core/server/partition/data_plane.h"
 #include "core/server/partition/fetch_session.h"
@@ -67,6 +68,7 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
     atomic_store(&b->epoch, -1);
     mutex_init(&b->image_lock);
     b->image = image_empty();
+    b->pool_stats = pool_create(b->node, POOL_STATS);
     b->loops_count = loops_count;
     b->loops = mem_calloc(loops_count, sizeof *b->loops);
     for (unsigned i = 0; i < loops_count; i++) {

@@ -158,7 +158,7 @@ struct broker {
     struct object_store *store;    // of tiered storage; NULL: none is configured
     struct tier *tier;             // its write side (core/server/tier); NULL without a store
     struct disk_stats *disk_stats; // for each log directory; may be NULL
-    struct node_pool *pool_stats;  // of DescribeBrokerStats; created on first use, under `image_lock`
+    struct node_pool *pool_stats;  // of DescribeBrokerStats
     atomic_int stats_collections;  // such requests in progress
 };
 #define BROKER_MAGIC 0x42524f4bu

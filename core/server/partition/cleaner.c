@@ -11,13 +11,13 @@
 
 #include <stdlib.h>
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/compaction/compaction.h"
 #include "storage/log/log_prepare.h"
 
-#define WORKERS_MAX 16            // upper bound of log.cleaner.threads
 #define STEP_BYTES_MAX (16 << 20) // I/O of one step: what a shutdown waits for
 #define STEPS_PER_SECOND 10       // under a throttle
 #define BACKOFF_MS_MIN 10         // log.cleaner.backoff.ms=0 must not spin
@@ -53,7 +53,7 @@ struct worker {
 struct cleaner {
     struct replica_manager *manager;
     struct node_loop *loop;
-    struct node_pool *pool; // NULL until it is needed
+    struct node_pool *pool;
     struct cleaner_settings settings;
     struct node_timer timer;    // starts a survey
     struct node_job survey_job; // fills `queue`
@@ -84,7 +84,7 @@ static void read_settings(struct cleaner *c)
         image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     struct cleaner_settings *s = &c->settings;
     bool enabled = config_resolve_bool(&chain, CONFIG_KIND_BROKER, "log.cleaner.enable");
-    s->workers = enabled ? setting(&chain, "log.cleaner.threads", 0, WORKERS_MAX) : 0;
+    s->workers = enabled ? setting(&chain, "log.cleaner.threads", 0, pool_specs[POOL_CLEANER].threads) : 0;
     s->backoff_ms = setting(&chain, "log.cleaner.backoff.ms", BACKOFF_MS_MIN, INT32_MAX);
     double rate = config_resolve_double(&chain, CONFIG_KIND_BROKER, "log.cleaner.io.max.bytes.per.second");
     rate = rate >= 1 ? rate : 1;
@@ -320,9 +320,6 @@ static void collect_done(struct node_job *job)
         c->surveying = false;
         return;
     }
-    if (c->pool == NULL) {
-        c->pool = node_pool_create(c->manager->broker->node, "cleaner", WORKERS_MAX);
-    }
     *job = (struct node_job){.work = rate_work, .done = rate_done, .loop = c->loop};
     node_pool_run(c->pool, job);
 }
@@ -354,6 +351,7 @@ struct cleaner *cleaner_start(struct replica_manager *m)
     struct cleaner *c = mem_zalloc(sizeof *c);
     c->manager = m;
     c->loop = m->broker->loops[0].requests.loop;
+    c->pool = pool_create(m->broker->node, POOL_CLEANER);
     c->timer.fire = tick;
     list_init(&c->workers);
     throttle_init(&c->throttle);

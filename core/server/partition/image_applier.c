@@ -3,6 +3,7 @@
 #include "core/server/partition/image_applier.h"
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/stall_guard.h"
 
@@ -254,7 +255,7 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
     unsigned threads = 2 * b->settings.log_dirs_count - 1;
     *a = (struct image_applier){.broker = b,
                                 .loop = loop,
-                                .pool = node_pool_create(b->node, "apply", threads),
+                                .pool = pool_create_sized(b->node, POOL_APPLY, threads),
                                 .applied_cb = applied,
                                 .data = data,
                                 .applied = image_empty(),

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/log_move.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_future.h"
@@ -34,7 +35,7 @@ struct log_mover {
     bool active;                     // a round or the pause before one is under way
     struct list preferences;         // placement, oldest first
     struct hmap preferences_by_name; // the same
-    struct node_pool *pool;          // NULL until the first move
+    struct node_pool *pool;          // runs the rounds
     struct node_task start_task;     // to the loop
     struct node_timer pause;         // before the next round
     struct node_job round;           // on the pool
@@ -83,8 +84,6 @@ static void start_round(struct log_mover *mover)
     mutex_unlock(&mover->lock);
     if (!active || atomic_load(&mover->stopped))
         return;
-    if (!mover->pool)
-        mover->pool = node_pool_create(mover->manager->broker->node, "log-move", 1);
     node_pool_run(mover->pool, &mover->round);
 }
 
@@ -215,6 +214,7 @@ struct log_mover *log_mover_create(struct replica_manager *m)
     struct log_mover *mover = mem_alloc(sizeof *mover);
     *mover = (struct log_mover){
         .manager = m,
+        .pool = pool_create(m->broker->node, POOL_LOG_MOVE),
         .start_task.run = start_cb,
         .pause.fire = pause_cb,
         .round = {.work = round_work, .done = round_done, .loop = m->broker->loops[0].requests.loop}};

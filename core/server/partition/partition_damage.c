@@ -10,6 +10,7 @@
 #include "core/server/partition/partition_damage.h"
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/layout.h"
@@ -45,7 +46,7 @@ struct damage_tracker {
     struct node_task task;                          // starts the first step
     struct node_job job;                            // one step
     struct node_timer timer;                        // the pause after it
-    struct node_pool *pool;                         // NULL until it is needed
+    struct node_pool *pool;                         // runs the steps
     uint64_t pause_ms;                              // after the last step
     struct log_limit log_limit;                     // see damage_may_log
     _Atomic uint64_t found, repairs, bytes_copied;  // see damage_stats
@@ -442,8 +443,6 @@ static void next_step(struct damage_tracker *t)
     mutex_unlock(&t->lock);
     if (!busy)
         return;
-    if (t->pool == NULL)
-        t->pool = node_pool_create(t->manager->broker->node, "verify", 1);
     t->job = (struct node_job){.work = step_work, .done = step_done, .loop = loop_of(t)};
     node_pool_run(t->pool, &t->job);
 }
@@ -464,6 +463,7 @@ struct damage_tracker *damage_tracker_create(struct replica_manager *m)
 {
     struct damage_tracker *t = mem_zalloc(sizeof *t);
     t->manager = m;
+    t->pool = pool_create(m->broker->node, POOL_VERIFY);
     t->task.run = task_cb;
     t->timer.fire = timer_cb;
     mutex_init(&t->lock);

@@ -4,11 +4,11 @@
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/partition_realign.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
 
-#define THREADS 8 // they mostly wait for the store
 #define PAUSE_MS_MIN 50U
 #define PAUSE_MS_MAX 2000U
 #define QUIET_FAILURES 2 // a manifest that was just replaced is not worth a warning
@@ -29,7 +29,7 @@ struct realigner {
     struct replica_manager *manager; // whose
     struct mutex lock;               // guards the three below; taken last
     struct list all;                 // struct realignment, at most one for each partition
-    struct node_pool *pool;          // NULL until it is needed
+    struct node_pool *pool;          // runs the attempts
     bool stopped;                    // written on the loop
     struct log_limit log_limit;      // of warnings
 };
@@ -39,19 +39,9 @@ static struct node_loop *loop_of(const struct realigner *r)
     return r->manager->broker->loops[0].requests.loop;
 }
 
-static struct node_pool *pool_locked(struct realigner *r)
-{
-    if (r->pool == NULL)
-        r->pool = node_pool_create(r->manager->broker->node, "realign", THREADS);
-    return r->pool;
-}
-
 struct node_pool *realigner_pool(struct replica_manager *m)
 {
-    mutex_lock(&m->realigner->lock);
-    struct node_pool *pool = pool_locked(m->realigner);
-    mutex_unlock(&m->realigner->lock);
-    return pool;
+    return m->realigner->pool;
 }
 
 static void warn_locked(struct realignment *a, const char *reason)
@@ -125,7 +115,7 @@ void realigner_add_locked(struct realigner *r, struct partition *p)
                                   .timer.fire = pause_cb};
         p->tier->queued = true;
         list_add_tail(&r->all, &a->link);
-        node_pool_run(pool_locked(r), &a->job);
+        node_pool_run(r->pool, &a->job);
     }
     mutex_unlock(&r->lock);
 }
@@ -134,6 +124,7 @@ struct realigner *realigner_create(struct replica_manager *m)
 {
     struct realigner *r = mem_zalloc(sizeof *r);
     r->manager = m;
+    r->pool = pool_create(m->broker->node, POOL_REALIGN);
     mutex_init(&r->lock);
     list_init(&r->all);
     return r;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates and destroys the remote read cache, applies its settings and reports its figures.
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/config/resolve.h"
 #include "core/server/partition/fan_out.h"
 #include "core/server/partition/remote_cache_priv.h"
@@ -20,7 +21,9 @@ struct remote_cache *remote_cache_create(struct replica_manager *m)
         return NULL;
     struct remote_cache *c = mem_zalloc(sizeof *c);
     c->manager = m;
-    c->pool = node_pool_create(b->node, "remote-read", THREADS_MAX + BORROWERS_MAX * FAN_OUT_JOBS_MAX);
+    _Static_assert(POOL_REMOTE_READ_THREADS == THREADS_MAX + BORROWERS_MAX * FAN_OUT_JOBS_MAX,
+                   "nobody waits for a thread");
+    c->pool = pool_create(b->node, POOL_REMOTE_READ);
     uint32_t files =
         b->settings.open_files_max > 0 ? b->settings.open_files_max / DESCRIPTOR_SHARE : CHUNKS_MAX;
     c->chunks_max = files < CHUNKS_MIN ? CHUNKS_MIN : files < CHUNKS_MAX ? files : CHUNKS_MAX;

@@ -2,21 +2,21 @@
 // Flushes the logs of one directory: group commits that appends wait for, and a periodic sweep.
 //
 // Group commit. A partition with waiting appends is queued once, and one flush serves all of them. Up to
-// FLUSH_LANES jobs work on the queue. Each first starts the writes of all queued partitions, so that the disk
-// sees them together and a journal commits them at once, and then syncs one log's files.
+// POOL_FLUSH_LANES jobs work on the queue. Each first starts the writes of all queued partitions, so that the
+// disk sees them together and a journal commits them at once, and then syncs one log's files.
 //
 // One sync of the file system is cheaper than many of files, but it writes everybody's dirty pages. A lane
 // uses it for a large group only while the kernel has hardly any others. The next group collects meanwhile.
 //
 // Sweep. One more job flushes the logs whose flush.ms has passed, and segments that were rolled.
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/disk_stats.h"
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_write_back.h"
 
-#define FLUSH_LANES 8   // concurrent syncs share the disk's cache flushes
 #define SYNC_ALL_FROM 8 // logs
 #define SYNC_ALL_DIRTY_BYTES                                                                                 \
     (2U << 20) // what the machine may have dirty for that, plus the next for each log
@@ -37,7 +37,7 @@ struct flusher {
     struct list wanted;     // partitions, one reference each
     struct list started;    // the same, after their writes were started
     unsigned queued;        // in both
-    struct lane lanes[FLUSH_LANES];
+    struct lane lanes[POOL_FLUSH_LANES];
     bool syncing_all;      // one lane has the queues to itself
     mono_us sync_all_from; // not tried before
     struct node_job sweep;
@@ -134,7 +134,7 @@ int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 static void unlock_and_start(struct flusher *f)
 {
     struct lane *idle = NULL;
-    for (unsigned i = 0; i < FLUSH_LANES && idle == NULL && f->queued > 0 && !f->syncing_all; i++)
+    for (unsigned i = 0; i < POOL_FLUSH_LANES && idle == NULL && f->queued > 0 && !f->syncing_all; i++)
         idle = f->lanes[i].busy ? NULL : &f->lanes[i];
     if (idle != NULL)
         idle->busy = true;
@@ -336,11 +336,11 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
     struct flusher *f = mem_zalloc(sizeof *f);
     f->manager = m;
     f->dir = dir;
-    f->pool = node_pool_create(m->broker->node, "flush", FLUSH_LANES + 1);
+    f->pool = pool_create(m->broker->node, POOL_FLUSH);
     mutex_init(&f->lock);
     list_init(&f->wanted);
     list_init(&f->started);
-    for (unsigned i = 0; i < FLUSH_LANES; i++)
+    for (unsigned i = 0; i < POOL_FLUSH_LANES; i++)
         f->lanes[i] = (struct lane){.job.work = run_lane, .flusher = f};
     f->sweep.work = run_sweep;
     return f;

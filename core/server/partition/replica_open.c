@@ -2,13 +2,12 @@
 // At the start: opens the log directories, and has the logs in them opened.
 #include "core/base/mem.h"
 #include "core/config/check.h"
+#include "core/config/pools.h"
 #include "core/config/values.h"
 #include "core/server/request/limits.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_recovery.h"
 #include "storage/log/log_tiered.h"
-
-#define FILES_THREADS 2 // of a directory: a roll may have to wait for a sync of its partition
 
 static void report_offline(struct broker *b, struct log_dir *dir)
 {
@@ -98,7 +97,7 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     m->dirs_count = s->log_dirs_count;
     m->dirs = mem_calloc(m->dirs_count, sizeof *m->dirs);
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        m->dirs[i].files_pool = node_pool_create(m->broker->node, "files", FILES_THREADS);
+        m->dirs[i].files_pool = pool_create(m->broker->node, POOL_FILES);
     }
     struct dir_outcome *outcomes = mem_calloc(m->dirs_count, sizeof *outcomes);
     // A directory that another process works on is never a reason to go on without it.

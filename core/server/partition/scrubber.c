@@ -22,6 +22,7 @@
 
 #include <stdlib.h>
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/replica_check.h"
 #include "core/server/partition/replica_internal.h"
@@ -38,6 +39,7 @@
 struct scrubber {
     struct replica_manager *manager;
     struct node_loop *loop;
+    struct node_pool *pool;
     struct node_timer timer; // starts the next step
     struct node_job job;     // one step
     struct throttle throttle;
@@ -61,7 +63,6 @@ struct scrubber {
     unsigned stalled_steps;          // in a row
 
     struct mutex lock;           // guards the rest; taken last but for the pool's own
-    struct node_pool *pool;      // NULL until it is needed
     unsigned requests;           // of scrubber_submit
     struct scrubber_stats stats; // for metrics
 };
@@ -289,15 +290,6 @@ static void step_work(struct node_job *job)
 
 // ---- on the loop ----------------------------------------------------------------------------------------
 
-static struct node_pool *pool_of(struct scrubber *s)
-{
-    mutex_lock(&s->lock);
-    if (s->pool == NULL)
-        s->pool = node_pool_create(s->manager->broker->node, "scrubber", 1);
-    mutex_unlock(&s->lock);
-    return s->pool;
-}
-
 // False: the scrubber is switched off.
 static bool read_settings(struct scrubber *s)
 {
@@ -333,7 +325,7 @@ static void next_step(struct node_timer *timer)
     if (wait_ms > 0)
         node_timer_start(s->loop, &s->timer, (uint64_t)wait_ms);
     else
-        node_pool_run(pool_of(s), &s->job);
+        node_pool_run(s->pool, &s->job);
 }
 
 static void step_done(struct node_job *job)
@@ -351,6 +343,7 @@ struct scrubber *scrubber_create(struct replica_manager *m)
 {
     struct scrubber *s = mem_zalloc(sizeof *s);
     s->manager = m;
+    s->pool = pool_create(m->broker->node, POOL_SCRUBBER);
     s->timer.fire = next_step;
     s->at.partition = -1;
     s->stats.progress = 1;
@@ -404,7 +397,7 @@ bool scrubber_submit(struct scrubber *s, struct node_job *job)
     s->requests += accepted;
     mutex_unlock(&s->lock);
     if (accepted)
-        node_pool_run(pool_of(s), job);
+        node_pool_run(s->pool, job);
     return accepted;
 }
 

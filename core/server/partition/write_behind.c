@@ -12,6 +12,7 @@
 #include "core/server/partition/write_behind.h"
 
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_write_back.h"
 
@@ -254,7 +255,7 @@ struct write_behind *write_behind_create(struct broker *b, struct log_dir *dir)
     w->node = b->node;
     w->dir = dir;
     w->backlog_max = b->settings.dir_backlog_bytes > 0 ? b->settings.dir_backlog_bytes : LIMIT_BYTES_MIN;
-    w->pool = node_pool_create(b->node, "write-behind", 1);
+    w->pool = pool_create(b->node, POOL_WRITE_BEHIND);
     w->job.work = step;
     mutex_init(&w->lock);
     list_init(&w->waiting);

@@ -15,6 +15,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
@@ -29,7 +30,6 @@
 #include "core/server/replication/repair_attempt.h"
 #include "core/server/replication/replica_fetchers.h"
 
-#define ATTEMPTS_MAX 4       // at a time; each holds one connection and one response
 #define FETCH_VERSION_MIN 13 // topic ids
 #define FETCH_WAIT_MS 500    // lets the source verify a range before it sends it
 #define CONNECT_TIMEOUT_MS 5000
@@ -68,7 +68,7 @@ struct repairer {
     struct broker *broker;             // whose
     struct replica_fetchers *fetchers; // cut logs
     struct node_loop *loop;            // the first data loop
-    struct node_pool *pool;            // NULL until it is needed
+    struct node_pool *pool;            // one attempt for each thread
     char client_id[32];                // for request headers
     struct list repairs;               // one for each damaged replica
     struct list queue;                 // repairs that wait for a slot
@@ -295,8 +295,6 @@ static void begin_attempt(struct repair *repair)
                                   .frame_bytes_max =
                                       frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
     peer_line_init(&run->line, &opts);
-    if (r->pool == NULL)
-        r->pool = node_pool_create(r->broker->node, "repair", ATTEMPTS_MAX);
     repair->running = run;
     r->running++;
     run_step(run);
@@ -304,7 +302,7 @@ static void begin_attempt(struct repair *repair)
 
 static void dispatch(struct repairer *r)
 {
-    while (!r->stopped && r->running < ATTEMPTS_MAX && !list_is_empty(&r->queue))
+    while (!r->stopped && r->running < pool_specs[POOL_REPAIR].threads && !list_is_empty(&r->queue))
         begin_attempt(LIST_ENTRY(list_pop(&r->queue), struct repair, link));
 }
 
@@ -345,6 +343,7 @@ struct repairer *repairer_create(struct broker *b, struct replica_fetchers *fetc
     *r = (struct repairer){
         .listener.found = found_cb, .broker = b, .fetchers = fetchers, .loop = b->loops[0].requests.loop};
     (void)snprintf(r->client_id, sizeof r->client_id, "broker-%d-repair", b->settings.id);
+    r->pool = pool_create(b->node, POOL_REPAIR);
     list_init(&r->repairs);
     list_init(&r->queue);
     damage_listen(b->replicas, &r->listener);

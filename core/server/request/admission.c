@@ -10,6 +10,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/config/connection_overrides.h"
+#include "core/config/pools.h"
 #include "core/config/resolve.h"
 #include "core/security/quota_usage.h"
 #include "core/server/request/limits.h"
@@ -41,7 +42,7 @@ struct admission_peer {
 struct admission {
     struct admission_opts opts;
     struct admission_listener *listeners;
-    struct node_pool *lookups; // created for the first host name
+    struct node_pool *lookups; // of host names
     struct log_limit log_limit;
     _Atomic int64_t refused[2]; // by max.connections.per.ip, and by rate
 
@@ -59,6 +60,7 @@ struct admission *admission_create(const struct admission_opts *opts)
 {
     struct admission *a = mem_zalloc(sizeof *a);
     a->opts = *opts;
+    a->lookups = pool_create(opts->node, POOL_LOOKUP);
     mutex_init(&a->lock);
     hmap_init_for_peers(&a->peers, HMAP_SLICE);
     list_init(&a->privileged);
@@ -163,8 +165,6 @@ static void read_overrides(struct admission *a, struct slice text)
     replace_limits(&a->overrides, ip_limits_of_overrides(text, NULL, a->opts.log));
     if (!a->overrides->has_names)
         return;
-    if (!a->lookups)
-        a->lookups = node_pool_create(a->opts.node, "lookup", 1);
     struct lookup_job *j = mem_alloc(sizeof *j);
     *j = (struct lookup_job){
         .job.work = resolve_overrides, .admission = a, .overrides_text = slice_dup_str(text)};

@@ -54,7 +54,7 @@ static void stop_cb(struct node_task *t)
 
 void group_service_create(struct broker *b)
 {
-    b->groups = coordinator_create(b, &group_shard_type, "offsets.commit.timeout.ms", perform);
+    b->groups = coordinator_create(b, &group_shard_type, POOL_GROUP, "offsets.commit.timeout.ms", perform);
     for (struct broker_loop *loop = b->loops; loop < b->loops + b->loops_count; loop++) {
         loop->end_offsets = mem_zalloc(sizeof *loop->end_offsets);
         loop->end_offsets->stop.run = stop_cb;

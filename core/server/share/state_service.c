@@ -7,7 +7,8 @@
 
 void share_state_service_create(struct broker *b)
 {
-    b->share_states = coordinator_create(b, &share_shard_type, "share.coordinator.write.timeout.ms", NULL);
+    b->share_states =
+        coordinator_create(b, &share_shard_type, POOL_SHARE, "share.coordinator.write.timeout.ms", NULL);
     for (struct broker_loop *loop = b->loops; loop < b->loops + b->loops_count; loop++) {
         loop->share_client = share_client__create(loop);
         loop->dead_letters = letter_queue__create(loop);

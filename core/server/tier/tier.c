@@ -7,6 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/config/check.h"
+#include "core/config/pools.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/replica_manager.h"
@@ -183,12 +184,6 @@ static void tick(struct node_timer *timer)
 // ---- images ---------------------------------------------------------------------------------------------
 static struct tier_task *add_task(struct tier *t, const struct tier_key *key)
 {
-    if (!t->pool) {
-        int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
-        t->pool = node_pool_create(t->broker->node, "tier",
-                                   threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
-        t->scan_pool = node_pool_create(t->broker->node, "tier-scan", 1);
-    }
     struct tier_task *task = mem_zalloc(sizeof *task);
     task->key = *key;
     task->tier = t;
@@ -318,6 +313,9 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->burial_delay_ms = b->settings.file_delete_delay_ms;
     t->first_check = tier_after(t, b->settings.log_retention_check_ms);
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
+    int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
+    t->pool = pool_create_sized(b->node, POOL_TIER, threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
+    t->scan_pool = pool_create(b->node, POOL_TIER_SCAN);
     t->tick.fire = tick;
     list_init(&t->waiting);
     list_init(&t->sent);

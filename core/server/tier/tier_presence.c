@@ -18,6 +18,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "storage/remote/presence.h"
 
 #define SILENT_INTERVALS 5   // after which a process counts as stopped
@@ -45,7 +46,8 @@ struct tier_presence {
     atomic_bool canceled;       // ends the round's calls to the store
 
     // The loop's own.
-    struct node_pool *pool;  // NULL before the first head; a thread that no upload can occupy
+    struct node_pool *pool;
+    bool needed;             // a partition has been tiered
     struct node_timer timer; // until the next round
     bool running;            // a round is under way
     bool woken;              // there is news since it began
@@ -357,10 +359,9 @@ static void round_done(struct node_job *j)
 
 void tier__presence_wake(struct tier_presence *w, bool has_section)
 {
-    if (!w->pool && has_section)
-        w->pool = node_pool_create(w->tier->broker->node, "tier-presence", 1);
+    w->needed |= has_section;
     w->woken = true;
-    if (w->pool && !w->running && !node_timer_running(&w->timer))
+    if (w->needed && !w->running && !node_timer_running(&w->timer))
         start_round(&w->timer);
 }
 
@@ -383,6 +384,7 @@ struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnat
 {
     struct tier_presence *w = mem_zalloc(sizeof *w);
     w->tier = t;
+    w->pool = pool_create(t->broker->node, POOL_TIER_PRESENCE);
     w->self = (struct remote_process){t->broker->settings.id, incarnation};
     w->job = (struct node_job){.work = round_work, .done = round_done, .loop = t->loop};
     w->timer.fire = start_round;

@@ -117,11 +117,11 @@ struct tier {
     mono_us first_check;          // log.retention.check.interval.ms after the start
 
     // The loop's own.
-    struct node_pool *pool, *scan_pool; // NULL before the first task
-    struct node_timer tick;             // runs while there are tasks
-    struct tier_scan *scan;             // under way, or NULL; tasks are not freed meanwhile
-    struct list waiting, sent;          // tasks with a proposal
-    struct channel_request request;     // for `sent`
+    struct node_pool *pool, *scan_pool;
+    struct node_timer tick;         // runs while there are tasks
+    struct tier_scan *scan;         // under way, or NULL; tasks are not freed meanwhile
+    struct list waiting, sent;      // tasks with a proposal
+    struct channel_request request; // for `sent`
     bool stopped;
 
     struct mutex lock;    // taken last; guards the next three and what the tasks and the presence say

@@ -4,6 +4,8 @@ test('tools/args', executable('test_args', 'test_args.c', include_directories: r
 test('tools/latency', executable('test_latency', 'test_latency.c', dependencies: [latency_dep, cmocka_dep]), suite: 'quick')
 test('docs/configuration', find_program('sh'), args: ['-c', '$MESON_EXE_WRAPPER "$0" | diff - "$1"', config_manual,
   files('../../../docs/configuration.md')], suite: 'quick')
+test('docs/pools', find_program('sh'), args: ['-c', '[ "$($MESON_EXE_WRAPPER "$0")" = "$(sed -n "/^<!-- Generated/,/^$/p" "$1")" ]',
+  pools_manual, files('../../../docs/internals/threads.md')], suite: 'quick')
 # The directories of a node by seeds: the tool's own code, without the files that speak with the machine.
 format_model = executable('format_model', model_runner, files('format_model.c', '../../../tools/kraft-format/records.c', '../../../tools/kraft-format/run.c'),
   include_directories: root_inc, implicit_include_directories: false,

@@ -203,15 +203,6 @@ void broker_stats_end(struct broker *b)
     b->stats_collections--;
 }
 
-struct node_pool *broker_stats_pool(struct broker *b)
-{
-    mutex_lock(&b->image_lock);
-    if (!b->pool_stats)
-        b->pool_stats = node_pool_create(b->node, "stats", 4);
-    mutex_unlock(&b->image_lock);
-    return b->pool_stats;
-}
-
 static struct coordinator *coordinator_of(const struct collection *c)
 {
     const struct broker *b = c->broker;
@@ -243,7 +234,7 @@ static void advance(struct collection *c)
     for (; c->stage < STAGES; c->stage++)
         if ((c->stage == STAGE_TRANSACTIONS ? c->in.details : c->in.summary) && visit_next(c))
             return;
-    node_pool_run(broker_stats_pool(c->broker), &c->job);
+    node_pool_run(c->broker->pool_stats, &c->job);
 }
 
 static void visit_cb(struct node_task *t)

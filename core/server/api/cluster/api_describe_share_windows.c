@@ -89,7 +89,7 @@ static void handle(struct request *rq)
                          .broker = b,
                          .group = arena_dup_slice(&rq->arena, in->group_id)};
     arena_init(&l->arena);
-    node_pool_run(broker_stats_pool(b), &l->job);
+    node_pool_run(b->pool_stats, &l->job);
 }
 
 const struct request_api api_describe_share_windows = {.key = KP_API_DESCRIBE_SHARE_WINDOWS,

@@ -53,7 +53,7 @@ static void handle(struct request *rq)
         return;
     }
     d->image = image_ref(request_image(rq));
-    node_pool_run(broker_stats_pool(b), &d->job);
+    node_pool_run(b->pool_stats, &d->job);
 }
 
 const struct request_api api_describe_tier = {.key = KP_API_DESCRIBE_TIER, .on_broker = handle};

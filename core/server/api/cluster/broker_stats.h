@@ -17,7 +17,5 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
 // Counts a collection as in progress until broker_stats_end. False: `limit` of them already are.
 bool broker_stats_begin(struct broker *b, int limit);
 void broker_stats_end(struct broker *b);
-// Collections have a pool of their own, so that monitoring never delays a flush or a cold read.
-struct node_pool *broker_stats_pool(struct broker *b);
 
 #endif

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+// The name, size and reason of each pool. tools/generate/pools_manual.c prints them for the manual.
+#include "core/config/pools.h"
+
+const struct pool_spec pool_specs[POOL_KINDS] = {
+    [POOL_RAFT_LOG] = {"raft-log", 1, "", "Writes and syncs the metadata log in order."},
+    [POOL_APPLY] = {"apply", 0, "Two per log directory, less one",
+                    "Applies images to partitions in order, so that a stuck disk cannot stop heartbeats."},
+    [POOL_FAILOVER] =
+        {"failover", 0, "One per core, from 2 to 16",
+         "Loads and truncates logs and reviews the ISR, so that lagging readers cannot delay a failover."},
+    [POOL_LOAD] = {"load", 0, "One per two cores, from 2 to 16", "Loads coordinators from their logs."},
+    [POOL_READ] = {"read", 0, "One per core, at least 4 per log directory",
+                   "Reads indexes and records that are not in the page cache, and searches by time."},
+    [POOL_SHORT] = {"short", 0, "One per two cores, from 2 to 8", "Writes checkpoints."},
+    [POOL_LONG] = {"long", 1, "", "Applies retention and deletes files, so that checkpoints do not wait."},
+    [POOL_FLUSH] = {"flush", POOL_FLUSH_LANES + 1, "per log directory", "Syncs logs."},
+    [POOL_WRITE_BEHIND] = {"write-behind", 1, "per log directory", "Hands appends to the disk."},
+    [POOL_FILES] = {"files", 2, "per log directory",
+                    "Creates the files that appends wait for, even while a roll waits for a sync."},
+    [POOL_DISK_CHECK] = {"disk-check", 0, "One per log directory",
+                         "Tests whether a busy disk still responds."},
+    [POOL_CLEANER] = {"cleaner", 16, "", "Compacts logs."},
+    [POOL_LOG_MOVE] = {"log-move", 1, "", "Moves logs between directories."},
+    [POOL_SCRUBBER] = {"scrubber", 1, "",
+                       "Checks logs for damage, in the background and for `partitions verify`."},
+    [POOL_VERIFY] = {"verify", 1, "", "Checks suspected ranges, which readers may be waiting for."},
+    [POOL_REPAIR] = {"repair", 4, "", "[Repairs](repair.md) damaged logs."},
+    [POOL_REALIGN] = {"realign", 8, "",
+                      "Reads the remote tier for replicas that [restart at its end](tiering.md#replicas) or "
+                      "are about to delete local segments."},
+    [POOL_REMOTE_READ] =
+        {"remote-read", POOL_REMOTE_READ_THREADS, "",
+         "Downloads into the [read cache](data-path.md#remote-reads), and lists the store for a restore."},
+    [POOL_TIER] = {"tier", 0, "`remote.log.manager.copier.thread.pool.size`",
+                   "Uploads and deletes remote segments."},
+    [POOL_TIER_SCAN] = {"tier-scan", 1, "", "Measures the upload backlog, even while the store hangs."},
+    [POOL_TIER_PRESENCE] =
+        {"tier-presence", 1, "",
+         "Shows the broker to [clones of the cluster](tiering.md#presence) and watches for them."},
+    [POOL_GROUP] = {"group", 1, "", "Matches regex subscriptions."},
+    [POOL_SHARE] = {"share", 1, "", "Reserved for the share coordinator."},
+    [POOL_TXN] = {"txn", 1, "", "Matches the patterns of ListTransactions."},
+    [POOL_STATS] = {"stats", 4, "",
+                    "Reports on replicas and lag, so that monitoring delays no flush or read."},
+    [POOL_CONSOLE] = {"console", 1, "",
+                      "Checks the console's logins, and unpacks and searches records for it."},
+    [POOL_OAUTH] = {"oauth", 1, "per source", "Fetches key sets and tokens."},
+    [POOL_TLS] = {"tls", 1, "", "Reloads key stores and trust stores."},
+    [POOL_LOOKUP] = {"lookup", 1, "", "Resolves the host names in connection limits."},
+};
