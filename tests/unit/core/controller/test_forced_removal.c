@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
+#include "core/controller/controller_moves.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 #include "tests/unit/core/controller/cluster.h"
@@ -55,6 +56,7 @@ static void fencing_a_leader_that_still_recovers_is_no_unclean_election(void **s
     (void)cluster_op(&k);
     struct metadata_record *m = record_list_add(&k.records, METADATA_PARTITION_CHANGE, 0);
     m->body.partition_change.topic_id = topic_id(image_topic_named(k.img, SLICE_LIT("a")));
+    m->body.partition_change.partition_id = 0;
     m->body.partition_change.leader = LEADER_NONE;
     m->body.partition_change.leader_recovery_state = RECOVERY_RECOVERING;
     cluster_commit(&k);

@@ -83,6 +83,8 @@ static void apply(struct replicas *r, struct replica *n, const struct partition_
     lm_outcome(r->run, " %s", said[partition_apply(n->p, a, r->now, &r->woken)]);
 }
 
+static void propose(struct replicas *r, struct replica *n);
+
 void replica_hear(struct replicas *r, struct replica *n, unsigned image)
 {
     const struct image_partition *p = partition_in(r->images[image]);
@@ -97,7 +99,10 @@ void replica_hear(struct replicas *r, struct replica *n, unsigned image)
     n->heard = image;
     lm_note(r->run, "broker %d hears of image %u:", n->id, image);
     apply(r, n, &a);
+    enum isr_change before = n->p->state.isr_change;
     partition_set_brokers(n->p, r->images[image], r->now, &r->woken);
+    if (n->p->state.isr_change != before)
+        propose(r, n);
 }
 
 void replica_beat(struct replicas *r, struct replica *n)
