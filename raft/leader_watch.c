@@ -77,6 +77,8 @@ void quorum__watch_candidate(struct quorum *q, const struct raft_request_vote *v
     raft_term last_term = (raft_term)mlog_last_epoch(q->log_store);
     bool may_win =
         vote->last_log_term > last_term || (vote->last_log_term == last_term && vote->last_log_index >= last);
+    if (!may_win)
+        q->hand_over.needed_at = node_clock(q->opts.node);
     if (q->watch.missing && may_win)
         postpone_candidacy(q, q->watch.rounds + 1);
 }

@@ -376,11 +376,12 @@ void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data)
 
 // ---- leadership
 // ------------------------------------------------------------------------------------------------
-// The most advanced voter that is connected, other than `but`; 0: none.
+// Of the connected voters other than `but` with the lowest handicap, the most advanced; 0: none.
 static raft_id most_advanced(struct quorum *q, raft_id but)
 {
     raft_id id = 0;
     raft_index best = 0;
+    uint32_t lowest = UINT32_MAX;
     const struct voter_set *set = quorum__voters(q);
     for (uint32_t i = 0; set && i < set->count; i++) {
         raft_index match = 0;
@@ -389,7 +390,9 @@ static raft_id most_advanced(struct quorum *q, raft_id but)
         if (s->role != RAFT_VOTER || s->id == but || !p || !transport_connected(p) ||
             raft_match_index(&q->raft, s->id, &match) != 0)
             continue;
-        if (id == 0 || match > best) {
+        uint32_t handicap = quorum__handicap(q, p);
+        if (handicap < lowest || (handicap == lowest && match > best)) {
+            lowest = handicap;
             id = s->id;
             best = match;
         }

@@ -108,13 +108,16 @@ static int sync_file(struct mlog *m, struct mlog_segment *s, struct errmsg *msg)
 }
 
 // Space for [pos, pos + len): the file system's promise, so that a later write cannot find the disk full.
+// It is renewed early, so that a node whose disk fills up still learns who takes over its work.
 static int reserve(struct mlog *m, struct mlog_segment *s, uint64_t pos, uint64_t len)
 {
-    if (m->cannot_reserve || pos + len <= s->reserved)
+    if (m->cannot_reserve || pos + len + RAFT_RESERVE_LEFT_BYTES <= s->reserved)
         return 0;
     const struct vfs_ops *ops = s->file->fs->ops;
     uint64_t want = len > RAFT_RESERVE_STEP_BYTES ? len : RAFT_RESERVE_STEP_BYTES;
     int err = ops->allocate(s->file, pos, want);
+    if (err == ERR_NOSPACE && pos + len <= s->reserved)
+        return 0;
     if (err == ERR_NOSPACE) {
         want = len;
         err = ops->allocate(s->file, pos, want);

@@ -10,22 +10,29 @@ log_offset quorum_next_offset(const struct quorum *q)
     return q->log_store->end;
 }
 
+bool quorum__is_full(const struct quorum *q)
+{
+    return q->free_bytes < q->opts.reserve_bytes || atomic_load(&q->log_store->waiting_space);
+}
+
+bool quorum__peer_is_full(const struct quorum *q, const struct peer *p)
+{
+    return p->answered && p->capacity < UINT16_MAX && p->capacity < q->opts.reserve_bytes / 1024;
+}
+
 // Own space and that of a majority of voters (rule 22).
 static bool space_is_enough(struct quorum *q)
 {
-    uint64_t reserve_kib = q->opts.reserve_bytes / 1024;
     uint32_t voters = 0, short_of = 0;
     const struct voter_set *set = quorum__voters(q);
-    if (q->free_bytes < q->opts.reserve_bytes || atomic_load(&q->log_store->waiting_space))
+    if (quorum__is_full(q))
         return false;
-    if (reserve_kib > UINT16_MAX)
-        reserve_kib = UINT16_MAX;
     for (uint32_t i = 0; set && i < set->count; i++) {
         if (set->servers[i].role != RAFT_VOTER)
             continue;
         const struct peer *p = transport_peer(q, set->servers[i].id);
         voters++;
-        short_of += p && p->answered && p->capacity < reserve_kib;
+        short_of += p && quorum__peer_is_full(q, p);
     }
     return short_of * 2 <= voters - (voters > 0);
 }

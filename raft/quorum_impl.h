@@ -152,6 +152,15 @@ struct leader_watch {
     bool cut_off, told_cut_off;   // for on_cut_off
 };
 
+// hand_over.c
+struct hand_over {
+    mono_us tried_at;    // the last one
+    uint32_t pause_ms;   // before the next; 0 once the handicap is gone
+    mono_us led_at;      // the last tick as the leader
+    mono_us followed_at; // and in another role
+    mono_us needed_at;   // when a candidate last had a shorter log than this member
+};
+
 struct quorum {
     struct quorum_opts opts; // with texts copied
     char *dir;               // opts.dir
@@ -235,6 +244,7 @@ struct quorum {
     raft_id takeover_leader; // whose process died
     int takeover_tries;      // so far
     struct leader_watch watch;
+    struct hand_over hand_over;
     struct kafka_roll roll;
     uint64_t append_position; // what the AppendEntries being delivered named as its previous entry; else 0
 
@@ -328,6 +338,8 @@ int quorum__serve_snapshot(struct quorum *q, struct link *l, const struct wire_s
 void quorum__proposals_settle(struct quorum *q); // after each bracket
 // Submits a batch of ours (raft_malloc, taken). 0: `cb` comes later; ERR_NOTLEADER, ERR_NOSPACE: it does not.
 int quorum__submit_batch(struct quorum *q, uint8_t *batch, size_t size, quorum_propose_cb cb, void *data);
+bool quorum__is_full(const struct quorum *q); // the disk has less than the reserve
+bool quorum__peer_is_full(const struct quorum *q, const struct peer *p);
 void quorum__barrier(struct quorum *q); // own barrier of a new term (rule 23)
 void quorum__change_settle(struct quorum *q);
 bool quorum__promotee_is_away(
@@ -363,6 +375,11 @@ void quorum__announce_commit(struct quorum *q);
 void quorum__leader_process_gone(struct quorum *q, raft_id leader);
 void quorum__take_over_stop(struct quorum *q);
 uint64_t quorum__own_rank(struct quorum *q, raft_id leader); // among the voters that could succeed it
+
+// ---- hand_over.c ----
+void quorum__hand_over_tick(struct quorum *q);
+uint32_t quorum__handicap(const struct quorum *q, const struct peer *p);
+bool quorum__holds_back(struct quorum *q); // it leaves the election to a better voter
 
 // ---- leader_watch.c ----
 void quorum__watch_heard(struct quorum *q, const struct peer *leader);

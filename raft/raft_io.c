@@ -281,6 +281,8 @@ static void send_small(struct quorum *q, struct peer *p, const struct raft_messa
 {
     struct raft_message copy = *m;
     struct rope frame;
+    if (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote && quorum__holds_back(q))
+        return;
     if (m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote &&
         !m->request_vote_result.vote_granted && m->request_vote_result.term < q->raft.current_term)
         copy.request_vote_result.term =
@@ -294,7 +296,10 @@ static void send_small(struct quorum *q, struct peer *p, const struct raft_messa
         return;
     rope_init(&frame);
     wire_put_small(&frame, &copy);
-    (void)transport_send(p, &frame);
+    if (m->type == RAFT_APPEND_ENTRIES_RESULT || m->type == RAFT_REQUEST_VOTE_RESULT)
+        transport_answer(p, &frame);
+    else
+        (void)transport_send(p, &frame);
 }
 
 // The library tells the transferee to stand at its first answer, whatever that acknowledges; one that has not
@@ -485,6 +490,7 @@ static void tick_fire(struct node_timer *t)
     if (q->closing && q->close_begun)
         return;
     quorum__replaced_settle(q);
+    quorum__hand_over_tick(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
     kafka_voters_tick(q);

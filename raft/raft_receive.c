@@ -348,6 +348,8 @@ int quorum__receive(struct quorum *q, struct link *l, enum wire_kind kind, struc
         kind == WIRE_APPEND || kind == WIRE_VOTE || kind == WIRE_TIMEOUT_NOW || kind == WIRE_INSTALL;
     if (request && l->outgoing && q->opts.peers_are_authorized)
         return 0; // an authorized peer repeats it once its own connection is up
+    if (request)
+        l->peer->asks_over_in = !l->outgoing;
     switch (kind) {
     case WIRE_APPEND:
         return receive_append(q, l, body);

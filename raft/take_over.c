@@ -56,6 +56,8 @@ static void take_over_fire(struct node_timer *t)
     node_timer_start(q->opts.loop, &q->takeover_timer, RAFT_TAKE_OVER_RETRY_MS);
     if (p && transport_connected(p))
         return; // its own connection may close a moment later
+    if (quorum__holds_back(q))
+        return;
     struct raft_message m = {.type = RAFT_TIMEOUT_NOW};
     m.timeout_now.term = q->raft.current_term;
     m.timeout_now.last_log_index = raft_last_index(&q->raft);

@@ -241,15 +241,25 @@ void transport_send_link(struct link *l, struct rope *frame)
     rope_clear(frame);
 }
 
-bool transport_send(struct peer *p, struct rope *frame)
+static bool send_over(struct link *preferred, struct link *other, struct rope *frame)
 {
-    struct link *l = p->out && p->out->ready ? p->out : p->in;
+    struct link *l = preferred && preferred->ready ? preferred : other;
     if (!l || !l->ready || l->closing || node_conn_queued(l->conn) > RAFT_PEER_QUEUE_BYTES_MAX) {
         rope_clear(frame);
         return false;
     }
     transport_send_link(l, frame);
     return true;
+}
+
+bool transport_send(struct peer *p, struct rope *frame)
+{
+    return send_over(p->out, p->in, frame);
+}
+
+void transport_answer(struct peer *p, struct rope *frame)
+{
+    (void)(p->asks_over_in ? send_over(p->in, p->out, frame) : transport_send(p, frame));
 }
 
 static void link_closed(struct node_conn *c, int reason)
@@ -430,6 +440,19 @@ void quorum_close_accepted(struct quorum *q)
         struct link *l = LIST_ENTRY(it, struct link, node);
         if (!l->outgoing)
             transport_close_link(l);
+    }
+}
+
+void quorum_redial(struct quorum *q, node_id node)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (p->node_id == node && p->out && p->out->ready) {
+            p->out->closing = true;
+            p->out->ready = false;
+            node_conn_close(p->out->conn, false); // what is queued would never leave
+        }
     }
 }
 

@@ -2,9 +2,9 @@
 // Connections between the members: dialling, hand-shake, whom a message goes to.
 //
 // Each member keeps one connection of its own to every other one (an outgoing link), and takes those that
-// others make. A message goes over the outgoing link, or an incoming one while there is no other; it is
-// queued once or dropped, never sent again: libraft repeats what it needs, and a vote must not be delivered
-// twice.
+// others make. A request goes over the outgoing link, or an incoming one while there is no other, and its
+// answer goes back the same way. A message is queued once or dropped, never sent again: libraft repeats what
+// it needs, and a vote must not be delivered twice.
 #ifndef KRAFT_RAFT_TRANSPORT_H
 #define KRAFT_RAFT_TRANSPORT_H
 
@@ -44,6 +44,7 @@ struct peer {
     bool member;                     // in the newest configuration: keep a link to it
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
+    bool asks_over_in;               // its last request came that way
     bool by_position;                // as in those of the two that are ready
     struct kafka_voter kafka;
     unsigned links;           // that name it, also while they close
@@ -78,6 +79,7 @@ void transport_forget_offers(struct quorum *q);            // of snapshots: whoe
 bool transport_connected(const struct peer *p);
 // Queues a frame to a peer; empties `frame`. False: dropped.
 bool transport_send(struct peer *p, struct rope *frame);
+void transport_answer(struct peer *p, struct rope *frame); // the same for an answer
 void transport_send_link(struct link *l, struct rope *frame);
 void transport_close_link(struct link *l);
 void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id); // the peer is admitted

@@ -62,23 +62,6 @@ broker_id silent_broker_witness(struct controller *c, const struct image_broker 
     return -1;
 }
 
-bool silent_brokers_missed_here_only(struct controller *c)
-{
-    const struct image_broker *local = image_broker(c->image, c->opts->id);
-    for (const struct image_broker *b = NULL; local && (b = image_broker_next(c->image, b)) != NULL;)
-        if (!b->fenced && session_of(c, b)->attendance == ATTENDANCE_MISSING && names(c, local, b->id) &&
-            silent_broker_witness(c, b) < 0)
-            return true;
-    return false;
-}
-
-bool silent_brokers_reaches_all(struct controller *c, const struct image_broker *b)
-{
-    const struct controller_session *session = session_of(c, b);
-    return b->id != c->opts->id && !b->fenced && session->attendance == ATTENDANCE_PRESENT &&
-           session->contacted && session->missed_count == 0;
-}
-
 bool silent_brokers_is_responsive(struct controller *c, const struct image_broker *b)
 {
     if (b->fenced)

@@ -21,12 +21,6 @@ bool silent_brokers_is_responsive(struct controller *c, const struct image_broke
 bool silent_brokers_suspected(struct controller *c);
 // The broker that confirms that `b` is silent; -1 if it is not.
 broker_id silent_broker_witness(struct controller *c, const struct image_broker *b);
-// Whether a missing broker is named only by the broker on this controller's own node. Then probably just the
-// link between the two nodes is cut, and that broker cannot change its ISRs until another controller is
-// active.
-bool silent_brokers_missed_here_only(struct controller *c);
-// Whether `b` is on another node, is present and misses nobody.
-bool silent_brokers_reaches_all(struct controller *c, const struct image_broker *b);
 // Moves what can be moved off `b` if it is silent, and fences it if that was all. Call it again after a full
 // batch.
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,

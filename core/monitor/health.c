@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster's problems in words, each with the table that shows it and the command to run next.
 #include "core/monitor/view_tier.h"
+#include "core/server/server_priv.h"
+
+#define LINKS_NAMED 4 // the others are counted
 
 enum problem {
     LOADING,
@@ -104,6 +107,25 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
     }
 }
 
+static void append_link_problem(json_t *list, json_t *message)
+{
+    json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s}", "severity", "warning", "message", message,
+                                          "table", "brokers", "command", "kraft-admin health"));
+}
+
+static void name_broken_links(const struct view *v, json_t *list)
+{
+    struct broken_link links[REACH_LINKS_MAX];
+    struct server *s = v->monitor->server;
+    uint32_t count = s ? reach_links(s->reach, node_clock(s->node), links) : 0;
+    for (uint32_t i = 0; i < count && i < LINKS_NAMED; i++)
+        append_link_problem(
+            list, json_sprintf("Node %d cannot connect to the %s listener of node %d", links[i].from,
+                               links[i].to_controller ? "controller" : "broker", links[i].to));
+    if (count > LINKS_NAMED)
+        append_link_problem(list, json_sprintf("%u links between nodes are broken in all", count));
+}
+
 json_t *health_problems(const struct view *v)
 {
     struct finding found[PROBLEMS] = {[PARTITIONS_OFFLINE].count = v->partitions[OFFLINE],
@@ -124,5 +146,6 @@ json_t *health_problems(const struct view *v)
                                               i <= LAST_CRITICAL ? "critical" : "warning", "message", message,
                                               "table", problems[i].table, "command", problems[i].command));
     }
+    name_broken_links(v, list);
     return list;
 }

@@ -129,6 +129,7 @@ static void prepare_listener(struct server *s, struct server_listener *l, const 
                                            .node_id = s->config->id,
                                            .kraft_version = s->config->voters_count > 0 ? 0 : 1,
                                            .tls = s->opts.tls,
+                                           .reach = s->reach,
                                            .copies = server_copies_source(s->copies),
                                            .image = controller ? controller_image : NULL,
                                            .controller_id = controller ? active_controller : NULL};
@@ -381,6 +382,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     atomic_store(&s->active_controller, -1);
     server_size_budget(c, opts->machine_bytes, &s->budget);
     mutex_init(&s->mail_lock);
+    s->reach = server_create_reach(s);
     s->watchdog = watchdog_create(s);
     s->opts.fs = watchdog_fs(s->watchdog);
     server_init_authorizer(s);
@@ -556,6 +558,7 @@ void server_free(struct server *s)
     suspects_fini(&s->suspects);
     server_sasl_free(s);
     watchdog_free(s->watchdog);
+    reach_free(s->reach);
     mem_free(s->listeners);
     mem_free(s->data_loops);
     mem_free(s->validator);

@@ -401,6 +401,7 @@ struct metadata_follower_opts server_follower_opts(struct server *s)
     if (!s->metadata)
         s->metadata =
             server_open_channel(s, s->broker_loop, "metadata", s->config->fetch_timeout_ms, on_found);
+    controller_channel_allow_standby(s->metadata);
     return (struct metadata_follower_opts){.node = s->node,
                                            .loop = s->broker_loop,
                                            .log = s->log,

@@ -193,6 +193,7 @@ void server_controller_start(struct server *s)
                                      .log = s->log,
                                      .quorum = &q,
                                      .to_brokers = &s->to_brokers,
+                                     .reach = s->reach,
                                      .controller = &s->controller_opts,
                                      .config = c,
                                      .idle_noop_ms = c->metadata_idle_ms,

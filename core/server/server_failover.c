@@ -18,6 +18,7 @@ static void note_suspect(struct server *s, broker_id id, enum peer_state state)
 static void peers_changed(void *data, broker_id id, enum peer_state state)
 {
     struct server *s = data;
+    reach_note_broker_link(s->reach, id, state == PEER_ONE_WAY);
     // This broker is the controller's witness. Its verdicts also change when it learns that it was fenced
     // itself, and then the heartbeat unfences it.
     if (s->lifecycle)

@@ -2,7 +2,8 @@
 // How the broker half learns which controller is active, and where a combined node's broker gets its images.
 //
 // They come from the node's own quorum member. While no leader sends that member the log, as after its
-// removal from the voters or while Apache Kafka still has the majority, the broker fetches the log itself.
+// removal from the voters, behind a broken link or while Apache Kafka still has the majority, the broker
+// fetches the log itself.
 // Both sources give committed images, so the newer one counts.
 #include "core/server/server_priv.h"
 
@@ -100,10 +101,17 @@ void server_note_kafka(struct server *s, bool leads)
 void server_note_cut_off(void *server, bool cut_off)
 {
     struct server *s = server;
-    cut_off = cut_off && server_kraft_version(s) > 0; // a static voter is never removed
     atomic_store(&s->cut_off, cut_off);
     if (cut_off && s->broker_loop && !atomic_exchange(&s->cut_off_posted, true))
         node_loop_post(s->broker_loop, &s->cut_off_task);
+}
+
+// Broken links are looked for without quick elections too, at the pace of the ordinary ones.
+struct reach *server_create_reach(const struct server *s)
+{
+    const struct server_config *c = s->config;
+    uint32_t period_ms = c->quick_election_ms > 0 ? c->quick_election_ms : c->election_timeout_ms;
+    return reach_create(c->id, c->is_controller, c->authorizer, period_ms);
 }
 
 void server_metadata_init(struct server *s)
@@ -119,6 +127,7 @@ void server_metadata_init(struct server *s)
                                                                     .places = s->places,
                                                                     .places_count = s->places_count,
                                                                     .security = &s->to_controllers,
+                                                                    .reach = s->reach,
                                                                     .on_leader = server_note_leader,
                                                                     .data = s});
 }

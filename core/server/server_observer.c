@@ -38,8 +38,10 @@ static void take_image(struct server_observer *o, const struct image *image)
         return;
     controller_node_follow_image(s->controller, image);
     server_recheck_peers(s, controller_node_image(s->controller));
-    if (!s->broker_loop)
-        tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
+    if (s->broker_loop)
+        return;
+    tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
+    roll_call_client_update(s->roll_call, controller_node_image(s->controller));
 }
 
 static void fetched_cb(void *data, struct image *image, log_offset offset)
@@ -150,7 +152,8 @@ static void look(struct node_timer *t)
     if (o->in_flight)
         return;
     const char *role = quorum_activity(controller_node_quorum(s->controller)).role;
-    if (!atomic_load(&s->cut_off) && strcmp(role, "observer") != 0) {
+    bool may_be_removed = atomic_load(&s->cut_off) && server_kraft_version(s) > 0; // a static voter never is
+    if (!may_be_removed && strcmp(role, "observer") != 0) {
         stop_observing(o);
         return;
     }

@@ -32,6 +32,7 @@
 #include "core/server/controller_client/roll_call_client.h"
 #include "core/server/controller_client/voter_directory.h"
 #include "core/server/replication/replica_fetchers.h"
+#include "core/server/link/reach.h"
 #include "core/server/link/suspects.h"
 #include "core/server/server.h"
 #include "core/server/server_quotas.h"
@@ -124,6 +125,7 @@ struct server {
     atomic_bool leader_posted;    // it is under way
     _Atomic uint64_t leader;      // the newest one: epoch in the high half, node id in the low one
 
+    struct reach *reach;                // which nodes cannot connect to which
     struct roll_call_client *roll_call; // NULL when quick failover is off
     struct image *newest;               // broker loop of a combined node: from either source
     atomic_bool cut_off;                // no leader sends the log to the quorum member
@@ -172,6 +174,7 @@ struct follower_standing server_failover_standing(struct broker *b, broker_id id
 void server_failover_free(struct server *s);
 
 // server_metadata.c
+struct reach *server_create_reach(const struct server *s);
 void server_metadata_init(struct server *s);                               // before either half starts
 void server_note_leader(void *server, node_id leader, leader_epoch epoch); // any thread
 void server_note_cut_off(void *server, bool cut_off);                      // any thread

@@ -50,7 +50,6 @@ struct watchdog {
     struct node_timer timer;        // the next tick
     struct node_task start, stop;   // on `loop`
     struct errand tell_broker;      // `wants_fence` or a `given_up` has changed
-    struct errand hand_over;        // of the quorum's leadership
     _Atomic enum stall_level level; // of the node
     atomic_bool wants_fence;        // it is stalled, and another broker can take over
 };
@@ -101,16 +100,6 @@ static void tell_broker_task(struct node_task *t)
     broker_lifecycle_want_fence(s->lifecycle, watchdog_wants_fence(w));
 }
 
-static void hand_over_task(struct node_task *t)
-{
-    struct server *s = take_errand(t)->server;
-    if (atomic_load(&s->controller_accepts) &&
-        quorum_transfer_leadership(controller_node_quorum(s->controller), -1) == 0)
-        log_warn(s->log, "watchdog",
-                 "the metadata directory does not respond, handing over to another controller", "dir=%s",
-                 s->config->metadata_log_dir);
-}
-
 static void check_work(struct node_job *j)
 {
     struct watched_dir *d = LIST_ENTRY(j, struct watched_dir, check);
@@ -157,8 +146,9 @@ static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
         atomic_store(&d->given_up, true);
         send_errand(&w->tell_broker);
     }
-    if (i == w->metadata_dir && (level != STALL_NONE || stall_has_late_call(&w->limits, &w->ages[i])))
-        send_errand(&w->hand_over);
+    if (i == w->metadata_dir)
+        reach_note_disk(w->server->reach,
+                        level != STALL_NONE || stall_has_late_call(&w->limits, &w->ages[i]));
 }
 
 // `late_dir`: a directory that the loop may be waiting for, or NULL.
@@ -290,7 +280,6 @@ void watchdog_start(struct watchdog *w)
     watch_loop(w, s->broker_loop, "broker");
     watch_loop(w, s->controller_loop, "controller");
     w->tell_broker = (struct errand){.task.run = tell_broker_task, .watchdog = w, .loop = s->broker_loop};
-    w->hand_over = (struct errand){.task.run = hand_over_task, .watchdog = w, .loop = s->controller_loop};
     w->timer.fire = tick_cb;
     w->start.run = start_task;
     w->stop.run = stop_task;

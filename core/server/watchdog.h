@@ -5,7 +5,7 @@
 // - A hung log directory goes offline if the broker has another one and its metadata is elsewhere.
 // - Otherwise the node is stalled, and so it is while a loop is blocked. A broker that shares an ISR then
 //   asks to be fenced and turns its clients away. All this ends when the disk or loop responds again.
-// - An active controller whose metadata directory does not respond hands over to another voter.
+// - A metadata directory that does not respond is a handicap for its controller (link/reach.h).
 #ifndef KRAFT_SERVER_WATCHDOG_H
 #define KRAFT_SERVER_WATCHDOG_H
 

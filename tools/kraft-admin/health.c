@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
 //
-// It uses only standard APIs. A check that the user lacks the rights for is reported as not made.
+// It uses only standard APIs, to which Kraft adds the broken links.
+// A check that the user lacks the rights for is reported as not made.
 #include <stdarg.h>
 
 #include "core/protocol/gen/describe_cluster_request.h"
@@ -10,6 +11,7 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
+#include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/group_client.h"
 #include "tools/kraft-admin/quorum.h"
@@ -133,6 +135,21 @@ static void check_brokers(struct health *h, const struct kp_describe_cluster_res
                     up == 1 ? "is" : "are");
 }
 
+static void check_links(struct health *h, const struct kp_describe_cluster_response *cluster)
+{
+    struct slice bytes = kp_tag_get(&cluster->unknown_tags, KP_TAG_BROKEN_LINKS);
+    struct kp_reach_report report;
+    struct kp_reader reader;
+    kp_reach_report_init(&report);
+    kp_reader_init(&reader, bytes, &h->a->arena, NULL);
+    if (bytes.len == 0 || kp_reach_report_decode(&report, &reader, 0) != 0)
+        return;
+    for (int32_t i = 0; i < report.links_count; i++)
+        add_problem(h, "broken_link", "node %d cannot connect to the %s listener of node %d",
+                    report.links[i].from_id, report.links[i].to_controller ? "controller" : "broker",
+                    report.links[i].to_id);
+}
+
 // A replica that a move is still copying does not count.
 static bool lacks_replica(const struct kp_metadata_response_metadata_response_partition *p,
                           const json_t *move)
@@ -203,6 +220,7 @@ static int survey(struct health *h)
     json_object_clear(h->moving);
     check_quorum(h);
     check_brokers(h, &cluster);
+    check_links(h, &cluster);
     check_partitions(h, &m);
     json_object_set_new(h->report, "complete", json_boolean(h->may_describe));
     return ADMIN_OK;

@@ -98,6 +98,7 @@ schema_files = files(
   'kraft/manage_set_aside.schema',
   'kraft/metadata_copy_header.schema',
   'kraft/observe_quorum.schema',
+  'kraft/reach_report.schema',
   'kraft/report_logs.schema',
   'kraft/restore_topic.schema',
   'kraft/retry_log_dirs.schema',

@@ -28,6 +28,7 @@
 #include "raft/quorum.h"
 
 struct controller_op;
+struct reach;
 struct server_config;
 
 // What an operation is; constant. One per API (in the API's file) and per internal job.
@@ -89,6 +90,7 @@ struct controller_node_opts {
     // quorum_shutdown is done.
     void (*stopped)(void *data);
     void *data;
+    struct reach *reach;                    // the node's
     const struct dial_security *to_brokers; // for liveness probes; NULL: plaintext
 };
 

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/server/active/controller_roll_call.h"
 #include "core/server/link/broker_presence.h"
+#include "core/server/link/reach.h"
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))
@@ -19,12 +20,22 @@ static void discount_own_pause(struct controller_node *cn)
     cn->ticked = now;
 }
 
+// A broker is not to blame for heartbeats that cannot arrive because this controller's port is closed.
+static void excuse_shut_out_brokers(struct controller_node *cn)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->committed, b)) != NULL;)
+        if (reach_is_shut_out(cn->opts.reach, b->id))
+            controller_session_touch(&cn->sessions, b->id, b->epoch, node_now(cn->opts.loop));
+}
+
 static void tick_cb(struct node_timer *t)
 {
     struct controller_node *cn = OF(t, tick);
     discount_own_pause(cn);
-    if (cn->state == CONTROLLER_SERVING)
+    if (cn->state == CONTROLLER_SERVING) {
+        excuse_shut_out_brokers(cn);
         controller_node_run(cn, &controller_op_expire);
+    }
     controller_node_move_replicas(cn);
     if (cn->state == CONTROLLER_ACTIVATING && cn->activate_again)
         controller_node_activate(cn);
@@ -131,6 +142,12 @@ static bool is_missing_hook(void *data, node_id leader)
 {
     struct controller_node *cn = data;
     return controller_roll_call_poll(cn, leader, NULL, cn->quick_election_ms) == ATTENDANCE_MISSING;
+}
+
+static uint32_t handicap_hook(void *data, node_id voter)
+{
+    struct controller_node *cn = data;
+    return reach_handicap(cn->opts.reach, voter, node_now(cn->opts.loop));
 }
 
 static void cut_off_hook(void *data, bool cut_off)
@@ -345,6 +362,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
                                     .on_high_watermark = high_watermark_hook,
                                     .on_leadership = leadership_hook,
                                     .is_missing = is_missing_hook,
+                                    .handicap = handicap_hook,
                                     .on_cut_off = opts->on_cut_off ? cut_off_hook : NULL,
                                     .on_voters = opts->on_voters ? voters_hook : NULL,
                                     .stopped = stopped_hook};
@@ -372,6 +390,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     if (opts->unclean_interval_ms)
         node_timer_start(opts->loop, &cn->unclean_timer, opts->unclean_interval_ms);
     controller_node_start_watching(cn);
+    controller_roll_call_start(cn);
     *out = cn;
     return 0;
 }
@@ -387,6 +406,7 @@ void controller_node_shutdown(struct controller_node *cn)
     node_timer_stop(cn->opts.loop, &cn->unclean_timer);
     node_timer_stop(cn->opts.loop, &cn->fitness_timer);
     node_timer_stop(cn->opts.loop, &cn->silence_timer);
+    node_timer_stop(cn->opts.loop, &cn->reach_timer);
     controller_roll_call_release(cn);
     wake_waiters(cn);
     quorum_shutdown(cn->quorum);

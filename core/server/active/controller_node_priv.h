@@ -71,12 +71,11 @@ struct controller_node {
     struct node_timer silence_timer;     // polls the roll call while a broker is suspected
     unsigned silence_ops;                // fencings of silent brokers that are queued or in flight
     mono_us silence_next;                // no further ones before
-    mono_us give_way_at; // when to hand over for a broker that only this node misses; 0: there is none
-    mono_us gave_way;    // when that was last done; 0 never
-    mono_us ticked;      // when `tick` last fired
-    struct list waiters; // parked fetches
-    struct controller_stats *stats;                                 // NULL: nothing is counted
-    log_offset high_watermark;                                      // as last told to them
+    struct node_timer reach_timer;       // reviews who can connect
+    mono_us ticked;                      // when `tick` last fired
+    struct list waiters;                 // parked fetches
+    struct controller_stats *stats;      // NULL: nothing is counted
+    log_offset high_watermark;           // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
     bool stopping;                                                  // shutdown has begun

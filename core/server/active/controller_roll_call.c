@@ -2,9 +2,11 @@
 // The RollCall requests that a controller holds.
 #include "core/server/active/controller_roll_call.h"
 
+#include "core/config/server_config.h"
 #include "core/protocol/gen/roll_call_request.h"
 #include "core/protocol/gen/roll_call_response.h"
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/link/reach.h"
 
 // In its request's arena. A connection has at most one.
 struct held_call {
@@ -13,9 +15,10 @@ struct held_call {
     struct controller_node *node; // whose
     struct request *rq;           // to respond to
     node_id sender;               // of it
+    uint64_t answer;              // from reach_answered
 };
 
-static void respond(struct controller_node *cn, struct request *rq, enum kafka_error error)
+static void respond(struct controller_node *cn, struct request *rq, node_id sender, enum kafka_error error)
 {
     struct kp_roll_call_response out;
     kp_roll_call_response_init(&out);
@@ -23,20 +26,23 @@ static void respond(struct controller_node *cn, struct request *rq, enum kafka_e
     if (error == KE_NONE) {
         out.leader_id = quorum_leader(cn->quorum);
         out.leader_epoch = quorum_term(cn->quorum);
+        if (cn->opts.config->silence_ms > 0)
+            out.reach = reach_report(cn->opts.reach, sender, node_now(cn->opts.loop), &rq->arena);
     }
     REQUEST_REPLY(rq, roll_call_response, &out);
 }
 
-static void unhold(struct held_call *call)
+static void unhold(struct held_call *call, bool closed)
 {
+    reach_asked(call->node->opts.reach, call->sender, call->answer, closed, node_now(call->node->opts.loop));
     list_remove(&call->link);
     node_timer_stop(call->node->opts.loop, &call->timer);
 }
 
 static void release(struct held_call *call)
 {
-    unhold(call);
-    respond(call->node, call->rq, call->node->stopping ? KE_NOT_CONTROLLER : KE_NONE);
+    unhold(call, false);
+    respond(call->node, call->rq, call->sender, call->node->stopping ? KE_NOT_CONTROLLER : KE_NONE);
 }
 
 static void timer_cb(struct node_timer *t)
@@ -46,7 +52,7 @@ static void timer_cb(struct node_timer *t)
 
 static void cancel_cb(struct request *rq)
 {
-    unhold(rq->state);
+    unhold(rq->state, true);
     request_abandon(rq);
 }
 
@@ -63,18 +69,46 @@ void controller_roll_call_handle(struct controller_node *cn, struct request *rq,
                                  const struct kp_roll_call_request *in)
 {
     enum kafka_error error = check(cn, in);
-    if (error == KE_NONE)
-        roll_call_answered(&cn->roll_call, in->node_id, in->incarnation_id, node_now(cn->opts.loop));
-    if (error != KE_NONE || (quorum_leader(cn->quorum) >= 0 && quorum_term(cn->quorum) > in->leader_epoch)) {
-        respond(cn, rq, error);
+    if (error != KE_NONE) {
+        respond(cn, rq, in->node_id, error);
         return;
     }
+    mono_us now = node_now(cn->opts.loop);
+    node_id leader = quorum_leader(cn->quorum);
+    roll_call_answered(&cn->roll_call, in->node_id, in->incarnation_id, now);
     struct held_call *call = arena_alloc(&rq->arena, sizeof *call);
-    *call = (struct held_call){.timer.fire = timer_cb, .node = cn, .rq = rq, .sender = in->node_id};
+    *call = (struct held_call){.timer.fire = timer_cb,
+                               .node = cn,
+                               .rq = rq,
+                               .sender = in->node_id,
+                               .answer = reach_answered(cn->opts.reach, in->node_id, now)};
+    reach_take_report(cn->opts.reach, in->node_id, in->reach, now);
+    list_add_tail(&cn->held_calls, &call->link);
+    if (leader >= 0 && quorum_term(cn->quorum) > in->leader_epoch) {
+        release(call);
+        return;
+    }
     rq->state = call;
     rq->cancel = cancel_cb;
-    list_add_tail(&cn->held_calls, &call->link);
-    node_timer_start(cn->opts.loop, &call->timer, ROLL_CALL_WAIT_MS);
+    node_timer_start(cn->opts.loop, &call->timer, reach_hold_ms(cn->opts.reach, in->node_id, leader));
+}
+
+static void review_cb(struct node_timer *t)
+{
+    struct controller_node *cn = LIST_ENTRY(t, struct controller_node, reach_timer);
+    struct reach_review review = reach_review(cn->opts.reach, cn->opts.log, node_now(cn->opts.loop));
+    node_timer_start(cn->opts.loop, t, review.next_ms);
+    if (review.undialable >= 0)
+        quorum_redial(cn->quorum, review.undialable);
+    if (review.call_all)
+        controller_roll_call_release(cn);
+}
+
+void controller_roll_call_start(struct controller_node *cn)
+{
+    cn->reach_timer.fire = review_cb;
+    if (cn->opts.config->silence_ms > 0)
+        node_timer_start(cn->opts.loop, &cn->reach_timer, 0);
 }
 
 // The newest: an older one may be on a connection that is dead.

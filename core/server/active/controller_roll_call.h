@@ -9,6 +9,7 @@
 
 struct kp_roll_call_request;
 
+void controller_roll_call_start(struct controller_node *cn);
 void controller_roll_call_handle(struct controller_node *cn, struct request *rq,
                                  const struct kp_roll_call_request *in);
 // roll_call_poll, which also sends the question.

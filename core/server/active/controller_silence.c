@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds a roll call of the brokers for as long as one of them names another as silent, and queues the fencing
-// of those that it confirms. If only this node is cut off from the broker, another voter takes over.
-// core/controller/silent_brokers.h has the rules.
+// of those that it confirms. core/controller/silent_brokers.h has the rules.
 #include "core/base/mem.h"
 #include "core/controller/silent_brokers.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/controller_roll_call.h"
-
-#define GIVE_WAY_PAUSE_US                                                                                    \
-    10000000 // between hand-overs, so that several cut links cannot keep the role moving
 
 struct silence_op {
     struct controller_op op; // first member
@@ -67,42 +63,16 @@ static void take_attendance(struct controller_node *cn, bool suspected)
     }
 }
 
-// A broker that has really failed finds its second witness within the wait, and is fenced instead.
-static void give_way(struct controller_node *cn, struct controller *c)
-{
-    if (cn->quick_election_ms == 0 || !silent_brokers_missed_here_only(c)) {
-        cn->give_way_at = 0;
-        return;
-    }
-    if (cn->give_way_at == 0)
-        cn->give_way_at = c->now + (mono_us)cn->quick_election_ms * 1000 / 2;
-    if (c->now < cn->give_way_at || (cn->gave_way != 0 && c->now < cn->gave_way + GIVE_WAY_PAUSE_US))
-        return;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        if (!silent_brokers_reaches_all(c, b) || quorum_transfer_leadership(cn->quorum, b->id) != 0)
-            continue;
-        log_warn(cn->opts.log, "controller",
-                 "only this node cannot reach a broker; transferring leadership to a voter that can",
-                 "successor=%d", b->id);
-        cn->gave_way = c->now;
-        cn->give_way_at = 0;
-        return;
-    }
-}
-
 static void poll_cb(struct node_timer *t)
 {
     struct controller_node *cn = LIST_ENTRY(t, struct controller_node, silence_timer);
-    if (cn->state != CONTROLLER_SERVING) {
-        cn->give_way_at = 0;
+    if (cn->state != CONTROLLER_SERVING)
         return;
-    }
     struct controller c;
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool suspected = silent_brokers_suspected(&c);
     take_attendance(cn, suspected);
-    give_way(cn, &c);
     if (!suspected)
         return;
     node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / ROLL_CALL_POLLS_PER_TIMEOUT);

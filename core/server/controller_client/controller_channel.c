@@ -29,6 +29,7 @@
 #define CHANNEL_ENDPOINTS_MAX 32           // known controllers; more than any quorum has
 #define CHANNEL_PAUSE_MAX_MS 100           // so that a new leader is found well within a second
 #define CHANNEL_OLD_TERM_LOG_US 60000000ul // between two warnings about old controllers
+#define CHANNEL_STANDBY_MS 10000           // with a standby, until the active controller is tried again
 #define CHANNEL_PROBE_MS 1000              // longest wait for ApiVersions and DescribeCluster
 
 enum channel_state { CH_IDLE, CH_DIALING, CH_CHECKING, CH_PROBING, CH_READY, CH_PAUSED };
@@ -55,11 +56,14 @@ struct controller_channel {
     unsigned next;                                           // which to ask next
     struct controller_endpoint at;                           // the one dialed or connected
     node_id active;                                          // last seen active controller; -1 none
+    node_id sought;                                          // the last one that was named as active; -1 none
+    node_id unreachable;                                     // that one, once a dial has failed; else -1
+    bool standby_will_do;                                    // see controller_channel_allow_standby
     node_id logged;                                          // the controller last logged as found; -1 none
     enum channel_state state;                                // see above
     struct peer_line line;                                   // to `at`
     int16_t kafka_version;                                   // of the probe if `at` is Apache Kafka, else -1
-    struct node_timer timer;                                 // ends PAUSED
+    struct node_timer timer;                                 // ends PAUSED, and READY with a standby
     uint32_t pause_ms;                                       // next pause
     uint32_t answer_timeout_ms;                              // from the options
     struct request_list queue, sent;                         // to be sent; waiting for an answer
@@ -266,6 +270,17 @@ static bool take_kafka_probe(struct controller_channel *ch, struct kp_reader *r,
 
 static void dial(struct controller_channel *ch, const struct controller_endpoint *to);
 
+static void use_standby(struct controller_channel *ch)
+{
+    log_warn(ch->log, "channel", "cannot reach the active controller, using another one for now",
+             "channel=%s active=%d host=%s port=%u", ch->name, ch->unreachable, ch->at.host, ch->at.port);
+    ch->logged = -1;
+    ch->state = CH_READY;
+    ch->connection++;
+    node_timer_start(ch->loop, &ch->timer, CHANNEL_STANDBY_MS);
+    send_all(ch);
+}
+
 static void after_probe(struct controller_channel *ch, const struct controller_endpoint *active)
 {
     if (active->id < 0) { // an election is going on: ask again soon, somebody else
@@ -273,6 +288,11 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
         return;
     }
     if (strcmp(active->host, ch->at.host) != 0 || active->port != ch->at.port) {
+        if (ch->standby_will_do && ch->kafka_version < 0 && active->id == ch->unreachable) {
+            use_standby(ch);
+            return;
+        }
+        ch->sought = active->id;
         channel_drop(ch);
         dial(ch, active);
         return;
@@ -281,8 +301,9 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
         log_info(ch->log, "channel", "found the active controller",
                  "channel=%s controller=%d host=%s port=%u", ch->name, active->id, active->host,
                  active->port);
-    ch->active = ch->logged = active->id;
+    ch->active = ch->logged = ch->sought = active->id;
     ch->at.id = active->id;
+    ch->unreachable = -1;
     (void)try_next(ch, active->id); // should this connection merely break
     ch->state = CH_READY;
     ch->connection++;
@@ -396,6 +417,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
                  "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
         ch->logged = -1;
     }
+    if (ch->state != CH_READY && ch->at.id == ch->sought)
+        ch->unreachable = ch->sought;
     struct channel_request *in_hand = ch->sent.head; // a controller handles a connection's requests in order
     if (in_hand && in_hand->losses_max > 0 && ++in_hand->losses >= in_hand->losses_max)
         request_fail(ch, in_hand, ERR_RESET);
@@ -426,6 +449,11 @@ static void channel_timer_cb(struct node_timer *t)
 {
     struct controller_channel *ch =
         (struct controller_channel *)((char *)t - offsetof(struct controller_channel, timer));
+    if (ch->state == CH_READY) {
+        ch->unreachable = -1;
+        channel_lost(ch);
+        return;
+    }
     ch->state = CH_IDLE;
     if (ch->queue.head)
         channel_advance(ch);
@@ -443,7 +471,7 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->data = opts->data;
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
-    ch->active = ch->logged = -1;
+    ch->active = ch->logged = ch->sought = ch->unreachable = -1;
     ch->answer_timeout_ms = opts->answer_timeout_ms;
     peer_line_init(&ch->line, &(struct peer_line_opts){.loop = opts->loop,
                                                        .security = opts->security,
@@ -530,6 +558,7 @@ void controller_channel_follow(struct controller_channel *ch, node_id active)
     if (ch->closing || active < 0 || ch->active == active)
         return;
     bool known = try_next(ch, active);
+    ch->sought = active;
     // A search that is under way may be waiting for the predecessor too.
     bool searching = ch->state == CH_DIALING || ch->state == CH_CHECKING || ch->state == CH_PROBING;
     if (ch->state == CH_READY)
@@ -554,6 +583,11 @@ void controller_channel_require_term(struct controller_channel *ch, leader_epoch
         return;
     ch->term_min = term;
     start_over(ch);
+}
+
+void controller_channel_allow_standby(struct controller_channel *ch)
+{
+    ch->standby_will_do = true;
 }
 
 void controller_channel_hold(struct controller_channel *ch, bool held)

@@ -89,6 +89,8 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
 void controller_channel_follow(struct controller_channel *ch, node_id active);
 // From now on, controllers in a lower term are not used, nor believed about the others. 0: any will do.
 void controller_channel_require_term(struct controller_channel *ch, leader_epoch term);
+// For requests that any Kraft controller can answer: while the active one cannot be reached, another is used.
+void controller_channel_allow_standby(struct controller_channel *ch);
 // A held channel has no connection. Its requests wait, up to their deadlines.
 void controller_channel_hold(struct controller_channel *ch, bool held);
 // Changes with every new connection.

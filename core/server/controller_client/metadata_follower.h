@@ -5,6 +5,7 @@
 // Happy path: at the start the newest snapshot and the log behind it are replayed from disk; then the active
 // controller is asked, with a long poll, for committed batches from the log end on; each is checked,
 // appended, replayed, and the new image is handed on. Failures:
+//  - the active controller cannot be reached: another one is asked meanwhile;
 //  - the controller's log begins after our end: its newest snapshot is fetched in pieces into a file,
 //  checked, loaded as a
 //    whole image, and the log begins anew behind it;

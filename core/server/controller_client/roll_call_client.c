@@ -14,11 +14,12 @@
 #include "core/protocol/gen/roll_call_response.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
+#include "core/server/link/reach.h"
 
 #define CONTROLLERS_MAX 32             // more than any quorum has
 #define TIMEOUT_MS 2000                // for each step of a dial, and for a response that is due
 #define PAUSE_MS_MAX 2000              // between dials to a controller that cannot be reached
-#define RESPONSE_BYTES_MAX (64u << 10) // ApiVersions, or a step of the login
+#define RESPONSE_BYTES_MAX (64u << 10) // ApiVersions, a step of the login, or a report on all nodes
 
 // One process of a controller.
 struct target {
@@ -59,10 +60,14 @@ static void send_request(struct call *call)
     request.node_id = opts->id;
     request.incarnation_id = opts->incarnation;
     request.leader_epoch = call->epoch;
+    struct arena arena;
+    arena_init(&arena);
+    request.reach = reach_report(opts->reach, call->target.at.id, node_now(call->owner->loop), &arena);
     struct rope body;
     rope_init(&body);
     int err = kp_roll_call_request_encode(&request, &body, 0);
     MUST(err == 0);
+    arena_fini(&arena);
     (void)peer_line_send(&call->line, KP_API_ROLL_CALL, 0, &body);
     peer_line_expect(&call->line, ROLL_CALL_WAIT_MS + TIMEOUT_MS);
 }
@@ -74,7 +79,7 @@ static void line_ready(struct peer_line *l)
         send_request(LIST_ENTRY(l, struct call, line));
 }
 
-static bool read_response(struct slice frame, node_id *leader, leader_epoch *epoch)
+static bool read_response(struct call *call, struct slice frame, node_id *leader, leader_epoch *epoch)
 {
     struct slice body;
     if (outbound_response_body(frame, KP_API_ROLL_CALL, 0, &body) != 0)
@@ -87,6 +92,9 @@ static bool read_response(struct slice frame, node_id *leader, leader_epoch *epo
     kp_reader_init(&reader, body, &arena, NULL);
     kp_roll_call_response_init(&response);
     bool accepted = kp_roll_call_response_decode(&response, &reader, 0) == 0 && response.error_code == 0;
+    if (accepted)
+        reach_take_report(call->owner->opts.reach, call->target.at.id, response.reach,
+                          node_now(call->owner->loop));
     *leader = response.leader_id;
     *epoch = response.leader_epoch;
     arena_fini(&arena);
@@ -98,7 +106,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     struct call *call = LIST_ENTRY(l, struct call, line);
     node_id leader;
     leader_epoch epoch;
-    if (correlation != l->correlation || !read_response(frame, &leader, &epoch))
+    if (correlation != l->correlation || !read_response(call, frame, &leader, &epoch))
         return ERR_MALFORMED;
     if (leader >= 0 && epoch > call->epoch) {
         call->epoch = epoch;

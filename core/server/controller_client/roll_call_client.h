@@ -13,6 +13,7 @@
 #include "core/server/controller_client/controller_channel.h"
 
 struct image;
+struct reach;
 
 // Whatever it points to outlives the client.
 struct roll_call_client_opts {
@@ -23,6 +24,7 @@ struct roll_call_client_opts {
     const struct controller_endpoint *places; // the `fixed` ones overrule what a controller has registered
     unsigned places_count;                    // of them
     const struct dial_security *security;     // NULL: plaintext
+    struct reach *reach;                      // makes and takes the reports
     // A controller has named its leader. On the client's loop.
     void (*on_leader)(void *data, node_id leader, leader_epoch epoch);
     void *data; // its first argument

@@ -32,6 +32,7 @@ struct peer {
     // Under the owner's lock.
     broker_epoch epoch;            // of its registration; -1: gone, and freed once nothing points to it
     bool judged;                   // both it and this broker are unfenced
+    bool fenced;                   // it is not probed, so that it notices when it is isolated
     bool neighbor;                 // always watched closely
     bool visiting;                 // `visit` is posted
     struct liveness liveness;      // the verdict
@@ -327,7 +328,8 @@ static void post_visit(struct peer *p, mono_us now)
 {
     const struct liveness *l = &p->liveness;
     bool owes_reply = l->asked && p->judged && (l->trusted || l->connected || l->one_way_in > 0);
-    if (p->visiting || !(owes_reply || liveness_probe_is_due(l, now, is_watched_closely(p, now))))
+    if (p->visiting || p->fenced ||
+        !(owes_reply || liveness_probe_is_due(l, now, is_watched_closely(p, now))))
         return;
     if (!l->connected)
         p->loop = p->owner->opts.accept_loop;
@@ -431,6 +433,7 @@ static void update_peer(struct peer *p, const struct image_broker *b, bool judgi
     }
     p->epoch = epoch;
     p->judged = judged;
+    p->fenced = !unfenced;
     mutex_unlock(&d->lock);
     if (replaced)
         p->announced = false;

@@ -8,5 +8,6 @@ server_sources += files(
   'peer_line.c',
   'peer_login.c',
   'probe_line.c',
+  'reach.c',
   'suspects.c',
 )

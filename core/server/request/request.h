@@ -94,6 +94,7 @@ struct request_listener {
     struct copy_source *copies;              // answers CopyMetadata; may be NULL
     struct admission_listener *admission;    // connection limits; may be NULL
     struct voter_directory *voters;          // as this node knows them
+    struct reach *reach;                     // broken links between the nodes; may be NULL
     _Atomic int16_t kraft_version;           // 0 static voters, 1 dynamic; the only field that changes
     // Controller listener: the committed image to answer from, borrowed for this turn; NULL = none yet. NULL
     // on broker listeners.

@@ -501,14 +501,19 @@ static void rule_22_a_full_disk_refuses_proposals_and_heals(void **state)
     (void)state;
     struct cluster *c = three_running(122, 0);
     unsigned leader = (unsigned)cluster_active(c);
-    struct vfs_faulty *disk = world_host_disk(c->servers[leader].host);
-    vfs_faulty_set_capacity(disk, vfs_faulty_used(disk) + 1000000);
-    cluster_run(c, 500);
+    for (unsigned i = 1; i <= 3; i++) { // the leader's last
+        struct vfs_faulty *disk = world_host_disk(c->servers[(leader + i) % 3].host);
+        vfs_faulty_set_capacity(disk, vfs_faulty_used(disk) + 1000000);
+        cluster_run(c, 500);
+    }
     assert_int_equal(cluster_propose(c), ERR_NOSPACE);
-    assert_int_equal(cluster_active(c), (int)leader); // reads go on, it still leads
-    vfs_faulty_set_capacity(disk, 0);
+    assert_int_equal(cluster_active(c), (int)leader); // reads go on, and nobody could do better
+    for (unsigned i = 1; i < 3; i++)
+        vfs_faulty_set_capacity(world_host_disk(c->servers[(leader + i) % 3].host), 0);
     cluster_run(c, 500);
+    assert_int_not_equal(cluster_active(c), (int)leader);
     assert_int_equal(cluster_propose(c), 0);
+    vfs_faulty_set_capacity(world_host_disk(c->servers[leader].host), 0);
     cluster_settle(c, 10000);
     cluster_free(c);
 }

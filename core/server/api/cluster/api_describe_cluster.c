@@ -7,6 +7,7 @@
 #include "core/server/partition/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/active/controller_node.h"
+#include "core/server/link/reach.h"
 
 enum endpoint_type { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 
@@ -71,6 +72,14 @@ static struct kp_describe_cluster_request *begin(struct request *rq, struct kp_d
     return in;
 }
 
+static void name_broken_links(struct request *rq, struct kp_describe_cluster_response *out)
+{
+    struct reach *reach = rq->listener->reach;
+    struct slice links = reach ? reach_links_report(reach, node_now(rq->loop->loop), &rq->arena) : SLICE_NULL;
+    if (links.len > 0 && authorize_quiet(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        kp_tag_add(&out->unknown_tags, KP_TAG_BROKEN_LINKS, links, &rq->arena);
+}
+
 static void handle_broker(struct request *rq)
 {
     struct kp_describe_cluster_response out;
@@ -86,6 +95,7 @@ static void handle_broker(struct request *rq)
         refuse_type(rq, in->endpoint_type);
     } else {
         describe_brokers(rq, in, request_image(rq), &out);
+        name_broken_links(rq, &out);
         REQUEST_REPLY(rq, describe_cluster_response, &out);
     }
 }

@@ -224,21 +224,6 @@ static void a_witness_must_be_present_and_on_another_node(void **state)
     assert_int_equal(decide(k, 3), 0);
 }
 
-static void a_controller_that_alone_misses_a_broker_gives_way_to_a_node_that_misses_nobody(void **state)
-{
-    struct cluster *k = *state;
-    add_brokers(k, 4, 4);
-    attend(k, 3, ATTENDANCE_MISSING);
-    assert_false(silent_brokers_missed_here_only(cluster_op(k)));
-    report(k, 1, (broker_id[]){3}, 1);
-    report(k, 4, (broker_id[]){2}, 1);
-    assert_true(silent_brokers_missed_here_only(cluster_op(k)));
-    for (broker_id id = 1; id <= 4; id++)
-        assert_int_equal(silent_brokers_reaches_all(cluster_op(k), image_broker(k->img, id)), id == 2);
-    report(k, 2, (broker_id[]){3}, 1);
-    assert_false(silent_brokers_missed_here_only(cluster_op(k)));
-}
-
 static void most_brokers_are_never_fenced_together_or_one_by_one(void **state)
 {
     struct cluster *k = *state;
@@ -349,7 +334,6 @@ int main(void)
         T(a_broker_that_both_miss_is_fenced_and_may_return),
         T(neither_the_controller_nor_a_witness_decides_alone),
         T(a_witness_must_be_present_and_on_another_node),
-        T(a_controller_that_alone_misses_a_broker_gives_way_to_a_node_that_misses_nobody),
         T(most_brokers_are_never_fenced_together_or_one_by_one),
         T(retired_brokers_do_not_count),
         T(the_last_in_sync_replica_waits_for_its_session_while_the_rest_moves),

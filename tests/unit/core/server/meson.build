@@ -13,6 +13,8 @@ test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixtu
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_failover', executable('test_server_failover', 'test_failover.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_reach', executable('test_server_reach', 'test_reach.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_kafka_replicas', executable('test_server_kafka_replicas', 'test_kafka_replicas.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_forward', executable('test_server_forward', 'test_forward.c', 'node_fixture.c',
