@@ -30,6 +30,8 @@ RULES = '''table inet faults {
         ip saddr @reset_from meta l4proto tcp reject with tcp reset
         ip saddr @lossy_from numgen random mod 100 < 25 drop
     }
+    chain closed_in { type filter hook input priority 0; policy accept; }
+    chain closed_out { type filter hook output priority 0; policy accept; }
 }
 '''
 
@@ -160,6 +162,15 @@ class Hosts:
 
     def end(self, kind, source, at):
         self.element('delete', kind, at, source)
+
+    def close_port(self, name, port, direction, action):
+        """No other node reaches that port of the host ('in'), or the host reaches it nowhere else ('out'). `action`: drop, refuse."""
+        match = f'iifname eth0 ip saddr != {self.addresses["clients"]}' if direction == 'in' else 'oifname eth0'
+        verdict = 'drop' if action == 'drop' else 'reject with tcp reset'
+        self.inside(name, 'nft', f'add rule inet faults closed_{direction} {match} tcp dport {port} {verdict}')
+
+    def open_ports(self, name):
+        self.inside(name, 'nft', 'flush chain inet faults closed_in; flush chain inet faults closed_out')
 
     def cable(self, name, plugged):
         """Pulls the host's cable out of the bridge, or puts it back."""

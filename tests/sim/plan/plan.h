@@ -53,6 +53,8 @@ enum plan_mode {
     X(CUT_ONE_WAY, "cut-one-way", "no bytes from node to other (-1: all)")                                   \
     X(RESET, "reset", "connections between node and other (-1: all) are reset, what flies is lost")          \
     X(LINK_DELAY, "link-delay", "a..b more us on the link between node and other (-1: all)")                 \
+    X(CLOSE_PORT, "close-port",                                                                              \
+      "a firewall closes a port of node; a: enum plan_port, b: it refuses, else drops")                      \
     /* faults of disks */                                                                                    \
     X(SLOW_DISK, "slow-disk", "jobs take a..b us")                                                           \
     X(STUCK_DISK, "stuck-disk", "jobs wait")                                                                 \
@@ -102,6 +104,7 @@ enum plan_kind {
 #undef PLAN_KIND_ENUM
         PLAN_KINDS_COUNT,
 };
+enum plan_port { PLAN_PORT_OF_BROKER = 1, PLAN_PORT_OUTBOUND = 2 }; // bits; 0: to the node's controller port
 enum plan_damage { PLAN_DAMAGE_FLIP, PLAN_DAMAGE_CUT, PLAN_DAMAGE_DELETE, PLAN_DAMAGE_STALE };
 enum plan_damage_time { PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_KILLED, PLAN_DAMAGE_STOPPED }; // down for for_ms
 const char *plan_kind_word(enum plan_kind k);

@@ -111,6 +111,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->a = e->kind == PLAN_LINK_DELAY ? (int64_t)plan_scaled(r, 100, 100000) : 0;
         e->b = e->kind == PLAN_LINK_DELAY ? e->a * (int64_t)plan_between(r, 1, 8) : 0;
         break;
+    case PLAN_CLOSE_PORT:
+        e->a = (int64_t)plan_between(r, 0, PLAN_PORT_OF_BROKER | PLAN_PORT_OUTBOUND);
+        e->b = plan_chance(r, 50);
+        break;
     case PLAN_SLOW_DISK:
         e->a = (int64_t)plan_scaled(r, 1000, 200000);
         e->b = e->a * (int64_t)plan_between(r, 1, 4);
@@ -309,7 +313,8 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
         bool of_store = plan_kind_is_of_store((enum plan_kind)k);
         // The fixed seeds keep their other faults.
-        bool apart = k == PLAN_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOCK_WRONG || of_store;
+        bool apart =
+            k == PLAN_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOSE_PORT || k == PLAN_CLOCK_WRONG || of_store;
         uint32_t percent = of_store ? STORE_FAULT_PERCENT : fault ? share : operations;
         bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, percent);
         bool named = f->only && (fault || operator_named);

@@ -46,7 +46,7 @@ static bool touches_controller_but(const struct plan *p, const struct plan_event
     if (plan_is_controller(p, e->node) && e->node != node)
         return true;
     bool link = e->kind == PLAN_CUT || e->kind == PLAN_CUT_ONE_WAY || e->kind == PLAN_RESET ||
-                e->kind == PLAN_LINK_DELAY;
+                e->kind == PLAN_LINK_DELAY || e->kind == PLAN_CLOSE_PORT;
     return link && (e->other < 0 || (plan_is_controller(p, e->other) && e->other != node));
 }
 

@@ -60,6 +60,8 @@ struct ending {
 static uint64_t *undo_of(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
+    if (e->kind == PLAN_CLOSE_PORT)
+        return &x->port_undo[e->a & (PLAN_PORT_OF_BROKER | PLAN_PORT_OUTBOUND)];
     bool one_link = e->kind >= PLAN_CUT && e->kind <= PLAN_LINK_DELAY && e->other >= 0;
     return one_link ? &x->link_undo[e->other][e->kind - PLAN_CUT] : &x->undo[e->kind];
 }
@@ -119,6 +121,9 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
     case PLAN_CUT_ONE_WAY:
     case PLAN_LINK_DELAY:
         end_links(r, e, n);
+        break;
+    case PLAN_CLOSE_PORT:
+        run_set_port(r, e, n, false);
         break;
     case PLAN_SLOW_DISK:
         world_host_set_disk_us(n->host, 0, 0);
@@ -598,6 +603,10 @@ static void run_fault(struct run *r, const struct plan_event *e)
     case PLAN_RESET:
     case PLAN_LINK_DELAY:
         link_fault(r, e, n);
+        break;
+    case PLAN_CLOSE_PORT:
+        run_set_port(r, e, n, true);
+        ends(r, e, n);
         break;
     case PLAN_DAMAGE:
         damage(r, e, n);

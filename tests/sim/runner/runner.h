@@ -67,6 +67,7 @@ struct run_node {
     unsigned offline_starts;           // restarts for that, after the faults
     uint64_t unregistered_ms;          // since when its registration is missing; 0: it is there
     uint64_t undo[PLAN_KINDS_COUNT];   // number of the last fault of a kind: an older one's end does nothing
+    uint64_t port_undo[4];             // the same of a closed port, by enum plan_port
     uint64_t link_undo[PLAN_NODES_MAX]
                       [PLAN_LINK_DELAY - PLAN_CUT + 1]; // the same of a link to one other node
 };
@@ -129,7 +130,9 @@ struct run_node *run_node_of(struct run *r, const struct sim_node *n);
 
 // events.c: executes an event of the plan, or skips it with a line; run_heal ends every fault there is.
 void run_event(struct run *r, const struct plan_event *e);
-void run_heal_disk(struct run *r, struct sim_node *n);             // every fault of its disk
+void run_heal_disk(struct run *r, struct sim_node *n); // every fault of its disk
+void run_set_port(struct run *r, const struct plan_event *e, struct sim_node *n,
+                  bool closed);                                    // PLAN_CLOSE_PORT
 void run_hand_over(struct run *r, struct sim_node *active);        // the active controller's leadership
 void run_event_prepare(struct run *r, const struct plan_event *e); // before the run
 void run_heal(struct run *r);

@@ -117,6 +117,10 @@ void world_cut_all(struct world *w, struct world_host *a, bool cut); // every li
 // Only what goes from `from` to `to` is lost. The other way bytes arrive, but are not acknowledged: little
 // gets through, and the sender gives the connection up in the end.
 void world_cut_one_way(struct world *w, struct world_host *from, struct world_host *to, bool cut);
+// A firewall's rule for connections that `dialer` makes to a port of `listener`, established ones included.
+enum world_port_rule { WORLD_PORT_OPEN, WORLD_PORT_DROPS, WORLD_PORT_REFUSES };
+void world_set_port(struct world *w, struct world_host *dialer, struct world_host *listener, uint16_t port,
+                    enum world_port_rule rule);
 bool world_is_cut(const struct world *w, const struct world_host *from, const struct world_host *to);
 // Resets every connection between a and b (NULL: between a and everybody); what is under way is lost, or some
 // of it arrives before.

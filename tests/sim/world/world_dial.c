@@ -136,7 +136,7 @@ static void connect_to(struct world *w, struct dialing *x, struct node *n, struc
                        mono_us back)
 {
     struct node_listener *l = find_listener(target->node, x->d.port);
-    if (!l) {
+    if (!l || world_port_rule(w, n->host, target, x->d.port) == WORLD_PORT_REFUSES) {
         x->err = ERR_REFUSED;
         return;
     }
@@ -168,7 +168,8 @@ void world_connect_event(struct world *w, struct world_event *e)
         world_schedule(w, w->now, EVENT_DIALLED, n, x->loop, x);
         return;
     }
-    if (target->off || world_is_cut(w, n->host, target) || world_is_cut(w, target, n->host)) {
+    bool drops = world_port_rule(w, n->host, target, x->d.port) == WORLD_PORT_DROPS;
+    if (drops || target->off || world_is_cut(w, n->host, target) || world_is_cut(w, target, n->host)) {
         if (w->now - x->since < x->d.timeout_ms * 1000ull) {
             world_schedule(w, w->now + DIAL_RETRY_US, EVENT_CONNECT, n, NULL, x);
             return;

@@ -151,6 +151,34 @@ void world_reset_links(struct world *w, struct world_host *a, struct world_host 
     }
 }
 
+enum world_port_rule world_port_rule(const struct world *w, const struct world_host *dialer,
+                                     const struct world_host *listener, uint16_t port)
+{
+    const struct world_closed_port *closed = w->links[dialer->number][listener->number].closed;
+    for (unsigned i = 0; i < WORLD_CLOSED_PORTS_MAX; i++)
+        if (closed[i].port == port)
+            return (enum world_port_rule)closed[i].rule;
+    return WORLD_PORT_OPEN;
+}
+
+void world_set_port(struct world *w, struct world_host *dialer, struct world_host *listener, uint16_t port,
+                    enum world_port_rule rule)
+{
+    world_mark(w, dialer, "port rule", listener->name, port, rule);
+    struct world_closed_port *closed = world_link(w, dialer, listener)->closed;
+    unsigned i = 0;
+    while (i < WORLD_CLOSED_PORTS_MAX && closed[i].port != port && closed[i].port != 0)
+        i++;
+    MUST(i < WORLD_CLOSED_PORTS_MAX);
+    closed[i] = (struct world_closed_port){port, (uint8_t)rule};
+    struct node_conn *next;
+    for (struct node_conn *c = dialer->node ? dialer->node->conns : NULL; c; c = next) {
+        next = c->next_of;
+        if (rule == WORLD_PORT_REFUSES && c->dialer && c->peer_host == listener && c->port == port)
+            world_conn_reset(c);
+    }
+}
+
 void world_heal_links(struct world *w)
 {
     world_mark(w, NULL, "heal", "links", 0, 0);

@@ -274,12 +274,24 @@ void world_conns_drop(struct node *n, bool silent)
     }
 }
 
+static bool cannot_send(const struct node_conn *c)
+{
+    return world_is_cut(c->w, c->host, c->peer_host) ||
+           (c->dialer && world_port_rule(c->w, c->host, c->peer_host, c->port) == WORLD_PORT_DROPS);
+}
+
+static bool cannot_receive(const struct node_conn *c)
+{
+    return world_is_cut(c->w, c->peer_host, c->host) ||
+           (!c->dialer && world_port_rule(c->w, c->peer_host, c->host, c->port) == WORLD_PORT_DROPS);
+}
+
 // What a dead process could not send any more never leaves; and behind a cut nobody sends again what a dead
 // machine has sent.
 static void wire_abandon(struct node_conn *to, bool machine, bool silent)
 {
     struct parcel **at = &to->wire;
-    bool all = machine && world_is_cut(to->w, to->peer_host, to->host);
+    bool all = machine && cannot_receive(to);
     struct parcel *last = NULL;
     while (*at && !all && (*at)->leaves <= to->w->now) {
         last = *at;
@@ -340,7 +352,7 @@ void world_reset_event(struct world *w, struct world_event *e)
 void world_lost_event(struct world *w, struct world_event *e)
 {
     struct node_conn *c = e->data;
-    bool cut = world_is_cut(w, c->host, c->peer_host) || world_is_cut(w, c->peer_host, c->host);
+    bool cut = cannot_send(c) || cannot_receive(c);
     if (!conn_alive(c)) {
         conn_unref(c);
     } else if (!c->peer_host->off && !cut) { // its kernel knows nothing of this connection
@@ -472,7 +484,7 @@ static void arrive(struct world *w, struct node_conn *c, struct parcel *p)
     }
     memcpy(c->in + c->in_len, p->bytes, p->len);
     c->in_len += p->len;
-    if (!world_is_cut(w, c->host, c->peer_host)) {
+    if (!cannot_send(c)) {
         acknowledged(p->from, p->len);
     } else {
         if (c->unacked == 0 && conn_alive(p->from)) {
@@ -508,14 +520,14 @@ static void pump(struct world *w, struct node_conn *c)
 {
     while (c->wire && conn_alive(c) && c->wire->at <= w->now) {
         struct parcel *p = c->wire;
-        if (world_is_cut(w, c->peer_host, c->host)) {
+        if (cannot_receive(c)) {
             if (w->now - p->since >= STALL_RESET_US)
                 give_up(c, p->from);
             else
                 retry_later(c);
             break;
         }
-        if (c->unacked >= WINDOW_BYTES && c->peer && world_is_cut(w, c->host, c->peer_host)) {
+        if (c->unacked >= WINDOW_BYTES && c->peer && cannot_send(c)) {
             retry_later(c);
             break;
         }
@@ -557,7 +569,7 @@ void world_ack_event(struct world *w, struct world_event *e)
     if (!from || !conn_alive(from) || !conn_alive(c)) {
         c->unacked = 0;
         conn_unref(c);
-    } else if (!world_is_cut(w, c->host, c->peer_host)) {
+    } else if (!cannot_send(c)) {
         acknowledged(from, c->unacked);
         c->unacked = 0;
         conn_unref(c);

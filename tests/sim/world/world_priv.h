@@ -182,10 +182,18 @@ struct world_host {
     int64_t wall_jump_ms;          // sum of the jumps
 };
 
+#define WORLD_CLOSED_PORTS_MAX 2 // on one link: a node has no more listeners
+
+struct world_closed_port {
+    uint16_t port;
+    uint8_t rule; // enum world_port_rule
+};
+
 struct world_link {
-    bool cut;                // bytes are lost
-    uint32_t us_min, us_max; // extra delay
-    uint32_t loss;           // per million
+    struct world_closed_port closed[WORLD_CLOSED_PORTS_MAX]; // at the far end
+    bool cut;                                                // bytes are lost
+    uint32_t us_min, us_max;                                 // extra delay
+    uint32_t loss;                                           // per million
 };
 
 struct world {
@@ -260,6 +268,8 @@ void world_disk_forget_memories(struct world_host *h);   // the machine has stop
 void world_disk_drop(struct world_host *h);              // gives back what the dead node held open
 
 // ---- links and clocks
+enum world_port_rule world_port_rule(const struct world *w, const struct world_host *dialer,
+                                     const struct world_host *listener, uint16_t port);
 struct world_link *world_link(struct world *w, const struct world_host *from, const struct world_host *to);
 mono_us world_net_delay(struct world *w, const struct world_host *from, const struct world_host *to);
 mono_us world_host_clock(const struct world_host *h);          // its clock, drift included
