@@ -5,16 +5,20 @@
 // all current. So of all objects that were written for one sequence, those of at most one commit ever count.
 #include "core/controller/controller_priv.h"
 
+#include <inttypes.h>
+
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
 #include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/topic_name.h"
+#include "core/protocol/gen/adopt_store_request.h"
+#include "core/protocol/gen/adopt_store_response.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
 
 _Static_assert(TIER_RESOURCE == PRIVATE_STATE_RESOURCE, "heads are private state");
-_Static_assert(2 * TIER_COMMITS_MAX <= CONTROLLER_RECORDS_MAX, "a request fits into one batch");
+_Static_assert(2 * TIER_COMMITS_MAX + 1 <= CONTROLLER_RECORDS_MAX, "a request fits into one batch");
 
 typedef struct kp_commit_remote_heads_request_commit commit;
 
@@ -30,6 +34,32 @@ void tier_head_set(struct record_list *records, struct uuid topic, partition_id 
                    const struct remote_head *head)
 {
     set_key(records, topic, index, SLICE_LIT(TIER_HEAD_KEY), head);
+}
+
+// ---- the store's identity -------------------------------------------------------------------------------
+static void set_identity(struct record_list *records, uint64_t id, broker_epoch founder)
+{
+    const char *text = arena_printf(records->arena, "%016" PRIx64 " %016" PRIx64, id, (uint64_t)founder);
+    private_state_set(records, TIER_STORE_SECTION, SLICE_LIT(TIER_STORE_KEY), slice_str(text));
+}
+
+void controller_adopt_store(struct controller *c, const struct kp_adopt_store_request *in,
+                            struct kp_adopt_store_response *out, struct record_list *records)
+{
+    const struct image_broker *b = image_broker(c->image, in->broker_id);
+    struct refusal no = NO_REFUSAL;
+    if (!b || !image_broker_active(b))
+        no = controller__refuse(c, KE_BROKER_NOT_AVAILABLE, "Broker %d is not running.", in->broker_id);
+    else if (release_of(b->features, b->features_count) < RELEASE_HAND_OVER ||
+             !release_broker_can(b, CAPABILITY_TIERING))
+        no = controller__refuse(c, KE_UNSUPPORTED_VERSION, "Broker %d needs Kraft 0.3 or later for this.",
+                                b->id);
+    out->error_code = (int16_t)no.code;
+    out->error_message = no.text;
+    if (no.code != KE_NONE)
+        return;
+    out->store_id = (int64_t)(1 + controller__random(c, UINT64_MAX));
+    set_identity(records, (uint64_t)out->store_id, b->epoch);
 }
 
 // ---- commits --------------------------------------------------------------------------------------------
@@ -107,6 +137,8 @@ void controller_commit_remote_heads(struct controller *c, const struct kp_commit
         return;
     out->results = arena_zalloc(c->arena, (size_t)in->commits_count * sizeof *out->results);
     out->results_count = in->commits_count;
+    if (in->store_id != 0 && tier_store_identity_of(c->image).id == 0)
+        set_identity(records, (uint64_t)in->store_id, -1);
     struct hmap seen; // each decision starts from the same image
     hmap_init_for_peers(&seen, HMAP_SLICE);
     for (int32_t i = 0; i < in->commits_count; i++) {

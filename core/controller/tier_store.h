@@ -9,11 +9,15 @@
 #define TIER_COMMITS_MAX 500 // of one request
 
 struct refusal;
+struct kp_adopt_store_request;
+struct kp_adopt_store_response;
 struct kp_commit_remote_heads_request;
 struct kp_commit_remote_heads_response;
 
 void controller_commit_remote_heads(struct controller *c, const struct kp_commit_remote_heads_request *in,
                                     struct kp_commit_remote_heads_response *out, struct record_list *records);
+void controller_adopt_store(struct controller *c, const struct kp_adopt_store_request *in,
+                            struct kp_adopt_store_response *out, struct record_list *records);
 
 // Appends the record that sets the partition's head, or removes it if `head` is NULL.
 void tier_head_set(struct record_list *records, struct uuid topic, partition_id index,

@@ -71,6 +71,18 @@ bool tier_tombstone_of(const struct image *image, struct uuid topic, partition_i
     return false;
 }
 
+struct tier_store_identity tier_store_identity_of(const struct image *image)
+{
+    enum { DIGITS = 16 };
+    struct slice text =
+        image_config_value(image, TIER_RESOURCE, SLICE_LIT(TIER_STORE_SECTION), SLICE_LIT(TIER_STORE_KEY));
+    uint64_t id, founder;
+    if (text.len < 2 * DIGITS + 1 || !remote_hex_parse(slice_of(text.data, DIGITS), &id) ||
+        !remote_hex_parse(slice_of(text.data + DIGITS + 1, DIGITS), &founder))
+        return (struct tier_store_identity){0, -1};
+    return (struct tier_store_identity){id, (broker_epoch)founder};
+}
+
 bool tier_topic_has_head(const struct image *image, const struct image_topic *topic)
 {
     for (partition_id i = 0; i < topic_partition_count(topic); i++) {

@@ -31,6 +31,15 @@ struct slice tier_tombstone_key(uint64_t branch, char out[TIER_TOMBSTONE_KEY_BYT
 bool tier_tombstone_of(const struct image *image, struct uuid topic, partition_id index,
                        struct remote_head *last);
 
+// The private section "store" has the identity of the cluster's store.
+#define TIER_STORE_SECTION "store"
+#define TIER_STORE_KEY "identity" // "ID FOUNDER", both as 16 hex digits
+struct tier_store_identity {
+    uint64_t id;          // 0: none is recorded
+    broker_epoch founder; // the registration that may put it into its store; -1: it is there already
+};
+struct tier_store_identity tier_store_identity_of(const struct image *image);
+
 // Whether a partition of the topic has a head that is not off.
 bool tier_topic_has_head(const struct image *image, const struct image_topic *topic);
 // The name of a topic that has records in the store; null if there is none.

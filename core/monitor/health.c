@@ -22,6 +22,8 @@ enum problem {
     STORES_FAILING,
     TIERS_FAILING,
     TIERS_LATE,
+    NEEDS_UNMET,
+    CLEANUP_PAUSED,
     DISKS_LOW,
     PROBLEMS
 };
@@ -65,6 +67,12 @@ static const struct {
                        "tiers", "kraft-admin tier status"},
     [TIERS_LATE] = {"1 partition is behind with its uploads", "%lld partitions are behind with their uploads",
                     "tiers", "kraft-admin tier status"},
+    [NEEDS_UNMET] = {"Broker %lld cannot do what a topic's configs ask for",
+                     "%lld brokers cannot do what a topic's configs ask for", "brokers",
+                     "kraft-admin health"},
+    [CLEANUP_PAUSED] = {"Retention and compaction are paused on broker %lld",
+                        "Retention and compaction are paused on %lld brokers", "brokers",
+                        "kraft-admin cleanup resume"},
     [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
                    "kraft-admin log-dirs"},
 };
@@ -93,6 +101,8 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
         note(&found[BROKERS_DOWN], b->fenced, b->id);
         note(&found[BROKERS_SILENT], view_is_unreachable(v, b), b->id);
         if (r) {
+            note(&found[NEEDS_UNMET], r->tier.unmet_topics > 0, b->id);
+            note(&found[CLEANUP_PAUSED], r->tier.cleanup_paused, b->id);
             note(&found[REPLICAS_UNREPAIRABLE], r->stats.unrepairable_replicas, b->id);
             note(&found[REPLICAS_DAMAGED],
                  (long long)r->stats.damaged_replicas - r->stats.unrepairable_replicas, b->id);

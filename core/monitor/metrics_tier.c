@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Metrics about tiered storage. A broker with neither a store nor a tiered partition has none.
+// Metrics about tiered storage and the cleanup of logs. A broker with neither a store nor a tiered partition
+// has only the latter.
 #include "core/monitor/exposition.h"
 #include "core/server/api/cluster/tier_report.h"
 #include "core/server/partition/remote_cache.h"
@@ -16,6 +17,7 @@ enum figure {
     LOCAL_BYTES,
     LAG,
     FAILING,
+    MISSING,
     FIGURES
 };
 
@@ -32,6 +34,7 @@ static const struct {
     [LOCAL_BYTES] = {"kraft_tier_local_bytes", false, "Size of the leaders' local segments."},
     [LAG] = {"kraft_tier_upload_lag_seconds", false, "Longest time for which an upload has been due."},
     [FAILING] = {"kraft_tier_failing_partitions", false, "Partitions whose last attempt at tiering failed."},
+    [MISSING] = {"kraft_tier_missing_segments", false, "Remote segments that the store has lost."},
 };
 
 static void sum_topic(const tier_topic_report *t, int64_t figures[FIGURES])
@@ -44,6 +47,7 @@ static void sum_topic(const tier_topic_report *t, int64_t figures[FIGURES])
         figures[LOCAL_BYTES] = add_known(figures[LOCAL_BYTES], p->local_bytes);
         figures[LAG] = p->lag_ms / 1000 > figures[LAG] ? p->lag_ms / 1000 : figures[LAG];
         figures[FAILING] += !slice_is_null(p->error);
+        figures[MISSING] += p->missing_segments;
     }
 }
 
@@ -134,10 +138,16 @@ void metrics_tier(struct exposition *e)
 {
     struct broker *b = e->monitor->broker;
     tier_report report = tier_report_make(b, e->monitor->image, SLICE_NULL, &e->arena);
+    exposition_single(e, "kraft_log_cleanup_paused", report.cleanup_paused,
+                      "1 while retention and compaction are paused.");
+    exposition_single(e, "kraft_log_unmet_topics", report.unmet_topics,
+                      "Topics whose configs ask for something that this broker cannot do.");
     if (!tier_report_is_empty(&report))
         write_topics(e, &report);
     if (!b->store)
         return;
+    exposition_single(e, "kraft_tier_blocked_replicas", report.blocked_replicas,
+                      "Replicas that keep segments or cannot serve because objects cannot be read.");
     write_store(e, b->store);
     write_uploads(e, b);
     write_reads(e, b);

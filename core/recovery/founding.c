@@ -2,8 +2,11 @@
 // Compares copies of the metadata, and rewrites the chosen one record by record.
 #include "core/recovery/founding.h"
 
+#include "core/config/tier_config.h"
+#include "core/controller/private_state.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
+#include "core/recovery/differences.h"
 #include "core/recovery/restore.h"
 
 #define PRODUCER_ID_JUMP 1000000000LL
@@ -112,6 +115,12 @@ static bool has_missed_changes(const struct founding *f)
     return f->brokers_missing;
 }
 
+bool founding_pauses_cleanup(const struct founding *f)
+{
+    return f->restore || has_missed_changes(f) ||
+           history_is_ahead(reach_of(f).position, metadata_copy_position(f->source));
+}
+
 // Adapts a record of the source. False: the new generation does without it.
 static bool adapt(const struct founding *f, bool raise_epochs, struct metadata_record *r)
 {
@@ -168,6 +177,9 @@ static int add_generation(const struct founding *f, const struct reach *reach, s
     ids->next_producer_id = larger(reach->next_producer_id + PRODUCER_ID_JUMP,
                                    (int64_t)f->generation * FOUNDING_PRODUCER_IDS_PER_TERM);
     generation_add(&records, f->generation, f->source->image, reach->position);
+    if (founding_pauses_cleanup(f))
+        config_record_add(&records, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY),
+                          SLICE_LIT("true"));
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < records.count; i++)
         err = image_replay(b, &records.items[i], 0, f->generation, msg);
@@ -192,5 +204,9 @@ int founding_image(const struct founding *f, struct image **out, struct errmsg *
     }
     image_replay_offset(b, reach.end + FOUNDING_OFFSET_JUMP - 1, f->generation);
     *out = image_builder_finish(b);
+    const struct metadata_copy *newest = founding_best(f->copies, f->count);
+    if (f->notes && newest &&
+        history_is_ahead(metadata_copy_position(newest), metadata_copy_position(f->source)))
+        differences_note(*out, newest, f->notes);
     return 0;
 }

@@ -21,7 +21,7 @@ struct founding {
     leader_epoch generation;                   // from founding_generation
     bool brokers_missing;                      // a broker may have acted on records that `source` lacks
     bool restore;                              // `source` is old: see restore.h
-    struct strbuf *notes;                      // takes a line for each thing that a restore has changed
+    struct strbuf *notes;                      // takes a line for each thing that is changed or given up
 };
 
 // The copy that reaches furthest, the first among equals; NULL if none has any metadata.
@@ -35,6 +35,10 @@ bool founding_conflicts(const struct metadata_copy *source, const struct metadat
 // The term in which to found the next generation. ERR_RANGE: the terms are used up.
 int founding_generation(const struct metadata_copy *const *copies, size_t count, leader_epoch *out,
                         struct errmsg *msg);
+
+// Whether a node may have known newer configs than the source has. Retention and compaction then wait for the
+// operator, because they would delete by the old ones.
+bool founding_pauses_cleanup(const struct founding *f);
 
 // The first image of the generation; the caller owns it. ERR_RANGE: a counter is used up. ERR_INVALID.
 int founding_image(const struct founding *f, struct image **out, struct errmsg *msg);

@@ -3,6 +3,7 @@
 recovery_deps = [controller_dep, storage_dep, metadata_dep, record_dep, protocol_dep, base_dep]
 recovery_lib = static_library('recovery',
   files(
+    'differences.c',
     'founding.c',
     'generation.c',
     'history_marks.c',

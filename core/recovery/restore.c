@@ -24,12 +24,13 @@ struct found_log {
 
 // A topic of the backup, of the disks, or of both.
 struct candidate {
-    struct uuid id;                // topic id
-    struct slice name;             // topic name
-    const struct image_topic *old; // in the backup; NULL none
-    const struct found_log *logs;  // sorted by partition, then broker
-    size_t logs_count;             // of them
-    time_ms seen_ms;               // the latest time at which the topic is known to have existed
+    struct uuid id;                   // topic id
+    struct slice name;                // topic name
+    const struct image_topic *old;    // in the backup; NULL none
+    const struct image_topic *widest; // in the copy where it has the most partitions; NULL none
+    const struct found_log *logs;     // sorted by partition, then broker
+    size_t logs_count;                // of them
+    time_ms seen_ms;                  // the latest time at which the topic is known to have existed
 };
 
 struct restore {
@@ -102,6 +103,12 @@ static struct candidate *add_candidate(struct restore *r, struct uuid id, struct
     struct candidate *c = &r->candidates[r->candidates_count++];
     *c = (struct candidate){.id = id, .name = name, .old = image_topic(r->backup, id)};
     c->seen_ms = c->old ? r->f->source->header.time_ms : 0;
+    c->widest = c->old;
+    for (size_t i = 0; i < r->f->count; i++) {
+        const struct image_topic *t = image_topic(r->f->copies[i]->image, id);
+        if (t && (!c->widest || topic_partition_count(t) > topic_partition_count(c->widest)))
+            c->widest = t;
+    }
     return c;
 }
 
@@ -236,12 +243,14 @@ static void borrow_tier(struct restore *r, const struct candidate *c, partition_
     tier_head_set(&r->records, c->id, index, &head);
 }
 
-// A partition that neither the backup nor any disk has was never written to. It goes to the brokers of
+// A partition that no copy and no disk has was never written to. It goes to the brokers of
 // `model`. Counts a partition whose replicas have changed in `*moved`.
 static int restore_partition(struct restore *r, const struct candidate *c, partition_id index,
                              struct holders h, struct holders model, int32_t *moved)
 {
     const struct image_partition *old = c->old ? topic_partition(c->old, index) : NULL;
+    if (!old && h.count == 0 && c->widest)
+        old = topic_partition(c->widest, index);
     int16_t version = metadata_version_writing(image_metadata_version(r->backup))->partition;
     struct kp_partition_record p;
     kp_partition_record_init(&p);
@@ -274,7 +283,7 @@ static int restore_partition(struct restore *r, const struct candidate *c, parti
 // Groups and transactional ids are found by hashing over the partitions, so the number must be exact.
 static int32_t internal_partitions(const struct candidate *c)
 {
-    if (c->old)
+    if (c->widest)
         return 0;
     if (slice_equal_str(c->name, TOPIC_CONSUMER_OFFSETS))
         return c->logs->node->offsets_partitions;
@@ -285,7 +294,7 @@ static int32_t internal_partitions(const struct candidate *c)
 
 static int32_t count_partitions(const struct candidate *c)
 {
-    int32_t count = c->old ? topic_partition_count(c->old) : 0, internal = internal_partitions(c);
+    int32_t count = c->widest ? topic_partition_count(c->widest) : 0, internal = internal_partitions(c);
     if (c->logs_count > 0 && c->logs[c->logs_count - 1].log->partition >= count)
         count = c->logs[c->logs_count - 1].log->partition + 1;
     return internal > count && internal <= RESTORE_PARTITIONS_MAX ? internal : count;
@@ -317,7 +326,9 @@ static void note_changes(struct restore *r, const struct candidate *c, int32_t p
 {
     if (c->logs_count == 0)
         strbuf_printf(r->f->notes, SLICE_FMT ": no broker has a log of it; restored %s\n", SLICE_ARG(c->name),
-                      tier_topic_has_head(r->backup, c->old) ? "with its remote records only" : "empty");
+                      tier_topic_has_head(r->backup, c->old)
+                          ? "with those remote records that the store still has"
+                          : "empty");
     if (partitions > topic_partition_count(c->old))
         strbuf_printf(r->f->notes, SLICE_FMT ": has grown from %d to %d partitions\n", SLICE_ARG(c->name),
                       topic_partition_count(c->old), partitions);

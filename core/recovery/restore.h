@@ -5,6 +5,7 @@
 //    as in sync, so the controller compares all their logs before it elects one (best_log.h).
 //  - Its leader epoch is above every epoch in those logs.
 //  - A topic that the metadata lacks is adopted, with unlimited retention because its settings are unknown.
+//  - A topic has as many partitions as any copy of the metadata or any log shows.
 //  - Of several topics with one name the newest is used. The brokers keep the others' logs as strays.
 #ifndef KRAFT_RECOVERY_RESTORE_H
 #define KRAFT_RECOVERY_RESTORE_H

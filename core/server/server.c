@@ -23,6 +23,7 @@
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
+#include "core/server/partition/store_identity.h"
 #include "core/server/tier/tier.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
@@ -282,7 +283,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     b->pool_load = pool_create_sized(s->node, POOL_LOAD, b->threads.load_threads);
     b->pool_long = s->pool_long;
     b->disk_stats = s->opts.disk_stats;
-    b->store = s->opts.store;
+    store_identity_open(b, s->opts.store);
     b->settings = (struct broker_settings){.config = &c->values,
                                            .id = c->id,
                                            .cluster_id = s->cluster_id,
@@ -489,8 +490,7 @@ int server_start(struct server *s, struct errmsg *msg)
 void server_stop(struct server *s)
 {
     server_sasl_stop(s);
-    if (s->opts.store)
-        store_cancel(s->opts.store);
+    store_cancel(s->broker.store);
     watchdog_stop(s->watchdog);
     if (s->broker_loop)
         node_loop_post(s->broker_loop, &s->stop_broker);
@@ -513,6 +513,7 @@ void server_free(struct server *s)
         atomic_store(&s->broker.epoch, LOG_DIR_SAME_EPOCH); // never registered
     if (s->broker_ready)
         broker_fini(&s->broker);
+    store_identity_close(&s->broker);
     if (s->controller)
         controller_node_free(s->controller);
     if (s->metadata_lock)

@@ -265,13 +265,31 @@ groups:
           runbook: Check the provider and `sasl.oauthbearer.jwks.endpoint.url`. The log of the node has the reason.
 
       - alert: KraftTierFailing
-        expr: sum without (operation) (increase(kraft_tier_store_errors_total[3m])) > 0 or sum without (topic) (kraft_tier_failing_partitions) > 0 or increase(kafka_server_brokertopicmetrics_remotedeleteerrors_total[3m]) > 0
+        expr: sum without (operation) (increase(kraft_tier_store_errors_total[3m])) > 0 or sum without (topic) (kraft_tier_failing_partitions) > 0 or kraft_tier_blocked_replicas > 0 or increase(kafka_server_brokertopicmetrics_remotedeleteerrors_total[3m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'Tiered storage fails on {{ $labels.instance }}'
           description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes.
           runbook: Run `kraft-admin tier status` for the error, and `kraft-admin tier check` on that broker. Until it works, the disks fill up and readers of old records wait.
+
+      - alert: KraftTopicNeedUnmet
+        expr: kraft_log_unmet_topics > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot tier or compact {{ $value }} topics that ask for it'
+          description: A topic is tiered or compacted, but one of its brokers has no store or no cleaner.
+          runbook: Run `kraft-admin health`, which names the topic and the missing setting. The disks fill up meanwhile.
+
+      - alert: KraftCleanupPaused
+        expr: kraft_log_cleanup_paused > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Retention and compaction are paused on {{ $labels.instance }}'
+          description: Retention and compaction have been paused for an hour.
+          runbook: A restore of the metadata pauses them. Check the configs of the topics, then run `kraft-admin cleanup resume`.
 
       - alert: KraftTierUploadsLate
         expr: kraft_tier_upload_lag_seconds > 900

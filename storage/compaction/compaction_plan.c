@@ -2,6 +2,7 @@
 // When a log is due for compaction, and which of its segments a pass may touch.
 #include "core/base/mem.h"
 #include "storage/compaction/compaction_impl.h"
+#include "storage/log/log_age.h"
 #include "storage/log/log_damage.h"
 
 log_offset compaction_clean_offset(const struct partition_log *log)
@@ -25,11 +26,9 @@ static unsigned first_uncleanable(struct partition_log *log, unsigned dirty, con
 {
     unsigned limit = plog__segment_index(log, plog_last_stable(log, p->high_watermark));
     int64_t lag = log->config->min_compaction_lag_ms;
-    for (unsigned i = dirty; lag > 0 && i < limit; i++) {
-        time_ms newest = plog__segment_time(log, i);
-        if ((newest < 0 ? log->loaded->segments[i]->created : newest) > p->now - lag)
+    for (unsigned i = dirty; lag > 0 && i < limit; i++)
+        if (plog__age_from(log, i, p->now, p->now, NULL) > p->now - lag)
             return i;
-    }
     return limit;
 }
 
@@ -45,7 +44,7 @@ static bool is_overdue(struct partition_log *log, unsigned from, unsigned to, ti
     for (unsigned i = from; i < to; i++) {
         struct segment *s = log->loaded->segments[i];
         segment_read_first(s, &at);
-        if ((s->first_timestamp < 0 ? s->created : s->first_timestamp) < deadline)
+        if ((s->first_timestamp < 0 || s->first_timestamp > now ? s->created : s->first_timestamp) < deadline)
             return true;
     }
     return false;

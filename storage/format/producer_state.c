@@ -226,7 +226,8 @@ unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t 
         struct producer_slot *s = p->list[i];
         if (s->silent_since > now)
             s->silent_since = now;
-        bool expired = s->e.last_timestamp <= now - expiration_ms;
+        bool expired =
+            (s->e.last_timestamp > now ? s->silent_since : s->e.last_timestamp) <= now - expiration_ms;
         if (s->e.txn_first_offset < 0 && (expired || (crowded && s->silent_since <= now - IDLE_MS))) {
             forget(p, s);
             gone++;

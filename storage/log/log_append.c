@@ -36,6 +36,8 @@ static bool is_old(const struct partition_log *log, const struct segment *s, tim
         return false;
     bool timed = s->first_timestamp >= 0;
     int64_t age = timed ? timestamp - s->first_timestamp : now - s->created;
+    if (s->first_timestamp > now && now - s->created > age) // no later record may ever reach that time
+        age = now - s->created;
     return age > log->config->segment_ms - jitter_of(log, s);
 }
 

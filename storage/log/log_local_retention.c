@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the segments of a tiered log that need not stay on this disk.
+#include "storage/log/log_age.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
 
-// When segment `i` becomes too old.
-static time_ms deadline_of(struct partition_log *log, unsigned i, int64_t keep_ms, struct mutex *lock)
+// When segment `i` becomes too old. The active one is only rolled then.
+static time_ms deadline_of(struct partition_log *log, unsigned i, const struct plog_local_retention *rules,
+                           struct mutex *lock)
 {
+    int64_t keep_ms = rules->keep_ms;
     if (keep_ms < 0)
         return INT64_MAX;
-    time_ms newest = plog__segment_time_unlocking(log, i, lock);
-    if (newest < 0) // its records have no timestamps
-        newest = log->loaded->segments[i]->created;
+    time_ms newest = plog__age_from(log, i, rules->now, log->loaded->segments[i]->created, lock);
     return newest > INT64_MAX - keep_ms ? INT64_MAX : newest + keep_ms;
 }
 
@@ -22,7 +23,7 @@ static bool has_expired(struct partition_log *log, unsigned i, uint64_t size,
     const struct segment *s = log->loaded->segments[i];
     return s->base < rules->damaged ||
            (rules->keep_bytes >= 0 && size - s->size >= (uint64_t)rules->keep_bytes) ||
-           rules->now > deadline_of(log, i, rules->keep_ms, lock);
+           rules->now > deadline_of(log, i, rules, lock);
 }
 
 static bool active_has_expired(struct partition_log *log, const struct plog_local_retention *rules)
@@ -59,8 +60,7 @@ static int examine_idle(struct partition_log *log, const struct plog_local_reten
     bool rests = rc == 0 && copy->loaded->count > 0 && !active_has_expired(copy, rules) &&
                  expired_below(copy, rules, INT64_MAX, NULL) == plog_start_offset(copy);
     time_ms until =
-        rests ? deadline_of(copy, plog__segment_index(copy, plog_start_offset(copy)), rules->keep_ms, NULL)
-              : 0;
+        rests ? deadline_of(copy, plog__segment_index(copy, plog_start_offset(copy)), rules, NULL) : 0;
     if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log)) {
         plog__rest(log, loan.idle);
         *rests_until = until;
@@ -87,4 +87,10 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
     out->below = expired_below(log, rules, rules->bound, lock);
     out->flushed = plog__is_flushed_below(log, out->below);
     return 0;
+}
+
+log_offset plog_segment_base_of(const struct partition_log *log, log_offset offset)
+{
+    const struct log_loaded *l = log->loaded;
+    return l && l->count > 0 ? l->segments[plog__segment_index(log, offset)]->base : 0;
 }

@@ -44,6 +44,8 @@ struct plog_local_expiry {
 // Finds what has expired, and rolls the active segment if that has. An idle log stays idle if nothing has.
 int plog_local_expire(struct partition_log *log, const struct plog_local_retention *rules, struct mutex *lock,
                       struct plog_local_expiry *out, struct errmsg *msg);
+// The first offset of the segment that holds `offset`; 0 if the log is not loaded.
+log_offset plog_segment_base_of(const struct partition_log *log, log_offset offset);
 // Moves the local start up to `offset`, and keeps the epochs from `log_start` on. The segments go with the
 // next retention step. With a NULL `lock` nothing is written before the next plog_prefix_save_start.
 int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,

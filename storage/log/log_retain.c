@@ -7,6 +7,7 @@
 #include "storage/log/log_retain.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "storage/log/log_age.h"
 #include "storage/log/log_holes.h"
 
 #define RESTS_AS_FOLLOWER                                                                                    \
@@ -17,7 +18,8 @@ struct retention {
     struct partition_log *log;
     time_ms now;
     log_offset high_watermark;
-    struct mutex *lock; // released to read a time index; NULL: kept
+    struct mutex *lock;                 // released to read a time index; NULL: kept
+    const struct plog_retention *rules; // NULL if only the log start counts
 };
 
 // May segment i go at all: all of it is below the high watermark, and it is not an empty active one.
@@ -48,8 +50,7 @@ static unsigned count_as_follower(const struct retention *r)
 
 static time_ms newest_of(const struct retention *r, unsigned i)
 {
-    time_ms newest = plog__segment_time_unlocking(r->log, i, r->lock);
-    return newest < 0 ? r->log->loaded->segments[i]->created : newest; // its records have no timestamps
+    return plog__age_from(r->log, i, r->rules->now + RETENTION_AHEAD_MS_MAX, r->rules->now, r->lock);
 }
 
 static unsigned count_by_time(const struct retention *r, unsigned n)
@@ -59,8 +60,12 @@ static unsigned count_by_time(const struct retention *r, unsigned n)
     if (keep < 0 || !r->log->config->cleanup_delete)
         return n;
     while (n < l->count && may_go(r, n)) {
-        if (r->now - newest_of(r, n) <= keep)
+        time_ms newest = newest_of(r, n);
+        if (r->now - newest <= keep) {
+            if (r->rules->kept_for)
+                *r->rules->kept_for = newest;
             break;
+        }
         n++;
     }
     return n;
@@ -233,7 +238,8 @@ static int examine_idle(struct partition_log *log, const struct plog_retention *
                         struct errmsg *msg)
 {
     struct log_loan loan;
-    struct retention r = {plog__lend(log, lock, &loan), rules->expiry_time, rules->high_watermark, NULL};
+    struct retention r = {plog__lend(log, lock, &loan), rules->expiry_time, rules->high_watermark, NULL,
+                          rules};
     int rc = plog__need(r.log, msg);
     bool rests = rc == 0 && count_expired(&r, rules) == 0;
     time_ms until = !rests ? 0 : rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
@@ -258,7 +264,7 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
     int rc = log->loaded ? plog__need_online(log, msg) : examine_idle(log, rules, lock, msg);
     if (rc || !log->loaded)
         return rc;
-    struct retention r = {log, rules->expiry_time, rules->high_watermark, lock};
+    struct retention r = {log, rules->expiry_time, rules->high_watermark, lock, rules};
     unsigned count = count_expired(&r, rules);
     if (count == 0)
         return 0;

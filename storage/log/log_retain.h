@@ -11,6 +11,7 @@ struct plog_retention {
     time_ms expiry_time;       // retention.ms counts back from here
     log_offset high_watermark; // nothing at or above it goes
     bool only_below_start;     // ignore retention.ms and retention.bytes; the log start does not move
+    time_ms *kept_for;         // may be NULL; takes the time of the segment at which retention.ms has stopped
 };
 // As plog_retain.
 int plog_retain_by(struct partition_log *log, const struct plog_retention *rules, struct plog_doomed *out,

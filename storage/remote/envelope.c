@@ -52,6 +52,14 @@ void envelope_end(struct strbuf *out)
     envelope_put32(out, crc32c(out->data, out->len));
 }
 
+void envelope_pad(struct strbuf *out, size_t len)
+{
+    out->len -= sizeof(uint32_t);
+    while (out->len + sizeof(uint32_t) < len)
+        strbuf_add_char(out, '\0');
+    envelope_end(out);
+}
+
 int envelope_open(struct envelope *e, struct slice bytes, const char magic[4], struct errmsg *msg)
 {
     *e = (struct envelope){.bad = true};

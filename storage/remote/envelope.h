@@ -21,6 +21,8 @@ void envelope_put64(struct strbuf *out, int64_t value);
 void envelope_put_bytes(struct strbuf *out, struct slice bytes); // a length of 4 bytes, then the bytes
 void envelope_put_id(struct strbuf *out, struct remote_id id);
 void envelope_end(struct strbuf *out);
+void envelope_pad(struct strbuf *out,
+                  size_t len); // extends a complete envelope with zeros, which readers skip
 
 // A read that fails sets `bad` and gives zero, so a decoder checks once, at its end.
 struct envelope {

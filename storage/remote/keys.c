@@ -125,3 +125,20 @@ bool remote_presence_name_parse(const char *key, struct remote_process *process)
     process->broker = (broker_id)id;
     return uuid_parse(slice_str(hyphen + 1), &process->incarnation);
 }
+
+const char *remote_identity_directory(const char *cluster, char out[REMOTE_KEY_BYTES])
+{
+    (void)snprintf(out, REMOTE_KEY_BYTES, "%s/store/", cluster);
+    return out;
+}
+
+const char *remote_identity_key(const char *cluster, uint64_t id, char out[REMOTE_KEY_BYTES])
+{
+    (void)snprintf(out, REMOTE_KEY_BYTES, "%s/store/%016" PRIx64, cluster, id);
+    return out;
+}
+
+bool remote_identity_name_parse(const char *key, uint64_t *id)
+{
+    return remote_hex_parse(slice_str(last_name(key)), id) && *id != 0;
+}

@@ -6,8 +6,9 @@
 //   CLUSTER/TOPIC-ID/PARTITION/head/shared-BRANCH             two histories use the branch: delete nothing
 //   CLUSTER/TOPIC-ID/PARTITION/BRANCH/SEQUENCE-NONCE.KIND     segment, page or manifest
 //   CLUSTER/presence/BROKER-INCARNATION                       a broker's process that may be running
+//   CLUSTER/store/ID                                          an identity of the store
 //
-// SEQUENCE has 20 decimal digits; NONCE and BRANCH have 16 hex digits.
+// SEQUENCE has 20 decimal digits; NONCE, BRANCH and ID have 16 hex digits.
 #ifndef KRAFT_STORAGE_REMOTE_KEYS_H
 #define KRAFT_STORAGE_REMOTE_KEYS_H
 
@@ -37,11 +38,14 @@ const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_
 const char *remote_presence_directory(const char *cluster, char out[REMOTE_KEY_BYTES]);
 const char *remote_presence_key(const char *cluster, const struct remote_process *process,
                                 char out[REMOTE_KEY_BYTES]);
+const char *remote_identity_directory(const char *cluster, char out[REMOTE_KEY_BYTES]);
+const char *remote_identity_key(const char *cluster, uint64_t id, char out[REMOTE_KEY_BYTES]);
 
 // The parsers read the last name of a listed key. False: Kraft does not write such a name.
 bool remote_object_name_parse(const char *key, struct remote_id *id, enum remote_kind *kind);
 bool remote_marker_name_parse(const char *key, struct remote_id *id, uint64_t *branch);
 bool remote_shared_name_parse(const char *key, uint64_t *branch);
 bool remote_presence_name_parse(const char *key, struct remote_process *process);
+bool remote_identity_name_parse(const char *key, uint64_t *id);
 
 #endif

@@ -199,3 +199,30 @@ int remote_page_load(struct object_store *s, const struct remote_entry *summary,
     remote_manifest_fini(out);
     return err_set(msg, ERR_CORRUPT, "%s does not match the manifest that names it", key);
 }
+
+static int visit_segments(const struct remote_manifest *m, log_offset from, remote_segment_cb *each,
+                          void *data)
+{
+    int rc = 0;
+    for (uint32_t i = remote_entry_search(m->segments, m->segments_count, from);
+         rc == 0 && i < m->segments_count; i++)
+        rc = each(data, &m->segments[i]);
+    return rc;
+}
+
+int remote_segments_each(struct object_store *s, const struct remote_head *head, partition_id partition,
+                         log_offset from, remote_segment_cb *each, void *data, const struct store_call *call,
+                         struct errmsg *msg)
+{
+    struct remote_manifest m;
+    int rc = remote_manifest_load(s, head, partition, &m, call, msg);
+    for (uint32_t i = remote_entry_search(m.pages, m.pages_count, from); rc == 0 && i < m.pages_count; i++) {
+        struct remote_manifest page;
+        rc = remote_page_load(s, &m.pages[i], partition, &page, call, msg);
+        rc = rc ? rc : visit_segments(&page, from, each, data);
+        remote_manifest_fini(&page);
+    }
+    rc = rc ? rc : visit_segments(&m, from, each, data);
+    remote_manifest_fini(&m);
+    return rc;
+}

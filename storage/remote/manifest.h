@@ -45,6 +45,13 @@ int remote_manifest_load(struct object_store *s, const struct remote_head *head,
 int remote_page_load(struct object_store *s, const struct remote_entry *summary, partition_id partition,
                      struct remote_manifest *out, const struct store_call *call, struct errmsg *msg);
 
+// Calls `each` for the head's segments that end above `from`, in order. A non-zero result ends the walk and
+// is returned.
+typedef int remote_segment_cb(void *data, const struct remote_entry *segment);
+int remote_segments_each(struct object_store *s, const struct remote_head *head, partition_id partition,
+                         log_offset from, remote_segment_cb *each, void *data, const struct store_call *call,
+                         struct errmsg *msg);
+
 // `kind` is REMOTE_MANIFEST or REMOTE_PAGE. The bytes hold `id`, so that a misplaced object is noticed.
 void remote_manifest_encode(const struct remote_manifest *m, enum remote_kind kind, struct remote_id id,
                             struct strbuf *out);

@@ -6,6 +6,7 @@ storage_sources += files(
   'directory_store.c',
   'envelope.c',
   'footer.c',
+  'guarded_store.c',
   'keys.c',
   'manifest.c',
   'marker.c',

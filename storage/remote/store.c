@@ -43,7 +43,8 @@ void store_close(struct object_store *s)
 
 void store_cancel(struct object_store *s)
 {
-    atomic_store(&s->canceled, true);
+    for (; s; s = s->inner)
+        atomic_store(&s->canceled, true);
 }
 
 const char *store_location(const struct object_store *s)
@@ -161,6 +162,12 @@ void store_read_stats(struct object_store *s, struct store_stats *out)
     for (int kind = 0; kind < STORE_OPERATIONS; kind++)
         out->failing |= s->failed_at[kind] != 0 && (at - s->failed_at[kind]) / 1000 < STORE_FAILING_MS;
     mutex_unlock(&s->lock);
+    if (!s->inner)
+        return;
+    mutex_lock(&s->inner->lock);
+    for (int kind = 0; kind < STORE_OPERATIONS; kind++)
+        out->operations[kind].retries = s->inner->stats.operations[kind].retries;
+    mutex_unlock(&s->inner->lock);
 }
 
 int store_put(struct object_store *s, const char *key, const struct rope *body, const struct store_call *call,

@@ -80,7 +80,8 @@ int store_explore(struct object_store *s, const char *directory, store_entry_cb 
 // Where the objects are, for messages: "s3://bucket/prefix" or a path. Holds no secret.
 const char *store_location(const struct object_store *s);
 
-// Makes all calls, running or future, fail with ERR_CANCELED. The server calls it when it stops. Any thread.
+// Makes all calls, running or future, fail with ERR_CANCELED. The server calls it when it stops. Any thread;
+// NULL is allowed.
 void store_cancel(struct object_store *s);
 void store_close(struct object_store *s); // after all calls have returned; NULL is allowed
 

@@ -25,6 +25,7 @@ struct store_ops {
 // The first member of an implementation's struct.
 struct object_store {
     const struct store_ops *ops;
+    struct object_store *inner;          // of a guarded store; else NULL
     char *location;                      // see store_location
     mono_us (*clock)(void);              // times the calls; NULL: they are not timed
     atomic_bool canceled;                // by store_cancel

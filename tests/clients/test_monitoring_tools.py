@@ -90,6 +90,7 @@ def test_the_alerts_of_tiered_storage_fire_only_for_lasting_trouble(tmp_path):
     deletions = 'kafka_server_brokertopicmetrics_remotedeleteerrors_total'
     cases = [('KraftTierFailing', {errors: '0+1x30'}), ('KraftTierFailing', {'kraft_tier_failing_partitions{topic="t"}': '1x30'}),
              ('KraftTierFailing', {deletions: '0+2x30'}), (None, {deletions: '0x24 1x5'}),
+             ('KraftTierFailing', {'kraft_tier_blocked_replicas': '1x30'}), ('KraftTopicNeedUnmet', {'kraft_log_unmet_topics': '1x30'}),
              ('KraftTierUploadsLate', {'kraft_tier_upload_lag_seconds{topic="t"}': '0+60x30'}), ('KraftTierReadsSlow', {calls: '0+10x30', seconds: '0+30x30'}),
              (None, {errors: '0x24 1x5', calls: '0+10x30', seconds: '0+1x30'}), (None, {calls: '5x30', seconds: '99x30'})]
     tests = [{'interval': '1m', 'input_series': [{'series': name, 'values': values} for name, values in series.items()],

@@ -40,7 +40,7 @@ def refusal(node, *arguments):
 
 
 def objects(directory):
-    return {path: path.read_bytes() for path in pathlib.Path(directory).rglob('*') if path.is_file() and path.parent.name != 'presence'}
+    return {path: path.read_bytes() for path in pathlib.Path(directory).rglob('*') if path.is_file() and path.parent.name not in ('presence', 'store')}
 
 
 def listed(node, topic, timestamp, partition=0):

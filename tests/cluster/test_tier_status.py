@@ -121,6 +121,13 @@ def test_a_broker_without_a_store_says_so(cluster, settings):
     assert shows(status(node)['brokers'], state='no store', store=None)
     until('the topic', lambda: shows(status(node)['topics'], topic='orders', state='no store', remote_bytes=0))
     until('the warning', lambda: 'all records stay on the local disks' in node.log_tail(1000))
+    assert 'orders: it is tiered' in ' '.join(status(node)['problems']) and 'this broker cannot do' in node.log_tail(1000)
+    assert 'orders: it is tiered' in kraft.admin(node.address, 'health').stdout
+    assert Metrics(node).values('kraft_log_unmet_topics') == [1]
+    until('the console', lambda: "Broker 1 cannot do what a topic's configs ask for" in problems(node))
+    write(node, 2)
+    until('the backlog', lambda: shows(status(node)['topics'], state='failing', pending_bytes=len(BATCH)))
+    assert kraft.admin(node.address, 'health', check=False).returncode == 1
 
 
 @pytest.mark.extended

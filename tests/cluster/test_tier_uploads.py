@@ -2,6 +2,7 @@
 """Uploads by real nodes: large segments, Kafka's own tiered partitions, and metadata that is older than the store."""
 import json
 import os
+import re
 import shutil
 import struct
 import time
@@ -26,7 +27,9 @@ def settings(store):
 
 
 def names(store, pattern='*'):
-    return [Path(folder, name) for folder, _, files in os.walk(store) for name in files if Path(name).match(pattern)]
+    """Without the store's identity, which stays for good."""
+    found = [Path(folder, name) for folder, _, files in os.walk(store) for name in files if Path(name).match(pattern)]
+    return [path for path in found if not re.fullmatch(r'[^/]+/store/\w+', str(path.relative_to(store)))]
 
 
 def listed(node, topic, what):
@@ -93,6 +96,14 @@ def lift_size_limit(node, topic):
     kraft.wait_for('new limit', lambda: '4000' not in json.dumps(disaster.ask(node, 'configs', 'describe', '--topic', topic)))
 
 
+def health(node):
+    return kraft.admin(node.address, 'health', check=False).stdout
+
+
+def resume_cleanup(node):
+    kraft.admin(node.address, 'cleanup', 'resume')
+
+
 def back_up(node, path):
     disaster.ask(node, 'quorum', 'backup', path)
     return path
@@ -150,8 +161,6 @@ def test_a_restore_adopts_the_heads_that_its_backup_lacks(cluster, tmp_path):
     node.stop()
     disaster.lose_metadata(node)
     disaster.succeed('restore', node, '--backup', backup)
-    node.extra['log.retention.check.interval.ms'] = 86400000  # as the manual advises
-    node.write_config()
     node.start()
     kraft.wait_for('adoption', lambda: listed(node, 'old', remote_wire.NEXT_UPLOAD) == 9)
     for topic in 'old', 'young':
@@ -161,6 +170,9 @@ def test_a_restore_adopts_the_heads_that_its_backup_lacks(cluster, tmp_path):
     replicated.Brokers([node]).produce('old', batch_of([value(10)]))
     kraft.wait_for('upload', lambda: listed(node, 'old', remote_wire.NEXT_UPLOAD) == 10)  # retention comes before it
     assert listed(node, 'old', remote_wire.EARLIEST) == 0
+    assert 'cleanup resume' in health(node)
+    resume_cleanup(node)
+    kraft.wait_for('the old limit', lambda: listed(node, 'old', remote_wire.EARLIEST) > 0)
 
     with wire.Client(node.port) as client:
         client.delete_topics(['old', 'young'])
@@ -181,7 +193,7 @@ def test_a_backup_that_starts_a_second_cluster_harms_neither(cluster, tmp_path):
         second = other.add(1, extra=settings(store))
         second.write_config()
         disaster.succeed('restore', second, '--backup', backup)
-        second.start()
+        resume_cleanup(second.start())
         first.start()
         kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 5)
         fill(second, 't', 5, 9, b'b')
@@ -209,7 +221,7 @@ def test_a_second_cluster_from_a_backup_cannot_delete_an_idle_tier(cluster, tmp_
         second = other.add(1, extra=settings(store))
         second.write_config()
         disaster.succeed('restore', second, '--backup', backup)
-        second.start()
+        resume_cleanup(second.start())
         kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 3)
         fill(second, 't', 3, 6, b'b')
         with wire.Client(second.port) as client:
@@ -254,7 +266,7 @@ def test_a_restore_does_not_adopt_the_head_of_a_second_cluster(cluster, tmp_path
         """Returns once the leader has committed a head."""
         before = markers()
         disaster.succeed('restore', node, '--backup', backup)
-        node.start()
+        resume_cleanup(node.start())
         kraft.wait_for('claim', lambda: markers() - before)
 
     store = tmp_path / 'store'
@@ -283,3 +295,40 @@ def test_a_restore_does_not_adopt_the_head_of_a_second_cluster(cluster, tmp_path
     restore(first, late)
     fill(first, 't', 4, 5)
     check_values(first, 't', [value(offset) for offset in range(5)])
+
+
+def test_a_restored_topic_whose_tier_was_deleted_takes_writes(cluster, tmp_path):
+    store = tmp_path / 'store'
+    node = cluster.single(extra=settings(store))
+    create(node, 't')
+    fill(node, 't', 0, 4)
+    backup = back_up(node, tmp_path / 'backup')
+    with wire.Client(node.port) as client:
+        client.delete_topics(['t'])
+    kraft.wait_for('empty store', lambda: not names(store))
+    node.stop()
+    disaster.lose_metadata(node)
+    assert 'that the store still has' in disaster.succeed('restore', node, '--backup', backup)
+    node.start()
+    kraft.wait_for('an empty tier', lambda: listed(node, 't', remote_wire.EARLIEST) == 3)
+    assert replicated.Brokers([node]).produce('t', batch_of([value(3)])) == 3
+
+
+def test_an_empty_mount_point_is_not_used_until_it_is_adopted(cluster, tmp_path):
+    store = tmp_path / 'store'
+    node = cluster.single(extra=settings(store))
+    create(node, 'old')
+    fill(node, 'old', 0, 4)
+    node.stop()
+    store.rename(tmp_path / 'share')
+    store.mkdir()
+    create(node.start(), 'new')
+    for offset in range(4):
+        replicated.Brokers([node]).produce('new', batch_of([value(offset)]))
+    kraft.wait_for('the problem', lambda: "not the cluster's store" in health(node))
+    assert kraft.admin(node.address, 'tier', 'status', check=False).returncode == 1
+    assert not list(store.iterdir()) and listed(node, 'new', remote_wire.LOCAL_START) == 0
+
+    assert "is now the cluster's store" in kraft.admin(node.address, 'tier', 'adopt', '1').stdout
+    fill(node, 'new', 4, 5)
+    kraft.wait_for('the loss', lambda: 'old-0: the store has lost the manifest' in health(node))

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
 //
-// It uses only standard APIs, to which Kraft adds the broken links.
-// A check that the user lacks the rights for is reported as not made.
+// It works against Apache Kafka too. A check that the user lacks the rights for is reported as not made.
 #include <stdarg.h>
 
 #include "core/protocol/gen/describe_cluster_request.h"
@@ -14,6 +13,7 @@
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/group_client.h"
+#include "tools/kraft-admin/health_logs.h"
 #include "tools/kraft-admin/quorum.h"
 #include "tools/kraft-admin/waiting.h"
 
@@ -116,6 +116,8 @@ static bool check_broker(struct health *h, broker_id id)
         else if (!slice_is_null(kp_tag_get(&r.results[i].unknown_tags, KP_TAG_DIR_FULL)))
             add_problem(h, "log_dir_full", "broker %d: the disk of " SLICE_FMT " is full", id,
                         SLICE_ARG(r.results[i].log_dir));
+    if (rc == 0 && h->may_describe)
+        health_check_logs(h->a, id, h->report);
     return rc == 0;
 }
 
@@ -215,8 +217,8 @@ static int survey(struct health *h)
         return admin_failed(a, rc);
     if (cluster.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
-    h->report = json_pack("{s:b, s:o, s:n, s:[]}", "healthy", false, "cluster_id",
-                          admin_text(cluster.cluster_id), "controller", "problems");
+    h->report = json_pack("{s:b, s:o, s:n, s:[], s:[]}", "healthy", false, "cluster_id",
+                          admin_text(cluster.cluster_id), "controller", "problems", "warnings");
     json_object_clear(h->moving);
     check_quorum(h);
     check_brokers(h, &cluster);
@@ -244,10 +246,12 @@ static void print_report(struct admin *a, json_t *report)
     static const struct view verdict = {
         .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
                 "{partitions} partition{partitions#}, active controller {controller|unknown}"};
-    static const struct view problem = {.line = "  {message}"};
+    static const struct view problem = {.line = "  {message}"}, warning = {.line = "  warning: {message}"};
     (void)admin_print(a, json_incref(report), &verdict);
-    if (!a->json)
+    if (!a->json) {
         view_print(&problem, json_object_get(report, "problems"), stdout);
+        view_print(&warning, json_object_get(report, "warnings"), stdout);
+    }
     if (!json_is_true(json_object_get(report, "complete")))
         (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster");
 }

@@ -2,6 +2,7 @@
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/cleanup.h"
 #include "tools/kraft-admin/tier.h"
 
 static const struct admin_verb *const groups[] = {health_verbs,
@@ -20,6 +21,8 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   tier_status_verbs,
                                                   tier_check_verbs,
                                                   tier_restore_verbs,
+                                                  tier_adopt_verbs,
+                                                  cleanup_verbs,
                                                   groups_verbs,
                                                   txn_verbs,
                                                   configs_verbs,
@@ -81,7 +84,7 @@ static const struct args_section sections[] = {
     {"Groups and transactions", "groups,txn"},
     {"Access", "users,acls,quotas"},
     {"Brokers and replicas", "brokers list,brokers describe,brokers,brokers unregister,rebalance,partitions"},
-    {"Storage", "log-dirs,tier,replay"},
+    {"Storage", "log-dirs,tier,cleanup,replay"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
     {"Benchmarks", "bench"},
     {0},

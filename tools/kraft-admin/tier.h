@@ -5,6 +5,7 @@
 
 #include "tools/kraft-admin/admin.h"
 
-extern const struct admin_verb tier_check_verbs[], tier_restore_verbs[], tier_status_verbs[];
+extern const struct admin_verb tier_adopt_verbs[], tier_check_verbs[], tier_restore_verbs[],
+    tier_status_verbs[];
 
 #endif

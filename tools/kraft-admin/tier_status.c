@@ -43,6 +43,8 @@ static void add_broker(struct survey *s, broker_id id, const char *state, const 
     if (r->failing)
         add_problem(s, arena_printf(&s->a->arena, "broker %d, %s ago: " SLICE_FMT, id,
                                     units_duration(r->last_error_age_ms).text, SLICE_ARG(r->last_error)));
+    if (r->unmet_topics > 0 && slice_is_null(r->location))
+        add_problem(s, arena_printf(&s->a->arena, "broker %d: " SLICE_FMT, id, SLICE_ARG(r->unmet_need)));
     if (slice_is_null(s->location))
         s->location = r->location;
     else if (!slice_is_null(r->location) && !slice_equal(s->location, r->location))
@@ -68,11 +70,12 @@ static void ask_broker(struct survey *s, broker_id id, report *out)
 // Sets what the rows of topics and partitions have in common.
 static json_t *make_row(struct slice topic, const partition_report *p)
 {
-    return json_pack("{s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:o}", "topic", admin_text(topic), "state",
-                     admin_text(slice_is_null(p->error) ? p->state : SLICE_LIT("failing")), "local_bytes",
-                     number_or_null(p->local_bytes), "remote_bytes", (json_int_t)p->remote_bytes,
-                     "remote_segments", (json_int_t)p->remote_segments, "pending_bytes",
-                     (json_int_t)p->pending_bytes, "pending_segments", (json_int_t)p->pending_segments,
+    return json_pack("{s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "topic", admin_text(topic),
+                     "state", admin_text(slice_is_null(p->error) ? p->state : SLICE_LIT("failing")),
+                     "local_bytes", number_or_null(p->local_bytes), "remote_bytes",
+                     (json_int_t)p->remote_bytes, "remote_segments", (json_int_t)p->remote_segments,
+                     "pending_bytes", (json_int_t)p->pending_bytes, "pending_segments",
+                     (json_int_t)p->pending_segments, "missing_segments", (json_int_t)p->missing_segments,
                      "lag_ms", (json_int_t)p->lag_ms, "error", admin_text(p->error));
 }
 
@@ -102,6 +105,7 @@ static void add_to_sum(partition_report *sum, const partition_report *p)
     sum->remote_segments = add_sizes(sum->remote_segments, p->remote_segments);
     sum->pending_bytes = add_sizes(sum->pending_bytes, p->pending_bytes);
     sum->pending_segments = add_sizes(sum->pending_segments, p->pending_segments);
+    sum->missing_segments = add_sizes(sum->missing_segments, p->missing_segments);
     sum->lag_ms = p->lag_ms > sum->lag_ms ? p->lag_ms : sum->lag_ms;
     if (slice_is_null(sum->state) || !slice_equal_str(p->state, "tiered"))
         sum->state = p->state;

@@ -269,7 +269,8 @@ static void note_dropped_topics(const struct recovery *r, const struct image *ke
     hmap_init(&noted, HMAP_UUID);
     for (size_t i = 0; i < r->copies_count; i++) {
         for (const struct image_topic *t = NULL; (t = image_topic_next(r->copies[i]->image, t)) != NULL;) {
-            if (image_topic(kept, topic_id(t)) || hmap_get_uuid(&noted, topic_id(t)))
+            if (image_topic(kept, topic_id(t)) || r->copies[i] == r->source->copy ||
+                hmap_get_uuid(&noted, topic_id(t)))
                 continue;
             (void)hmap_put_uuid(&noted, topic_id(t), &noted);
             if (++count <= DROPPED_TOPICS_SHOWN)
@@ -326,9 +327,11 @@ static int found(struct recovery *r, struct errmsg *msg)
         f.image = image;
         f.end_offset = image_offset(image) + 1;
         f.term = plan.generation;
-        if (!r->restore)
-            note_dropped_topics(r, image, &notes);
+        note_dropped_topics(r, image, &notes);
         print_plan(r, &f, &notes);
+        if (founding_pauses_cleanup(&plan))
+            printf("Configs may have changed since this copy, so retention and compaction will be paused.\n"
+                   "Check the configs, then run: kraft-admin cleanup resume\n");
     }
     if (err == 0 && args_flag(r->args, "dry-run")) {
         printf("This was a dry run; nothing was changed.\n");

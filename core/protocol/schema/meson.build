@@ -85,6 +85,7 @@ schema_files = files(
   'join_group.schema',
   'kraft/alter_move_plan.schema',
   'kraft/await_probe.schema',
+  'kraft/adopt_store.schema',
   'kraft/commit_remote_heads.schema',
   'kraft/copy_metadata.schema',
   'kraft/describe_broker_stats.schema',

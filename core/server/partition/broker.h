@@ -155,11 +155,12 @@ struct broker {
     struct node_task upkeep_task; // starts upkeep on the first data loop
     struct node_task stop_task;   // stops it; both can be posted at the same time
 
-    struct object_store *store;    // of tiered storage; NULL: none is configured
-    struct tier *tier;             // its write side (core/server/tier); NULL without a store
-    struct disk_stats *disk_stats; // for each log directory; may be NULL
-    struct node_pool *pool_stats;  // of DescribeBrokerStats
-    atomic_int stats_collections;  // such requests in progress
+    struct object_store *store;            // of tiered storage; NULL: none is configured
+    struct store_identity *store_identity; // guards `store`
+    struct tier *tier;                     // its write side (core/server/tier); NULL without a store
+    struct disk_stats *disk_stats;         // for each log directory; may be NULL
+    struct node_pool *pool_stats;          // of DescribeBrokerStats
+    atomic_int stats_collections;          // such requests in progress
 };
 #define BROKER_MAGIC 0x42524f4bu
 

@@ -3,7 +3,9 @@
 //
 //  1. Have the records repaired that the replica had left to the store, if the store has dropped them.
 //  2. Copy the head. If only the epoch history contradicts it, ask the batches, and believe them.
-//  3. Without the locks, read the manifest and the last footer.
+//  3. Without the locks, read the manifest and the last footer. Before a restart, also look for the objects
+//  of
+//     the local records.
 //  4. If the log does not fit, set aside what the tier does not have, and restart the log at the remote end.
 //  5. As leader, write the markers that were lost with the old end of the log.
 //
@@ -30,6 +32,9 @@ struct attempt {
     struct remote_head head;     // at the second step
     struct remote_footer footer; // of its last segment; empty if it has none
     bool restored;               // that segment is another topic's, whose producers mean nothing here
+    log_offset local_start;      // at the second step
+    log_offset checked_end;      // the local records below it have their objects in the store
+    bool restarts;               // the log did not fit at the second step
     struct wake_list wl;         // sent at the end
     struct errmsg *why;          // the caller's
 };
@@ -107,6 +112,9 @@ static int begin_locked(struct attempt *a)
     }
     if (a->follow_epoch >= 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS)
         return err_set(a->why, ERR_AGAIN, "the leader's log starts above the remote end known here");
+    a->restarts = (p->realigning || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS;
+    a->local_start = partition_local_start_locked(p);
+    a->checked_end = p->state.log_end;
     return 0;
 }
 
@@ -129,6 +137,31 @@ static int read_footer(struct attempt *a)
     }
     remote_manifest_fini(&manifest);
     return err;
+}
+
+// ERR_EXISTS ends the walk.
+static int check_object_cb(void *data, const struct remote_entry *segment)
+{
+    struct attempt *a = data;
+    struct remote_footer footer;
+    if (segment->base >= a->checked_end)
+        return ERR_EXISTS;
+    int err = remote_footer_load(a->p->manager->broker->store, segment, a->p->index, &footer, NULL, a->why);
+    remote_footer_fini(&footer);
+    if (err != ERR_NOTFOUND && err != ERR_CORRUPT)
+        return err;
+    a->checked_end = segment->base > a->local_start ? segment->base : a->local_start;
+    return ERR_EXISTS;
+}
+
+// A restart empties the log, which may have the last copy of an object that the store has lost.
+static int check_objects(struct attempt *a)
+{
+    if (!a->restarts || a->local_start >= a->checked_end)
+        return 0;
+    int err = remote_segments_each(a->p->manager->broker->store, &a->head, a->p->index, a->local_start,
+                                   check_object_cb, a, NULL, a->why);
+    return err == ERR_EXISTS ? 0 : err;
 }
 
 // ---- the restart ----------------------------------------------------------------------------------------
@@ -204,6 +237,9 @@ static int restart_locked(struct attempt *a)
     log_offset old_end = p->state.log_end;
     struct plog_anchor anchor = anchor_of(a);
     log_offset shared = shared_end(p, &anchor);
+    log_offset start = partition_local_start_locked(p);
+    if (a->checked_end < shared)
+        shared = a->checked_end > start ? a->checked_end : start;
     int err = shared < old_end ? set_aside_locked(a, shared) : 0;
     if (err == ERR_AGAIN)
         return err;
@@ -290,7 +326,7 @@ static int finish_locked(struct attempt *a)
     if (err != 0)
         return err;
     if ((p->realigning || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS)
-        err = restart_locked(a);
+        err = a->restarts ? restart_locked(a) : err_set(a->why, ERR_AGAIN, "the replica has changed");
     bool fits = err == 0 && a->head.objects > 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS;
     if (fits && partition_lacks_epochs_locked(p) && plog_start_offset(p->log) <= a->head.end) {
         struct plog_anchor anchor = anchor_of(a);
@@ -300,8 +336,7 @@ static int finish_locked(struct attempt *a)
         int failed = end_transactions_locked(a);
         err = err != 0 ? err : failed;
     }
-    p->tier->confirmed |= a->head.objects > 0 && p->tier->head.start < a->head.end;
-    p->tier->wants_confirmation = false;
+    p->tier->sought_epochs |= a->head.objects > 0 && p->tier->head.start < a->head.end;
     partition_tier_review_locked(p, &a->wl);
     partition_wake_watches_locked(p, 0, true, &a->wl);
     return err;
@@ -327,6 +362,8 @@ int partition_realign(struct partition *p, leader_epoch follow_epoch, struct err
         err = run_locked(&a, begin_locked);
     if (err == 0)
         err = read_footer(&a);
+    if (err == 0)
+        err = check_objects(&a);
     if (err == 0)
         err = run_locked(&a, finish_locked);
     remote_footer_fini(&a.footer);

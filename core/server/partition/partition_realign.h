@@ -6,7 +6,7 @@
 #include "core/server/partition/partition.h"
 
 // Restarts the log at the remote end if it does not fit the head and the replica leads, or follows in
-// `follow_epoch` (-1: a follower's log is left alone). Also confirms that this broker's store has the tier,
+// `follow_epoch` (-1: a follower's log is left alone). Also
 // restores lost epochs, starts the repair of records that have left the store, and has a leader end the
 // transactions that are open at the remote end.
 //

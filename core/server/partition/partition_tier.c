@@ -140,18 +140,26 @@ static bool lacks_markers(const struct partition *p)
     return false;
 }
 
+static bool is_online(const struct partition *p)
+{
+    return !p->deleted && p->log != NULL && !log_dir_is_offline(plog_dir(p->log));
+}
+
+bool partition_needs_realignment_locked(const struct partition *p)
+{
+    if (!is_online(p))
+        return false;
+    if (p->realigning || partition_start_to_reclaim_locked(p) >= 0)
+        return true;
+    bool leads = p->state.role == REPLICA_LEADER;
+    return has_objects(p) &&
+           ((leads && lacks_markers(p)) ||
+            ((leads || p->tier->has_expired) && !p->tier->sought_epochs && partition_lacks_epochs_locked(p)));
+}
+
 bool partition_needs_realigner_locked(const struct partition *p)
 {
-    if (p->deleted || p->log == NULL || log_dir_is_offline(plog_dir(p->log)))
-        return false;
-    if (partition_start_to_reclaim_locked(p) >= 0)
-        return true;
-    if (p->realigning || !has_objects(p))
-        return p->realigning;
-    if (p->state.role != REPLICA_LEADER)
-        return p->tier->wants_confirmation;
-    return p->tier->wants_confirmation || lacks_markers(p) ||
-           (!p->tier->confirmed && partition_lacks_epochs_locked(p));
+    return partition_needs_realignment_locked(p) || (is_online(p) && p->tier->has_expired);
 }
 
 // An idle log is not loaded for this; the rest follows when it is.
@@ -191,7 +199,7 @@ void partition_tier_note_damage_locked(struct partition *p)
     if (!has_objects(p) || partition_expects_repair_locked(p) ||
         !partition_next_damage_locked(p, 0, &first) || first.to > p->tier->head.end)
         return;
-    p->tier->wants_confirmation = true;
+    p->tier->has_expired = true;
     partition_tier_review_locked(p, NULL);
 }
 
@@ -281,8 +289,7 @@ void partition_set_head(struct partition *p, const struct remote_head *head, str
     // After the metadata was lost, a first head that has objects was found in the store.
     if (partition_head_locked(p) == NULL && head->objects > 0 && head->generation > 0 && p->log != NULL)
         p->state.log_start = lower(p->state.log_start, higher(head->start, plog_prefix_start(p->log)));
-    // A leader proves that it has the same store by reading the last manifest. An empty tier has none.
-    p->tier->confirmed &= head->branch == p->tier->head.branch && head->start < p->tier->head.end;
+    p->tier->sought_epochs &= head->branch == p->tier->head.branch && head->start < p->tier->head.end;
     p->tier->head = *head;
     partition_tier_review_locked(p, wl);
     partition_wake_watches_locked(p, 0, true, wl);

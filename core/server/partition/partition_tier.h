@@ -19,9 +19,9 @@ struct partition_tier {
     log_offset
         vouched_end;     // the batches, unlike the epoch history, do not contradict the head that ends here
     time_ms rests_until; // local retention takes nothing from the idle log before then
-    bool confirmed;      // this broker has read the tier from its own store since it was last empty
-    bool wants_confirmation; // local retention waits for that
-    bool queued;             // the realigner has a job for the partition
+    bool sought_epochs;  // the tier's last footer was read for lost epochs, so it is no use to wait for them
+    bool has_expired;    // local segments may go once the realigner has found their objects
+    bool queued;         // the realigner has a job for the partition
 };
 
 // NULL if the partition has none. Valid while the lock is held.
@@ -55,7 +55,9 @@ void partition_tier_reconfigure_locked(struct partition *p); // the topic's rule
 // does not fit the head stop serving, and hands work that needs the store to the realigner. `wl` may be NULL
 // if nobody can be waiting for the change.
 void partition_tier_review_locked(struct partition *p, struct wake_list *wl);
-// Whether the realigner has something to do for this replica.
+// Whether partition_realign has something to do for this replica.
+bool partition_needs_realignment_locked(const struct partition *p);
+// The same, or local_retention_release has.
 bool partition_needs_realigner_locked(const struct partition *p);
 // Whether the log lacks the leader epochs of remote records.
 bool partition_lacks_epochs_locked(const struct partition *p);

@@ -5,6 +5,7 @@
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/partition/local_retention.h"
 #include "core/server/partition/partition_realign.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
@@ -21,8 +22,9 @@ struct realignment {
     struct partition *partition; // one reference
     struct node_job job;         // one attempt
     struct node_timer timer;     // the pause after it
-    unsigned attempts;           // so far
-    bool finished;               // the partition needs no more
+    unsigned attempts;           // since it last made progress
+    struct errmsg failure; // of the last attempt, unless that was a quiet one. Under the realigner's lock
+    bool finished;         // the partition needs no more
 };
 
 struct realigner {
@@ -48,13 +50,12 @@ static void warn_locked(struct realignment *a, const char *reason)
 {
     struct broker *b = a->realigner->manager->broker;
     struct partition *p = a->partition;
-    const char *message = "cannot read the remote tier, so local segments are kept; retrying";
+    const char *message = "local segments are kept because their objects cannot be found; retrying";
     if (partition_start_to_reclaim_locked(p) >= 0)
         message = "cannot begin to copy the records that have left the store, retrying";
     else if (p->realigning)
         message = "the leader's log must restart at the remote end and cannot, retrying";
-    if (a->attempts > QUIET_FAILURES &&
-        log_limit_allow(&a->realigner->log_limit, node_clock(b->node), LOG_PERIOD_US, LOG_LINES, NULL))
+    if (log_limit_allow(&a->realigner->log_limit, node_clock(b->node), LOG_PERIOD_US, LOG_LINES, NULL))
         log_warn(b->log, "tier", message, "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
 }
 
@@ -64,18 +65,41 @@ static void attempt_work(struct node_job *job)
     struct partition *p = a->partition;
     struct errmsg why = {""};
     mutex_lock(&p->lock);
-    bool needed = partition_needs_realigner_locked(p), retains = p->tier->wants_confirmation;
+    bool misfits = partition_needs_realignment_locked(p), has_expired = p->tier->has_expired, dropped = false;
     mutex_unlock(&p->lock);
-    int err = needed ? partition_realign(p, -1, &why) : 0;
-    if (needed && retains && err == 0)
+    int err = misfits ? partition_realign(p, -1, &why) : 0;
+    if (err == 0 && has_expired)
+        err = local_retention_release(p, &dropped, &why);
+    if (dropped)
         replica_retain(p->manager, p);
-    a->attempts++;
+    a->attempts = dropped ? 1 : a->attempts + 1;
+    struct errmsg failure = {""};
     mutex_lock(&p->lock);
     a->finished = !partition_needs_realigner_locked(p);
     p->tier->queued = !a->finished;
-    if (err != 0 && err != ERR_CANCELED && !a->finished)
+    if (err != 0 && err != ERR_CANCELED && !a->finished && a->attempts > QUIET_FAILURES) {
         warn_locked(a, why.text);
+        (void)err_set(&failure, 0, "%s-%d: %s", plog_topic(p->log), p->index, why.text);
+    }
     mutex_unlock(&p->lock);
+    mutex_lock(&a->realigner->lock);
+    a->failure = failure;
+    mutex_unlock(&a->realigner->lock);
+}
+
+int32_t realigner_failures(struct replica_manager *m, struct errmsg *first)
+{
+    struct realigner *r = m->realigner;
+    int32_t count = 0;
+    mutex_lock(&r->lock);
+    LIST_FOR_EACH(node, &r->all)
+    {
+        const struct realignment *a = LIST_ENTRY(node, struct realignment, link);
+        if (a->failure.text[0] != '\0' && count++ == 0)
+            *first = a->failure;
+    }
+    mutex_unlock(&r->lock);
+    return count;
 }
 
 static void realignment_free(struct realignment *a)

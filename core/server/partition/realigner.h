@@ -3,6 +3,9 @@
 #ifndef KRAFT_SERVER_REALIGNER_H
 #define KRAFT_SERVER_REALIGNER_H
 
+#include <stdint.h>
+
+struct errmsg;
 struct node_pool;
 struct partition;
 struct replica_manager;
@@ -15,5 +18,8 @@ void realigner_destroy(struct realigner *r); // after the pools have ended
 void realigner_add_locked(struct realigner *r, struct partition *p);
 // For the fetchers, which repeat a restart by themselves. Any thread.
 struct node_pool *realigner_pool(struct replica_manager *m);
+
+// How many replicas keep failing, and the error of one of them. Any thread.
+int32_t realigner_failures(struct replica_manager *m, struct errmsg *first);
 
 #endif

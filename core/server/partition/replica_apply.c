@@ -11,9 +11,12 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/topic_needs.h"
 #include "core/server/partition/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_tiered.h"
+
+#define NEEDS_NAMED_MAX 10 // warnings for one image
 
 // One walk over a delta.
 struct applying {
@@ -26,6 +29,7 @@ struct applying {
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
+    unsigned needs_named;            // warnings so far
 };
 
 // Every use of a disk or of a partition's lock is one step.
@@ -450,12 +454,25 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
     partition_unref(p);
 }
 
+static void warn_of_unmet_need(struct applying *a, const struct image_topic *topic)
+{
+    const char *need =
+        a->needs_named < NEEDS_NAMED_MAX ? topic_unmet_need(a->m->broker, a->image, topic) : NULL;
+    if (need == NULL) {
+        return;
+    }
+    a->needs_named++;
+    log_warn(a->m->broker->log, "log", "a topic needs something that this broker cannot do",
+             "topic=" SLICE_FMT " reason=%s", SLICE_ARG(topic_name(topic)), need);
+}
+
 static struct topic_rules *rules_for(struct applying *a, const struct image_topic *topic)
 {
     if (a->topic != topic) {
         topic_rules_unref(a->rules);
         a->topic = topic;
         a->rules = topic_rules_make(a->image, &a->m->broker->settings, topic_name(topic));
+        warn_of_unmet_need(a, topic);
         if (a->rules->log->flush_ms != INT64_MAX) {
             atomic_store(&a->m->timed_flush, true);
         }

@@ -10,11 +10,16 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_retain.h"
 
+#define AHEAD_MS_MIN 60000 // a record time that is less far ahead is not worth a warning
+#define WARNINGS_PERIOD_US 600000000
+#define WARNINGS_PER_PERIOD 10
+
 struct replica_retention {
     struct mutex lock;            // guards what follows; no other lock is taken under it
     struct retention_clock clock; // the witnesses
     bool held_back;               // by a witness, when that was last logged
     int64_t wait_ms;              // kraft.log.retention.clock.wait.ms; constant
+    struct log_limit warnings;    // about record times; needs no lock
 };
 
 static struct clock_reading reading_of(const struct replica_manager *m, time_ms wall)
@@ -81,11 +86,23 @@ time_ms replica_retention_time_locked(struct replica_manager *m, const struct pa
     return node_wall(m->broker->node);
 }
 
+void replica_retention_note_kept_locked(struct replica_manager *m, const struct partition *p, time_ms newest)
+{
+    struct node *node = m->broker->node;
+    time_ms now = node_wall(node);
+    if (newest > now + AHEAD_MS_MIN && log_limit_allow(&m->retention->warnings, node_clock(node),
+                                                       WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
+        log_warn(m->broker->log, "log",
+                 "retention.ms waits for a record whose time is in the future; check the producers' clocks",
+                 "log=%s-%d ahead_ms=%lld", plog_topic(p->log), p->index, (long long)(newest - now));
+}
+
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
                                   struct wake_list *wl)
 {
-    time_ms now = node_wall(m->broker->node);
+    time_ms now = node_wall(m->broker->node), kept_for = -1;
     struct plog_retention rules = {.now = now,
+                                   .kept_for = &kept_for,
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
                                    .only_below_start = p->state.role != REPLICA_LEADER || p->resigned ||
@@ -94,6 +111,7 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
         rules.expiry_time = replica_retention_time_locked(m, p);
     unsigned count;
     int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
+    replica_retention_note_kept_locked(m, p, kept_for);
     if (count == 0)
         return err != 0 ? err : partition_save_log_start_locked(p);
     // Requests that are served during the renames must see the same start as the log.

@@ -106,7 +106,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     time_ms now = node_wall(m->broker->node);
     struct wake_list wl = {.count = 0};
     struct plog_doomed files = {0};
-    local_retention_run(p, now, &wl);
+    local_retention_run(p, &wl);
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {

@@ -22,6 +22,15 @@ static struct throttled_partitions throttled(const struct image *image, struct s
                                       self);
 }
 
+// Internal topics are still compacted: their coordinators read only the last value of a key.
+static void pause_cleanup(struct slice topic, struct log_config *log, struct tier_config *tier)
+{
+    log->retention_ms = log->retention_bytes = -1;
+    tier->local_retention_ms = tier->local_retention_bytes = -1;
+    if (!topic_name_is_internal(topic))
+        log->min_compaction_lag_ms = INT64_MAX;
+}
+
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,
                                      struct slice topic)
 {
@@ -53,8 +62,10 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     }
     struct topic_rules *r = mem_zalloc(sizeof *r);
     atomic_init(&r->refs, 1);
-    r->log = log_config_new(&log);
     tier_config_resolve(&chain, &r->tier);
+    if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY))
+        pause_cleanup(topic, &log, &r->tier);
+    r->log = log_config_new(&log);
     r->tier.enabled = r->tier.enabled && !topic_name_is_internal(topic);
     r->min_isr = c.min_insync_replicas;
     r->throttled_leaders = throttled(image, topic, "leader.replication.throttled.replicas", s->id);

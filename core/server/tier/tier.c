@@ -263,6 +263,8 @@ static void follow_config(struct tier *t, const struct image *image, const struc
         tier__presence_wake(t->presence, true);
         consider(t, image, id, index, false);
     }
+    if (c->type == TIER_RESOURCE && slice_equal_str(c->name, TIER_STORE_SECTION))
+        tier__presence_check_store(t->presence);
     const struct image_topic *topic =
         c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
     for (index = 0; topic && index < topic_partition_count(topic); index++)
@@ -311,7 +313,6 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
     t->presence_interval_ms = setting(t, NULL, "kraft.remote.log.presence.interval.ms");
     t->burial_delay_ms = b->settings.file_delete_delay_ms;
-    t->first_check = tier_after(t, b->settings.log_retention_check_ms);
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
     int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
     t->pool = pool_create_sized(b->node, POOL_TIER, threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);

@@ -259,7 +259,8 @@ static int cut_manifest(struct tier_turn *turn, struct remote_manifest *m, log_o
 }
 
 // The other history went on from our head and deleted its manifest. Its latest one lists our segments too,
-// except those that it has expired.
+// except those that it has expired. If it has deleted the whole tier, a leader with an empty log would
+// otherwise wait for ever.
 static int replace_manifest(struct tier_turn *turn)
 {
     const struct remote_head *head = &turn->task->head;
@@ -268,7 +269,13 @@ static int replace_manifest(struct tier_turn *turn)
     partition_id index = turn->task->key.index;
     int rc = remote_marker_load_latest(turn->store, &head->manifest.place, index, &latest, &turn->call,
                                        &turn->msg);
-    rc = rc ? rc : remote_manifest_load(turn->store, &latest.head, index, &m, &turn->call, &turn->msg);
+    if (rc == ERR_NOTFOUND && turn->view.realigning && turn->view.log_end == turn->view.local_start) {
+        tier__log(turn, LOG_LEVEL_WARN,
+                  "the restored remote records have been deleted; going on without them");
+        rc = 0;
+    } else if (rc == 0) {
+        rc = remote_manifest_load(turn->store, &latest.head, index, &m, &turn->call, &turn->msg);
+    }
     rc = rc ? rc : cut_manifest(turn, &m, head->end);
     struct remote_entry sum = remote_manifest_summary(&m);
     if (rc == 0 && sum.objects > 0 && sum.end != head->end)
@@ -296,8 +303,17 @@ int tier__load_manifest(struct tier_turn *turn, struct remote_manifest *out)
         return replace_manifest(turn);
     struct errmsg missing = turn->msg;
     rc = tier__check_branch(turn, NULL);
-    return rc ? rc
-              : err_set(&turn->msg, ERR_NOTFOUND,
-                        "%s; do all brokers use the same store, and does nothing else delete from it?",
-                        missing.text);
+    const struct tier_view *v = &turn->view;
+    if (rc)
+        return rc;
+    if (v->realigning || !v->config.enabled || v->config.frozen)
+        return err_set(&turn->msg, ERR_NOTFOUND, "the store has lost the manifest: %s", missing.text);
+    if (v->local_start > v->log_start)
+        return err_set(&turn->msg, ERR_NOTFOUND,
+                       "the store has lost the manifest. Put it back, or give up the offsets below %lld with "
+                       "'kraft-admin topics trim': %s",
+                       (long long)v->local_start, missing.text);
+    tier__log(turn, LOG_LEVEL_WARN, "the store has lost the manifest; uploading all records again");
+    tier__propose_off(turn); // the next turn begins a new tier
+    return ERR_FENCED;
 }

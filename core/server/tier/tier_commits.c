@@ -6,6 +6,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
+#include "core/server/partition/store_identity.h"
 
 #define COMMIT_TIMEOUT_MS 15000 // then the tasks report an error, and send the same proposals again
 
@@ -18,6 +19,7 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     kp_commit_remote_heads_request_init(&q);
     q.broker_id = t->broker->settings.id;
     q.broker_epoch = atomic_load(&t->broker->epoch);
+    q.store_id = (int64_t)store_identity_found(t->broker->store_identity);
     size_t count = 0;
     LIST_FOR_EACH(it, &t->sent)
     {

@@ -6,6 +6,13 @@
 
 #include "core/server/tier/tier_priv.h"
 
+static void set_backlog(const struct plog_backlog *backlog, time_ms now, struct tier_figures *out)
+{
+    out->pending_bytes = backlog->bytes;
+    out->pending_segments = backlog->segments;
+    out->lag_ms = backlog->due_since < now ? now - backlog->due_since : 0;
+}
+
 static void add_leader_figures(struct tier *t, const struct partition *p, struct tier_figures *out)
 {
     struct tier_key key = {p->topic_id, p->index, 0};
@@ -14,12 +21,30 @@ static void add_leader_figures(struct tier *t, const struct partition *p, struct
     const struct tier_task *task = hmap_get(&t->tasks, slice_of(&key, sizeof key));
     if (task) {
         const char *error = task->work.error ? task->work.error : task->cleanup.error;
-        out->pending_bytes = task->backlog.bytes;
-        out->pending_segments = task->backlog.segments;
-        out->lag_ms = task->backlog.due_since < now ? now - task->backlog.due_since : 0;
+        set_backlog(&task->backlog, now, out);
         (void)snprintf(out->error, sizeof out->error, "%s", error ? error : "");
+        out->missing_segments = task->loss.segments;
+        if (!error && task->loss.segments > 0)
+            (void)snprintf(
+                out->error, sizeof out->error,
+                "the store has lost %lld of the segments between offsets %lld and %lld. Put them back, "
+                "or give them up with 'kraft-admin topics trim'",
+                (long long)task->loss.segments, (long long)task->loss.base, (long long)task->loss.end - 1);
     }
     mutex_unlock(&t->lock);
+}
+
+// Without a store there is no task that measures it.
+static void add_backlog(struct broker *b, struct partition *p, log_offset remote_end,
+                        struct tier_figures *out)
+{
+    time_ms now = node_wall(b->node);
+    struct plog_backlog backlog = {.due_since = PLOG_NOT_DUE};
+    mutex_lock(&p->lock);
+    if (p->log != NULL && !p->deleted && p->rules->tier.enabled && !p->rules->tier.frozen)
+        backlog = plog_backlog_of(p->log, remote_end, (struct plog_copy_lag){0, 0}, now);
+    mutex_unlock(&p->lock);
+    set_backlog(&backlog, now, out);
 }
 
 void tier_figures_of(struct broker *b, struct partition *p, struct tier_figures *out)
@@ -44,6 +69,8 @@ void tier_figures_of(struct broker *b, struct partition *p, struct tier_figures 
     }
     if (leads && b->tier)
         add_leader_figures(b->tier, p, out);
+    else if (leads)
+        add_backlog(b, p, head.end, out);
 }
 
 bool tier_removal_error_of(struct broker *b, struct errmsg *error, int64_t *age_ms)

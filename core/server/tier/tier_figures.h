@@ -26,6 +26,7 @@ struct tier_figures {
     int64_t pending_bytes;    // in closed segments, and not uploaded
     int64_t pending_segments; // of them
     int64_t lag_ms;           // for how long the oldest of them has been due for upload; 0 none is due
+    int64_t missing_segments; // that the store has lost
     char error[ERRMSG_BYTES]; // why the last attempt failed; empty after a success
 };
 // Any thread, without the partition's lock. Touches neither the disk nor the store.

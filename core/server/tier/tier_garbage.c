@@ -4,13 +4,17 @@
 // An object that the head does not name, with a sequence at or below the head's, can never be committed. A
 // sweep finds those that a crash, a lost leadership or a late put has left. Nothing is deleted because a read
 // has failed, nothing outside the head's own branch, and nothing while the branch is held (tier_presence.c).
+//
+// The same listing shows the segments that the store has lost. The leader uploads them again or reports them.
 #include "core/server/tier/tier_priv.h"
 
 #include <stdlib.h>
 
 #include "core/base/mem.h"
+#include "core/server/partition/remote_objects.h"
 
-#define SWEEP_GAP_GROWTH 4 // sweeps come soon after a claim or a failure, and then ever more rarely
+#define SWEEP_GAP_GROWTH 4   // sweeps come soon after a claim or a failure, and then ever more rarely
+#define UPLOADS_PER_SWEEP 32 // of lost segments, so that new ones are not held up
 #define BURIAL_STAND_IN_MS (10 * 60000) // after this long, every broker helps with a tombstone
 
 void tier_objects_add(struct tier_objects *o, struct remote_id id, enum remote_kind kind, mono_us due)
@@ -19,7 +23,7 @@ void tier_objects_add(struct tier_objects *o, struct remote_id id, enum remote_k
         o->cap = o->cap ? 2 * o->cap : 4;
         o->list = mem_realloc(o->list, o->cap * sizeof *o->list);
     }
-    o->list[o->count++] = (struct tier_object){id, kind, due};
+    o->list[o->count++] = (struct tier_object){.id = id, .kind = kind, .due = due};
 }
 
 void tier_objects_clear(struct tier_objects *o)
@@ -80,6 +84,8 @@ struct sweep {
     struct tier_objects known; // in use, or waiting for deletion; sorted before the listing
     int64_t highest;           // sequence of any object
     bool overflowed;           // there are more orphans than the queue takes
+    uint32_t uploads;          // of segments that the listing has not shown
+    struct tier_loss loss;     // those that are still missing
 };
 
 static int by_id(const void *a, const void *b)
@@ -88,6 +94,12 @@ static int by_id(const void *a, const void *b)
     if (x->id.sequence != y->id.sequence)
         return x->id.sequence < y->id.sequence ? -1 : 1;
     return (x->id.nonce > y->id.nonce) - (x->id.nonce < y->id.nonce);
+}
+
+static struct tier_object *find_known(const struct sweep *s, struct remote_id id)
+{
+    return bsearch(&(struct tier_object){.id = id}, s->known.list, s->known.count, sizeof *s->known.list,
+                   by_id);
 }
 
 static void know(struct sweep *s, const struct remote_entry *entries, uint32_t count)
@@ -125,8 +137,10 @@ static void judge(struct sweep *s, struct remote_id id, enum remote_kind kind)
 {
     struct tier_task *task = s->turn->task;
     s->highest = id.sequence > s->highest ? id.sequence : s->highest;
-    if (id.sequence > task->head.id.sequence ||
-        bsearch(&(struct tier_object){.id = id}, s->known.list, s->known.count, sizeof *s->known.list, by_id))
+    struct tier_object *known = find_known(s, id);
+    if (known)
+        known->listed = true;
+    if (known || id.sequence > task->head.id.sequence)
         return;
     s->overflowed = task->garbage.count >= TIER_GARBAGE_MAX;
     if (s->overflowed)
@@ -144,6 +158,51 @@ static int judge_cb(void *data, const struct store_entry *entry)
     return 0;
 }
 
+void tier__set_loss(struct tier_task *task, struct tier_loss loss)
+{
+    mutex_lock(&task->tier->lock);
+    task->loss = loss;
+    mutex_unlock(&task->tier->lock);
+}
+
+static int audit_cb(void *data, const struct remote_entry *segment)
+{
+    struct sweep *s = data;
+    struct tier_turn *turn = s->turn;
+    const struct tier_object *known = find_known(s, segment->ref.id);
+    if (!remote_place_equal(&segment->ref.place, &turn->place) || !known || known->listed)
+        return 0;
+    int rc = ERR_NOTFOUND;
+    if (segment->end > turn->view.local_start && s->uploads < UPLOADS_PER_SWEEP)
+        rc = remote_object_ensure(turn->p, &turn->task->head, segment, &turn->call, &turn->msg);
+    s->uploads += rc == 0;
+    if (rc != ERR_NOTFOUND)
+        return rc;
+    if (s->loss.segments++ == 0)
+        s->loss.base = segment->base;
+    s->loss.end = segment->end;
+    return 0;
+}
+
+// Reads the manifest again only if the listing lacks one of its entries.
+static int audit(struct sweep *s)
+{
+    struct tier_turn *turn = s->turn;
+    struct tier_task *task = turn->task;
+    bool lacks = false;
+    for (uint32_t i = 0; i < s->known.count; i++)
+        lacks = lacks || (s->known.list[i].kind == REMOTE_SEGMENT && !s->known.list[i].listed);
+    int rc = lacks ? remote_segments_each(turn->store, &task->head, task->key.index, turn->view.log_start,
+                                          audit_cb, s, &turn->call, &turn->msg)
+                   : 0;
+    if (rc)
+        return rc;
+    if (s->loss.segments > task->loss.segments)
+        tier__log(turn, LOG_LEVEL_ERROR, "the store has lost segments; see 'kraft-admin tier status'");
+    tier__set_loss(task, s->loss);
+    return 0;
+}
+
 static int sweep(struct tier_turn *turn)
 {
     struct tier_task *task = turn->task;
@@ -157,6 +216,7 @@ static int sweep(struct tier_turn *turn)
     if (rc == 0)
         rc = store_list(turn->store, remote_branch_directory(&turn->place, task->key.index, directory),
                         STORE_ALL, judge_cb, &s, &turn->call, &turn->msg);
+    rc = rc ? rc : audit(&s);
     tier_objects_clear(&markers);
     tier_objects_clear(&s.known);
     if (rc)
@@ -166,6 +226,10 @@ static int sweep(struct tier_turn *turn)
                      : task->sweep_gap_ms > INT64_MAX / SWEEP_GAP_GROWTH
                          ? INT64_MAX
                          : task->sweep_gap_ms * SWEEP_GAP_GROWTH);
+    if (s.uploads == UPLOADS_PER_SWEEP)
+        task->sweep_at = tier_after(turn->tier, TIER_TICK_MS);
+    else if (s.loss.segments > 0) // a follower or the operator may put them back
+        tier__sweep_soon(task);
     if (s.highest > task->head.id.sequence + 1) // no leader of this history can have written that
         return tier__leave_branch(turn, s.highest);
     if (s.highest > task->head.id.sequence) { // an attempt that was given up: a commit makes it an orphan

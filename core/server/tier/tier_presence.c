@@ -19,6 +19,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/partition/store_identity.h"
 #include "storage/remote/presence.h"
 
 #define SILENT_INTERVALS 5   // after which a process counts as stopped
@@ -26,6 +27,7 @@
 #define JUNIORS_MAX 256      // registrations between two rounds; further ones may pass for new strangers
 #define LASTING_INTERVALS 10 // longer than a restart explains
 #define LASTING_MS_MIN 60000
+#define RECHECK_MS 2000 // of a store that has not shown the cluster's identity
 
 // Another process that has a presence object.
 struct other {
@@ -51,10 +53,12 @@ struct tier_presence {
     struct node_timer timer; // until the next round
     bool running;            // a round is under way
     bool woken;              // there is news since it began
+    bool store_changed;      // the store's identity is among that news
 
     // The round's while it runs.
-    int64_t round; // counts them
-    bool present;  // our object may be in the store
+    int64_t round;  // counts them
+    bool unchecked; // the store has yet to show the identity that the metadata names
+    bool present;   // our object may be in the store
 
     struct hmap others; // by incarnation. Only a round changes them, under the service's lock
 
@@ -329,11 +333,15 @@ static void round_work(struct node_job *j)
                       .call = {.canceled = &w->canceled},
                       .image = broker_image(t->broker)};
     strbuf_init(&r.bytes);
-    int rc = make_round(&r);
+    int rc = w->unchecked ? store_identity_check(t->broker->store_identity, &r.call, &r.msg) : 0;
+    w->unchecked = rc != 0;
+    rc = rc ? rc : make_round(&r);
+    w->unchecked = w->unchecked || store_identity_is_wrong(t->broker->store_identity, NULL);
     if (rc && rc != ERR_CANCELED && tier__may_warn(t))
         log_write(t->broker->log, LOG_LEVEL_WARN, "tier",
-                  "cannot look for other copies of this cluster in the store; trying again", "reason=%s",
-                  r.msg.text);
+                  w->unchecked ? "cannot use the store; trying again"
+                               : "cannot look for other copies of this cluster in the store; trying again",
+                  "reason=%s", r.msg.text);
     strbuf_fini(&r.bytes);
     remote_presence_fini(&r.own);
     image_unref(r.image);
@@ -344,7 +352,8 @@ static void start_round(struct node_timer *timer)
 {
     struct tier_presence *w = LIST_ENTRY(timer, struct tier_presence, timer);
     w->running = true;
-    w->woken = false;
+    w->unchecked = w->unchecked || w->store_changed;
+    w->woken = w->store_changed = false;
     node_pool_run(w->pool, &w->job);
 }
 
@@ -353,8 +362,11 @@ static void round_done(struct node_job *j)
     struct tier_presence *w = LIST_ENTRY(j, struct tier_presence, job);
     struct tier *t = w->tier;
     w->running = false;
-    if (!t->stopped && (w->present || w->woken))
-        node_timer_start(t->loop, &w->timer, w->present ? (uint64_t)t->presence_interval_ms : 0);
+    int64_t pause_ms =
+        w->unchecked && RECHECK_MS < t->presence_interval_ms ? RECHECK_MS : t->presence_interval_ms;
+    bool repeats = w->present || w->unchecked;
+    if (!t->stopped && (repeats || w->woken))
+        node_timer_start(t->loop, &w->timer, repeats && !w->store_changed ? (uint64_t)pause_ms : 0);
 }
 
 void tier__presence_wake(struct tier_presence *w, bool has_section)
@@ -363,6 +375,13 @@ void tier__presence_wake(struct tier_presence *w, bool has_section)
     w->woken = true;
     if (w->needed && !w->running && !node_timer_running(&w->timer))
         start_round(&w->timer);
+}
+
+void tier__presence_check_store(struct tier_presence *w)
+{
+    w->store_changed = true;
+    node_timer_stop(w->tier->loop, &w->timer);
+    tier__presence_wake(w, true);
 }
 
 void tier__presence_follow(struct tier_presence *w, const struct image_delta *delta)

@@ -29,6 +29,7 @@ struct tier_objects {
     struct tier_object {
         struct remote_id id;
         enum remote_kind kind;
+        bool listed; // in a sweep: the store has it
         mono_us due; // for deletion
     } * list;
     uint32_t count, cap;
@@ -76,6 +77,10 @@ struct tier_task {
     log_offset start;            // copy of head.start; INT64_MAX without objects
     uint32_t backlog_reported;   // this task's share of the deletion backlog
     struct plog_backlog backlog; // of the last scan. Under the service's lock
+    struct tier_loss {           // of the last sweep. Written by the turn, under the service's lock
+        int64_t segments;        // that the store lacks and this leader cannot upload again
+        log_offset base, end;    // of the first and of the last of them
+    } loss;
 
     // The turn's while it runs.
     bool finished;                 // nothing is left to do
@@ -114,7 +119,6 @@ struct tier {
     int64_t sweep_interval_ms;    // kraft.remote.log.sweep.interval.ms
     int64_t presence_interval_ms; // kraft.remote.log.presence.interval.ms
     int64_t burial_delay_ms;      // log.segment.delete.delay.ms
-    mono_us first_check;          // log.retention.check.interval.ms after the start
 
     // The loop's own.
     struct node_pool *pool, *scan_pool;
@@ -187,6 +191,9 @@ struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnat
 void tier__presence_follow(struct tier_presence *w, const struct image_delta *delta); // its brokers
 // Brokers or heads have changed. Nothing runs before the first call with `has_section`.
 void tier__presence_wake(struct tier_presence *w, bool has_section);
+// The store's identity was recorded or replaced. The next round comes at once, and checks it even without a
+// tier.
+void tier__presence_check_store(struct tier_presence *w);
 void tier__presence_stop(struct tier_presence *w);
 void tier__presence_free(struct tier_presence *w);
 // Whether the turn may delete from its branch.
@@ -213,6 +220,8 @@ void tier__log(struct tier_turn *turn, enum log_level level, const char *message
 struct remote_id tier__next_id(const struct tier_turn *turn); // for an object of the next commit
 // The task's head with the next id.
 struct remote_head tier__next_head(const struct tier_turn *turn);
+// Proposes a head without a tier; the old one becomes a tombstone.
+void tier__propose_off(struct tier_turn *turn);
 void tier__propose(struct tier_turn *turn, const struct remote_head *head);
 // Writes the manifest, with full pages spilled, and proposes `head` with its sums.
 int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, struct remote_manifest *m);
@@ -237,7 +246,7 @@ int tier__publish(struct tier_turn *turn);
 // ERR_FENCED if the branch is shared; a move to a new one has been proposed then.
 int tier__check_branch(struct tier_turn *turn, struct tier_objects *markers);
 int tier__leave_branch(struct tier_turn *turn, int64_t highest); // ERR_FENCED, as above
-// The head's manifest. If another history has deleted it, a replacement is proposed: ERR_FENCED.
+// The head's manifest. If it is gone and can be replaced, that is proposed: ERR_FENCED.
 int tier__load_manifest(struct tier_turn *turn, struct remote_manifest *out);
 
 // ---- tier_upload.c, tier_retention.c ----
@@ -246,6 +255,7 @@ int tier__expire(struct tier_turn *turn);
 
 // ---- tier_garbage.c ----
 void tier__discard_fresh(struct tier_turn *turn);
+void tier__set_loss(struct tier_task *task, struct tier_loss loss);
 void tier__sweep_soon(struct tier_task *task);
 int tier__clean(struct tier_turn *turn);
 int tier__bury(struct tier_turn *turn);

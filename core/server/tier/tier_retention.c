@@ -6,18 +6,25 @@
 #include "core/server/tier/tier_priv.h"
 
 #include "core/server/partition/replica_retention.h"
+#include "storage/log/log_age.h"
 
 struct expiry {
     const struct tier_view *view;
     time_ms now;        // as far as another node confirms it
+    time_ms latest;     // record time that is believed
     int64_t bytes;      // of the partition, each counted once, without the segments that have expired so far
     log_offset dropped; // end of the last of those; 0 none
 };
 
+static time_ms newest_of(const struct expiry *x, const struct remote_entry *e)
+{
+    return e->max_timestamp >= 0 && e->max_timestamp <= x->latest ? e->max_timestamp : e->uploaded;
+}
+
 static bool is_expired(const struct expiry *x, const struct remote_entry *e)
 {
     const struct tier_view *v = x->view;
-    time_ms newest = e->max_timestamp >= 0 ? e->max_timestamp : e->uploaded;
+    time_ms newest = newest_of(x, e);
     return e->end <= v->log_start || (v->retention_ms >= 0 && x->now - newest > v->retention_ms) ||
            (v->retention_bytes >= 0 && x->bytes - e->bytes >= v->retention_bytes);
 }
@@ -27,11 +34,16 @@ static bool measure(struct tier_turn *turn, struct expiry *x)
 {
     struct partition *p = turn->p;
     const struct remote_head *head = &turn->task->head;
-    *x = (struct expiry){.view = &turn->view, .bytes = head->bytes};
+    *x = (struct expiry){.view = &turn->view,
+                         .latest = node_wall(turn->tier->broker->node) + RETENTION_AHEAD_MS_MAX,
+                         .bytes = head->bytes};
     mutex_lock(&p->lock);
     bool leads = partition_check_locked(p, turn->view.epoch, true) == KE_NONE;
     if (leads) {
         x->now = replica_retention_time_locked(turn->tier->broker->replicas, p);
+        if (turn->view.retention_ms >= 0 && turn->task->oldest.objects > 0)
+            replica_retention_note_kept_locked(turn->tier->broker->replicas, p,
+                                               newest_of(x, &turn->task->oldest));
         if (turn->view.retention_bytes >= 0 && turn->view.upload_from < plog_end_offset(p->log))
             x->bytes += (int64_t)plog_size_from(p->log, turn->view.upload_from);
     }
@@ -60,9 +72,14 @@ static int drop_from_page(struct tier_turn *turn, struct expiry *x, struct remot
     struct remote_ref ref = m->pages[0].ref;
     int rc =
         remote_page_load(turn->store, &m->pages[0], turn->task->key.index, &page, &turn->call, &turn->msg);
+    if (rc == ERR_NOTFOUND && m->pages[0].end <= x->view->log_start) { // a sweep finds its segments
+        x->dropped = m->pages[0].end;
+        rc = 0;
+    } else if (rc == 0) {
+        drop_expired(turn, x, &page);
+    }
     if (rc)
         return rc;
-    drop_expired(turn, x, &page);
     m->pages[0] = remote_manifest_summary(&page);
     m->pages[0].ref = ref;
     if (page.segments_count == 0) {
@@ -83,9 +100,6 @@ int tier__expire(struct tier_turn *turn)
     struct tier_task *task = turn->task;
     log_offset log_start = turn->view.log_start;
     struct expiry x;
-    // A restore brings old limits back. The operator has as long to raise them as for local segments.
-    if (task->head.generation > 0 && tier_now(turn->tier) < turn->tier->first_check)
-        turn->view.retention_ms = turn->view.retention_bytes = -1;
     if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(turn, &x))
         return 0;
     if (log_start <= task->head.start && task->oldest.objects > 0 && !is_expired(&x, &task->oldest))

@@ -87,6 +87,7 @@ void tier__forget_head(struct tier_task *task)
     task->claimed = task->published = task->announced = false;
     task->oldest.objects = 0;
     task->hold_lasts_at = 0;
+    tier__set_loss(task, (struct tier_loss){0});
     tier_objects_clear(&task->garbage);
 }
 
@@ -186,6 +187,7 @@ void tier__committed(struct tier_task *task)
     mono_us due = tier_after(t, task->delete_delay_ms);
     bool same_branch = proposal->head.branch == task->head.branch;
     if (!same_branch) {
+        tier__set_loss(task, (struct tier_loss){0});
         tier_objects_clear(&task->garbage);
     } else if (task->garbage.count < 2 * TIER_GARBAGE_MAX) { // else a sweep finds them
         tier_objects_add(&task->garbage, task->head.id, REMOTE_MARKER, due);
@@ -236,7 +238,7 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     time_ms now = node_wall(t->broker->node);
     struct plog_copy_lag lag = {v.config.copy_lag_ms, v.config.copy_lag_bytes};
     v.backlog = plog_backlog_of(p->log, v.upload_from, lag, now);
-    bool awaits_epochs = partition_lacks_epochs_locked(p) && !p->tier->confirmed; // a footer needs them
+    bool awaits_epochs = partition_lacks_epochs_locked(p) && !p->tier->sought_epochs; // a footer needs them
     v.uploadable = v.backlog.due_since != PLOG_NOT_DUE && !awaits_epochs &&
                    v.backlog.first_end <= plog_last_stable(p->log, p->state.high_watermark);
     int64_t age = now - v.backlog.active_since;
@@ -270,11 +272,10 @@ static int follow_head(struct tier_turn *turn)
     return 0;
 }
 
-static void turn_off(struct tier_turn *turn)
+void tier__propose_off(struct tier_turn *turn)
 {
     struct remote_head next = tier__next_head(turn);
     log_offset start = turn->view.kept_from > next.start ? turn->view.kept_from : next.start;
-    tier__log(turn, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
     tier__propose(
         turn,
         &(struct remote_head){
@@ -312,7 +313,7 @@ static int clean(struct tier_turn *turn)
 static int serve(struct tier_turn *turn)
 {
     struct tier_task *task = turn->task;
-    if (!task->claimed)
+    if (!task->claimed || remote_head_is_off(&task->head))
         return tier__claim(turn);
     int rc = tier__publish(turn);
     if (rc || !turn->has_claim) // a claim may adopt a head that moves the log's start or end
@@ -352,7 +353,8 @@ static int lead(struct tier_turn *turn)
     if (!release_cluster_can(turn->image, CAPABILITY_TIERING, &turn->msg))
         return ERR_UNSUPPORTED;
     if (!is_off && turn->view.config.delete_on_disable) {
-        turn_off(turn);
+        tier__log(turn, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
+        tier__propose_off(turn);
         return 0;
     }
     if (turn->view.config.enabled || !is_off) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checkers of tiered plans: local-data-goes-after-commit, no-consumer-skips and remote-tier-is-whole.
 //
-// No fault and no election excuses anything here: the store loses nothing, and neither does the metadata.
+// No fault and no election excuses anything here: the metadata loses nothing, and lost objects come back.
 #include <stdlib.h>
 
 #include "core/base/assert.h"

@@ -41,6 +41,7 @@ extern const struct sim_checker check_transactions_are_atomic;
 extern const struct sim_checker check_stable_offset;
 extern const struct sim_checker check_share_group;
 extern const struct sim_checker check_local_data_goes_after_commit;
+extern const struct sim_checker check_lost_objects_keep_their_copies;
 extern const struct sim_checker check_no_consumer_skips;
 extern const struct sim_checker check_remote_tier_is_whole;
 

@@ -2,6 +2,7 @@
 // Reads manifests and segments from the simulated store, and looks for objects that no head names.
 #include "tests/sim/check/remote_log.h"
 
+#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
@@ -71,6 +72,34 @@ struct slice remote_log_find(const struct remote_log *log, log_offset offset)
                        ? slice_of(it.batch, it.size)
                        : SLICE_NULL;
     return SLICE_NULL;
+}
+
+// ---- lost objects ---------------------------------------------------------------------------------------
+void remote_log_lose(struct sim *s, uint32_t percent)
+{
+    for (const struct image_topic *t = NULL; (t = image_topic_next(committed_image(s), t)) != NULL;) {
+        for (partition_id i = 0; i < topic_partition_count(t); i++) {
+            struct remote_log log;
+            remote_log_open(&log, s, topic_id(t), i);
+            for (uint32_t k = 0; k < log.manifest.segments_count; k++)
+                sim_store_lose(s->store, &log.manifest.segments[k], i, percent);
+            remote_log_close(&log);
+        }
+    }
+}
+
+void remote_log_put_back(struct sim *s)
+{
+    for (const struct sim_lost_object *o = s->store ? sim_store_lost(s->store) : NULL; o; o = o->next) {
+        const struct remote_place *at = &o->entry.ref.place;
+        struct remote_head head;
+        (void)tier_head_of(committed_image(s), at->topic, o->partition, &head);
+        if (!image_topic(committed_image(s), at->topic) || head.branch != at->branch ||
+            head.start >= o->entry.end || sim_store_has(s->store, o->key))
+            continue;
+        int err = store_put_bytes(sim_store_direct(s->store), o->key, slice_of(o->bytes, o->len), NULL, NULL);
+        MUST(err == 0);
+    }
 }
 
 // ---- what is still to be done ---------------------------------------------------------------------------
@@ -151,7 +180,7 @@ static int find_orphan_cb(void *data, const struct store_entry *entry)
 {
     struct census *c = data;
     if (hmap_get_u64(&c->named, hash_bytes_seeded(entry->key, strlen(entry->key), 0)) ||
-        sim_store_was_put_for_nobody(c->sim->store, entry->key) ||
+        strstr(entry->key, "/store/") || sim_store_was_put_for_nobody(c->sim->store, entry->key) ||
         may_be_present(committed_image(c->sim), entry->key))
         return 0;
     (void)snprintf(c->why, WHY_BYTES, "the orphan %s stays in the store", entry->key);

@@ -21,6 +21,11 @@ void remote_log_close(struct remote_log *log);
 // The batch that holds `offset`, with a good checksum; SLICE_NULL: there is none.
 struct slice remote_log_find(const struct remote_log *log, log_offset offset);
 
+// The fault store-loss: each committed segment vanishes with this chance.
+void remote_log_lose(struct sim *s, uint32_t percent);
+// Its end: the operator puts back the objects of live tiers that no replica has uploaded again.
+void remote_log_put_back(struct sim *s);
+
 // What the brokers still have to upload or delete; NULL: nothing.
 const char *remote_log_unsettled(struct sim *s);
 

@@ -29,6 +29,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_move_plans,
     // tiered storage
     &check_local_data_goes_after_commit,
+    &check_lost_objects_keep_their_copies,
     &check_no_consumer_skips,
     &check_remote_tier_is_whole,
     // consumer groups

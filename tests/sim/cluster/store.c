@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Wraps the directory store in the three faults of a store.
+// Wraps the directory store in the faults of a store.
 //
 //   store-error  a call fails; half of the failed puts and deletes have taken effect all the same
 //   store-slow   a call holds its thread, and the job ends that much later
 //   store-late   a put or delete times out, and takes effect afterwards
+//   store-unmounted  a node that knows the store's identity sees an empty one, and must not change it
+//   store-loss   committed segments vanish
 #include "tests/sim/cluster/store.h"
 
 #include <stdlib.h>
@@ -11,7 +13,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/metadata/image.h"
+#include "core/metadata/tier_heads.h"
 #include "storage/remote/directory_store.h"
 #include "storage/remote/store_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
@@ -38,6 +40,7 @@ struct sim_store {
     struct late_call *late;                                          // all of the run
     uint64_t *strays; // hashes of the keys that were put for deleted topics
     size_t strays_count;
+    struct sim_lost_object *lost; // all of the run
 };
 
 struct store_link {
@@ -64,7 +67,7 @@ static bool topic_is_deleted(struct sim *s, const char *key)
 
 static void note_put(struct sim_store *store, const char *key)
 {
-    if (strstr(key, "/presence/") || !topic_is_deleted(store->sim, key))
+    if (strstr(key, "/presence/") || strstr(key, "/store/") || !topic_is_deleted(store->sim, key))
         return;
     store->strays = realloc(store->strays, (store->strays_count + 1) * sizeof *store->strays);
     MUST(store->strays != NULL);
@@ -109,6 +112,12 @@ static bool strikes(const struct store_link *link, enum plan_kind kind)
 {
     int64_t percent = strength(link, kind);
     return percent > 0 && plan_chance(&link->node->sim->store->random, (uint32_t)percent);
+}
+
+static bool is_unmounted(const struct store_link *link)
+{
+    return strength(link, PLAN_STORE_UNMOUNTED) > 0 &&
+           tier_store_identity_of(link->node->server->broker.image).id != 0;
 }
 
 // Returns the error that the call is to report.
@@ -159,6 +168,9 @@ static int change(struct object_store *s, const char *key, const struct rope *bo
     const struct store_link *link = (struct store_link *)s;
     struct sim_store *store = link->node->sim->store;
     int failure = begin_call(link, body ? "put" : "delete", key, msg);
+    if (is_unmounted(link))
+        sim_fail(store->sim, "wrong-store-is-left-alone", "node %d changes %s in an empty store",
+                 link->node->id, key);
     if (body)
         note_put(store, key);
     if (failure != 0 && plan_chance(&store->random, 50))
@@ -181,6 +193,8 @@ static int get_range(struct object_store *s, const char *key, uint64_t pos, size
 {
     const struct store_link *link = (struct store_link *)s;
     int err = begin_call(link, "get", key, msg);
+    if (err == 0 && is_unmounted(link))
+        return ERR_NOTFOUND;
     return err != 0 ? err : link->inner->ops->get_range(link->inner, key, pos, len, buf, call, msg);
 }
 
@@ -189,6 +203,8 @@ static int get(struct object_store *s, const char *key, size_t bytes_max, struct
 {
     const struct store_link *link = (struct store_link *)s;
     int err = begin_call(link, "get", key, msg);
+    if (err == 0 && is_unmounted(link))
+        return ERR_NOTFOUND;
     return err != 0 ? err : link->inner->ops->get(link->inner, key, bytes_max, out, call, msg);
 }
 
@@ -197,7 +213,9 @@ static int list(struct object_store *s, const char *directory, enum store_depth 
 {
     const struct store_link *link = (struct store_link *)s;
     int err = begin_call(link, "list", directory, msg);
-    return err != 0 ? err : link->inner->ops->list(link->inner, directory, depth, each, data, call, msg);
+    return err != 0 || is_unmounted(link)
+               ? err
+               : link->inner->ops->list(link->inner, directory, depth, each, data, call, msg);
 }
 
 static void close_link(struct object_store *s)
@@ -247,6 +265,11 @@ void sim_store_free(struct sim_store *store)
         store->late = c->next;
         free(c);
     }
+    while (store->lost) {
+        struct sim_lost_object *o = store->lost;
+        store->lost = o->next;
+        free(o);
+    }
     store_close(store->direct);
     free(store->strays);
     free(store);
@@ -257,9 +280,47 @@ struct object_store *sim_store_direct(struct sim_store *store)
     return store->direct;
 }
 
-struct slice sim_store_peek(struct sim_store *store, const char *key)
+static struct slice stored_bytes(struct sim_store *store, const char *key)
 {
     char path[sizeof SIM_STORE_ROOT + STORE_KEY_BYTES];
     (void)snprintf(path, sizeof path, SIM_STORE_ROOT "/%s", key);
     return vfs_faulty_peek(world_host_disk(store->host), path, false);
+}
+
+bool sim_store_has(struct sim_store *store, const char *key)
+{
+    return stored_bytes(store, key).len > 0;
+}
+
+struct slice sim_store_peek(struct sim_store *store, const char *key)
+{
+    struct slice bytes = stored_bytes(store, key);
+    for (const struct sim_lost_object *o = store->lost; o && bytes.len == 0; o = o->next)
+        if (strcmp(o->key, key) == 0)
+            bytes = slice_of(o->bytes, o->len);
+    return bytes;
+}
+
+void sim_store_lose(struct sim_store *store, const struct remote_entry *segment, partition_id partition,
+                    uint32_t percent)
+{
+    char key[REMOTE_KEY_BYTES];
+    struct slice bytes = stored_bytes(store, remote_key(&segment->ref, partition, REMOTE_SEGMENT, key));
+    if (bytes.len == 0 || !plan_chance(&store->random, percent))
+        return;
+    struct sim_lost_object *o = malloc(sizeof *o + bytes.len);
+    MUST(o != NULL);
+    *o = (struct sim_lost_object){
+        .next = store->lost, .entry = *segment, .partition = partition, .len = bytes.len};
+    memcpy(o->key, key, sizeof key);
+    memcpy(o->bytes, bytes.data, bytes.len);
+    store->lost = o;
+    world_note(store->sim->world, NULL, "store loses %s", key);
+    int err = store_delete(store->direct, key, NULL, NULL);
+    MUST(err == 0);
+}
+
+const struct sim_lost_object *sim_store_lost(const struct sim_store *store)
+{
+    return store->lost;
 }

@@ -77,6 +77,8 @@ enum plan_mode {
     /* the object store, in tiered plans; b: for all nodes */                                                \
     X(STORE_ERROR, "store-error", "a percent of the calls to the store fail; b: of all nodes")               \
     X(STORE_SLOW, "store-slow", "calls to the store take up to a ms; b: of all nodes")                       \
+    X(STORE_UNMOUNTED, "store-unmounted", "the node sees an empty store; b: all nodes")                      \
+    X(STORE_LOSS, "store-loss", "a percent of the committed segments vanish until the faults end")           \
     X(STORE_LATE, "store-late", "a percent of puts and deletes time out and happen later; b: of all nodes")  \
     /* the quorum; only when --fault names it */                                                             \
     X(RECOVER, "recover",                                                                                    \

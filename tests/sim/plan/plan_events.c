@@ -156,6 +156,8 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->b = plan_chance(r, 70);
         break;
     case PLAN_STORE_ERROR:
+    case PLAN_STORE_UNMOUNTED:
+    case PLAN_STORE_LOSS:
     case PLAN_STORE_LATE:
         e->a = plan_chance(r, 40) ? 100 : (int64_t)plan_between(r, 5, 60);
         e->b = plan_chance(r, 50);

@@ -7,6 +7,7 @@
 #include "tests/sim/runner/runner.h"
 
 #include "core/base/assert.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/store.h"
 
 #define WHOLE_WAIT_MS 4000 // that a fault which takes promises waits for the other voters to be whole
@@ -159,6 +160,7 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_SLOW:
+    case PLAN_STORE_UNMOUNTED:
     case PLAN_STORE_LATE:
         sim_store_fault(r->sim.store, e, n, false);
         break;
@@ -618,9 +620,13 @@ static void run_fault(struct run *r, const struct plan_event *e)
         break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_SLOW:
+    case PLAN_STORE_UNMOUNTED:
     case PLAN_STORE_LATE:
         sim_store_fault(r->sim.store, e, n, true);
         ends(r, e, n);
+        break;
+    case PLAN_STORE_LOSS:
+        remote_log_lose(&r->sim, (uint32_t)e->a);
         break;
     default:
         disk_fault(r, e, n);
@@ -665,6 +671,7 @@ void run_heal(struct run *r)
     run_clone_end(r);
     world_heal(r->sim.world);
     sim_store_heal(r->sim.store);
+    remote_log_put_back(&r->sim);
     set_clock_right(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);

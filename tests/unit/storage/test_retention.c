@@ -54,6 +54,41 @@ static void time_retention_takes_segments_whose_newest_record_is_too_old(void **
     store_fini(&s);
 }
 
+// The first record of a segment that has rolled by time is `ahead` of the clock. Returns how many segments
+// go.
+static unsigned retain_behind_future_record(int64_t ahead, time_ms *kept_for)
+{
+    struct store s;
+    store_init(&s, 1);
+    s.config.retention_ms = 2 * HOUR;
+    s.config.segment_ms = HOUR;
+    struct partition_log *log = store_create(&s, "t");
+    store_append_ok(&s, log, &(struct batch_spec){.base = 0, .value_bytes = 50, .time = s.now + ahead});
+    s.now += HOUR + 1;
+    store_append_ok(&s, log, &(struct batch_spec){.base = 1, .value_bytes = 50, .time = s.now});
+    assert_int_equal(plog_segments(log), 2);
+    s.now += 2 * HOUR;
+    assert_int_equal(retain(&s, log, 2), 0); // its age counts from its close
+    s.now++;
+    struct plog_retention rules = {
+        .now = s.now, .expiry_time = s.now, .high_watermark = 2, .kept_for = kept_for};
+    assert_int_equal(plog_retain_by(log, &rules, &doomed, NULL), 0);
+    unsigned gone = doomed.count;
+    plog_doomed_remove(&doomed);
+    *kept_for -= s.now;
+    plog_drop(log);
+    store_fini(&s);
+    return gone;
+}
+
+static void a_record_time_is_believed_up_to_a_year_ahead(void **state)
+{
+    time_ms kept_for = 0;
+    assert_int_equal(retain_behind_future_record(24 * HOUR, &kept_for), 0);
+    assert_int_equal(kept_for, 21 * HOUR - 2);
+    assert_int_equal(retain_behind_future_record(INT64_MAX / 2, &kept_for), 2);
+}
+
 // The index is lost and a read fails while it is made anew: what was read until then does not tell how old
 // the newest record is.
 static void a_time_index_that_could_not_be_made_does_not_make_a_segment_old(void **state)
@@ -490,6 +525,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(time_retention_takes_segments_whose_newest_record_is_too_old),
+        cmocka_unit_test(a_record_time_is_believed_up_to_a_year_ahead),
         cmocka_unit_test(a_follower_deletes_only_what_the_log_start_has_passed),
         cmocka_unit_test(an_idle_log_that_rested_as_a_follower_expires_once_it_leads),
         cmocka_unit_test(a_time_index_that_could_not_be_made_does_not_make_a_segment_old),

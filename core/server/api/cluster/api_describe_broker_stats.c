@@ -145,7 +145,8 @@ static void describe_tier(struct collection *c)
     tier_report report = tier_report_make(c->broker, c->image, SLICE_NULL, &c->arena);
     struct rope encoded;
     rope_init(&encoded);
-    if (!tier_report_is_empty(&report) && kp_describe_tier_response_encode(&report, &encoded, 0) == 0) {
+    bool has_news = !tier_report_is_empty(&report) || report.cleanup_paused || report.unmet_topics > 0;
+    if (has_news && kp_describe_tier_response_encode(&report, &encoded, 0) == 0) {
         uint8_t *bytes = arena_alloc(&c->arena, encoded.len);
         (void)rope_flatten(&encoded, bytes);
         c->out.tier = slice_of(bytes, encoded.len);

@@ -11,6 +11,7 @@ server_sources += files(
   'api_begin_quorum_epoch.c',
   'api_broker_heartbeat.c',
   'api_broker_registration.c',
+  'api_adopt_store.c',
   'api_commit_remote_heads.c',
   'api_controller_registration.c',
   'api_copy_metadata.c',

@@ -2,12 +2,16 @@
 // Joins the figures of the store, the uploader, the read cache and the local logs.
 #include "core/server/api/cluster/tier_report.h"
 
+#include "core/config/tier_config.h"
 #include "core/metadata/image.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/realigner.h"
 #include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_sample.h"
+#include "core/server/partition/store_identity.h"
+#include "core/server/partition/topic_needs.h"
 #include "core/server/tier/tier_figures.h"
 #include "storage/remote/store_stats.h"
 
@@ -34,6 +38,8 @@ static struct slice error_of(struct collector *c, const struct tier_figures *f)
 {
     if (f->status == TIER_NO_STORE && f->remote_objects > 0)
         return SLICE_LIT("the partition has remote records, but its leader has no store configured");
+    if (f->status == TIER_NO_STORE && f->pending_segments > 0)
+        return SLICE_LIT("segments wait for their upload, but the leader has no store configured");
     if (f->error[0] == '\0')
         return SLICE_NULL;
     return ++c->error_texts <= ERROR_TEXTS_MAX ? keep_text(c->arena, f->error)
@@ -63,6 +69,7 @@ static void add_partition(struct collector *c, struct partition *p, partition_id
                                                                    .pending_bytes = f.pending_bytes,
                                                                    .pending_segments = f.pending_segments,
                                                                    .lag_ms = f.lag_ms,
+                                                                   .missing_segments = f.missing_segments,
                                                                    .error = error_of(c, &f)};
 }
 
@@ -100,6 +107,39 @@ static void describe_store(struct broker *b, struct arena *arena, tier_report *o
     out->last_error = stats.last_error_age_ms >= 0 ? keep_text(arena, stats.last_error.text) : SLICE_NULL;
     out->last_error_age_ms = stats.last_error_age_ms;
     out->cache_bytes = remote_cache_figures(b->replicas).bytes;
+    struct errmsg problem;
+    out->store_id = b->store_identity ? (int64_t)store_identity_found(b->store_identity) : 0;
+    out->blocked_replicas = realigner_failures(b->replicas, &problem);
+    if ((b->store_identity && store_identity_is_wrong(b->store_identity, &problem)) ||
+        out->blocked_replicas > 0) {
+        out->failing = true;
+        out->last_error = out->problem = keep_text(arena, problem.text);
+        out->last_error_age_ms = 0;
+    }
+}
+
+static bool has_replica_of(const struct image_topic *t, broker_id id)
+{
+    for (partition_id i = 0; i < topic_partition_count(t); i++)
+        if (topic_partition(t, i) && partition_has_replica(topic_partition(t, i), id))
+            return true;
+    return false;
+}
+
+static void describe_cleanup(struct broker *b, const struct image *image, struct slice topic,
+                             struct arena *arena, tier_report *out)
+{
+    struct config_chain chain =
+        image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    out->cleanup_paused = config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
+    for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));) {
+        bool counts =
+            (slice_is_null(topic) || slice_equal(topic, topic_name(t))) && has_replica_of(t, b->settings.id);
+        const char *need = counts ? topic_unmet_need(b, image, t) : NULL;
+        if (need && out->unmet_topics++ == 0)
+            out->unmet_need =
+                slice_str(arena_printf(arena, SLICE_FMT ": %s", SLICE_ARG(topic_name(t)), need));
+    }
 }
 
 tier_report tier_report_make(struct broker *b, const struct image *image, struct slice topic,
@@ -109,6 +149,7 @@ tier_report tier_report_make(struct broker *b, const struct image *image, struct
     tier_report out = {.last_error_age_ms = -1};
     if (b->store)
         describe_store(b, arena, &out);
+    describe_cleanup(b, image, topic, arena, &out);
     size_t led = (size_t)image_set_count(image, IMAGE_SET_LEADER, b->settings.id);
     tier_partition_report *room = NULL;
     for (const struct image_topic *t = NULL; led > 0 && (t = image_topic_next(image, t));) {

@@ -337,6 +337,71 @@ static void the_newest_topic_of_a_name_wins(void **state)
     assert_int_equal(image_topic_count(w.founded), 1);
 }
 
+static void set_config(int node, int8_t type, const char *name, const char *key, const char *value)
+{
+    struct metadata_record r;
+    metadata_record_init(&r, METADATA_CONFIG, 0);
+    r.body.config = (struct kp_config_record){.resource_type = type,
+                                              .resource_name = slice_str(name),
+                                              .name = slice_str(key),
+                                              .value = slice_str(value)};
+    apply(node, 1, &r);
+}
+
+static bool is_paused(void)
+{
+    return slice_equal_str(image_config_value(w.founded, CONFIG_RESOURCE_BROKER, SLICE_LIT(""),
+                                              SLICE_LIT("kraft.log.cleanup.paused")),
+                           "true");
+}
+
+static void cleanup_is_paused_whenever_newer_configs_may_be_lost(void **state)
+{
+    found(false, false);
+    assert_false(is_paused());
+    found(false, true);
+    assert_true(is_paused());
+    found(true, false);
+    assert_true(is_paused());
+    share_source_with(1);
+    set_config(1, CONFIG_RESOURCE_TOPIC, "t", "retention.ms", "-1");
+    found(false, false);
+    assert_true(is_paused());
+}
+
+static void a_newer_copy_gives_partition_counts_and_its_differences_are_named(void **state)
+{
+    set_config(0, CONFIG_RESOURCE_TOPIC, "t", "cleanup.policy", "compact");
+    share_source_with(1);
+    add_topic(0, "gone", 3);
+    set_config(1, CONFIG_RESOURCE_TOPIC, "t", "cleanup.policy", "delete");
+    set_config(1, CONFIG_RESOURCE_BROKER, "", "ssl.key.password", "secret");
+    add_topic(1, "young", 2);
+    struct metadata_record r;
+    metadata_record_init(&r, METADATA_PARTITION, 0);
+    for (uint8_t topic = 1; topic <= 2; topic++) {
+        int32_t replica = 3;
+        r.body.partition = (struct kp_partition_record){.topic_id = id_of(topic),
+                                                        .partition_id = 1,
+                                                        .replicas = &replica,
+                                                        .replicas_count = 1,
+                                                        .isr = &replica,
+                                                        .isr_count = 1,
+                                                        .leader = replica};
+        apply(1, 1, &r);
+    }
+    add_log(1, "young", 2, 0, 0, 0);
+    found(true, false);
+    assert_replicas(founded("t", 1), "3");
+    assert_replicas(founded("young", 1), "3");
+    const char *notes = strbuf_text(&w.notes);
+    assert_non_null(strstr(notes, "t: has grown from 1 to 2 partitions"));
+    assert_non_null(
+        strstr(notes, "t: cleanup.policy will be compact, but is delete in the newer copy of node 1"));
+    assert_non_null(strstr(notes, "gone: not in the newer copy"));
+    assert_true(strstr(notes, "all brokers: ssl.key.password differs") && !strstr(notes, "secret"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -354,6 +419,8 @@ int main(void)
         TEST(unknown_topics_are_adopted_without_retention),
         TEST(adopted_share_state_has_all_its_partitions_and_is_not_compacted),
         TEST(the_newest_topic_of_a_name_wins),
+        TEST(cleanup_is_paused_whenever_newer_configs_may_be_lost),
+        TEST(a_newer_copy_gives_partition_counts_and_its_differences_are_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

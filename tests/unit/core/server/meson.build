@@ -50,6 +50,8 @@ test('server_broker_remote_reads', executable('test_server_broker_remote_reads',
     'remote_log_builder.c', dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_tier_replicas', executable('test_server_tier_replicas', 'test_tier_replicas.c', 'tier_fixture.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+test('server_tier_losses', executable('test_server_tier_losses', 'test_tier_losses.c', 'tier_fixture.c', 'node_fixture.c',
+    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_tier_clones', executable('test_server_tier_clones', 'test_tier_clones.c', 'tier_fixture.c', 'node_fixture.c',
     dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
 test('server_tier', executable('test_server_tier', 'test_tier.c', 'tier_fixture.c', 'node_fixture.c',

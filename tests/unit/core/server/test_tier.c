@@ -395,7 +395,7 @@ static void a_tier_is_frozen_turned_off_and_on_again(void **state)
     assert_int_equal(tier_configure("remote.storage.enable=false"), KE_INVALID_CONFIG);
     configure("remote.storage.enable=false remote.log.delete.on.disable=true");
     tier_run(TIER_SETTLE_MS);
-    assert_true(bucket.count == 0 && tier_log_start() == local_start && tier_figures().status == TIER_OFF);
+    assert_true(bucket_is_empty() && tier_log_start() == local_start && tier_figures().status == TIER_OFF);
 
     int64_t sequence = tier_head().id.sequence;
     configure("remote.storage.enable=true remote.log.copy.disable=false");
@@ -436,7 +436,7 @@ static void a_deleted_topic_leaves_nothing_even_after_an_outage(void **state)
         tier_run(100);
     bucket_put(key, SLICE_LIT("late"));
     tier_run(TIER_SETTLE_MS);
-    assert_true(bucket.count == 0 && tier_head().id.sequence == 0);
+    assert_true(bucket_is_empty() && tier_head().id.sequence == 0);
 }
 
 static void without_a_store_every_record_stays(void **state)
@@ -458,8 +458,7 @@ static void misplace_segment(const char *key)
         bucket_put(key, SLICE_LIT("x"));
 }
 
-// A leader whose tier is empty reads no manifest, so it cannot tell that its store is the wrong one.
-static void the_store_is_confirmed_again_after_the_tier_was_empty(void **state)
+static void a_segment_stays_while_its_object_is_not_whole(void **state)
 {
     tier_start(0, "", "local.retention.bytes=1");
     produce_and_settle(5);
@@ -579,7 +578,7 @@ int main(void)
         TEST(the_old_tier_is_removed_beside_the_new_one),
         TEST(a_deleted_topic_leaves_nothing_even_after_an_outage),
         TEST(without_a_store_every_record_stays),
-        TEST(the_store_is_confirmed_again_after_the_tier_was_empty),
+        TEST(a_segment_stays_while_its_object_is_not_whole),
         TEST(turning_off_and_on_gets_past_a_lost_manifest),
         TEST(two_copies_of_a_cluster_cannot_harm_each_other),
         TEST(a_tombstone_spares_a_branch_that_a_copy_has_claimed),

@@ -204,7 +204,7 @@ static void a_topic_that_both_copies_delete_at_once_leaves_nothing(void **state)
     tier_delete_topic();
     bucket.down = false;
     run_both(TIER_SETTLE_MS);
-    assert_int_equal(bucket.count, 0);
+    assert_true(bucket_is_empty());
 }
 
 static void parted_copies_delete_their_own_objects_and_survive_restarts(void **state)
@@ -274,7 +274,7 @@ static void a_replaced_broker_only_delays_deletions(void **state)
     run_both(TIER_SETTLE_MS);
     assert_int_equal(bucket_count(".segment"), SEGMENTS);
     tier_run(TIER_SETTLE_MS);
-    assert_true(bucket.count == 0 && tier_head().id.sequence == 0);
+    assert_true(bucket_is_empty() && tier_head().id.sequence == 0);
 }
 
 static void a_round_costs_two_requests_and_none_without_a_tier(void **state)
@@ -288,7 +288,7 @@ static void a_round_costs_two_requests_and_none_without_a_tier(void **state)
     calls = bucket.calls + bucket.presence_calls;
     node_crash(tier_leader(), false);
     tier_run(TIER_SETTLE_MS);
-    assert_true(bucket.count == 0 && bucket.calls + bucket.presence_calls == calls);
+    assert_true(bucket_is_empty() && bucket.calls + bucket.presence_calls == calls);
 }
 
 static void an_unreadable_presence_object_is_removed(void **state)
@@ -418,7 +418,7 @@ static void a_lasting_hold_of_a_tombstone_is_reported(void **state)
     assert_true(status.failing && strstr(status.error, "deletions wait for broker 7"));
     assert_in_range(status.age_ms, 0, 2 * TIER_PRESENCE_MS);
     tier_run(TIER_SETTLE_MS);
-    assert_int_equal(bucket.count, 0);
+    assert_true(bucket_is_empty());
     assert_false(read_status().failing);
 }
 

@@ -73,11 +73,23 @@ unsigned bucket_count(const char *part)
     return count;
 }
 
+void bucket_lose(const char *part)
+{
+    for (unsigned i = bucket.count; i-- > 0;)
+        if (strstr(bucket.objects[i].key, part))
+            erase(&bucket.objects[i]);
+}
+
+bool bucket_is_empty(void)
+{
+    return bucket.count == bucket_count("/store/");
+}
+
 static int fault(const char *key, struct errmsg *msg)
 {
     bool is_presence = strstr(key, "/presence/") != NULL;
     bucket.presence_calls += is_presence;
-    return (!is_presence && ++bucket.calls == bucket.failing_call) || bucket.down
+    return (!is_presence && !strstr(key, "/store/") && ++bucket.calls == bucket.failing_call) || bucket.down
                ? err_set(msg, ERR_TIMEOUT, "the bucket is silent")
                : 0;
 }
@@ -273,15 +285,15 @@ int tier_teardown(void **state)
     return 0;
 }
 
-int16_t tier_configure(const char *text)
+static int16_t configure(int8_t type, const char *name, const char *text)
 {
     struct image_config_entry pairs[CONFIGS_MAX];
     struct kp_incremental_alter_configs_request_alterable_config configs[CONFIGS_MAX] = {0};
-    struct kp_incremental_alter_configs_request_alter_configs_resource r = {
-        .resource_type = CONFIG_RESOURCE_TOPIC,
-        .resource_name = SLICE_LIT("t"),
-        .configs = configs,
-        .configs_count = split(text, pairs)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource r = {.resource_type = type,
+                                                                            .resource_name = slice_str(name),
+                                                                            .configs = configs,
+                                                                            .configs_count =
+                                                                                split(text, pairs)};
     for (int32_t i = 0; i < r.configs_count; i++) {
         configs[i].name = pairs[i].key;
         configs[i].value = pairs[i].value;
@@ -290,6 +302,16 @@ int16_t tier_configure(const char *text)
     struct kp_incremental_alter_configs_response *out =
         nodes_ask(&nodes, tier_leader(), KP_API_INCREMENTAL_ALTER_CONFIGS, 1, &in, LONG_MS);
     return out->responses[0].error_code;
+}
+
+int16_t tier_configure(const char *text)
+{
+    return configure(CONFIG_RESOURCE_TOPIC, "t", text);
+}
+
+void tier_configure_brokers(const char *text)
+{
+    assert_int_equal(configure(CONFIG_RESOURCE_BROKER, "", text), KE_NONE);
 }
 
 void tier_delete_topic(void)
@@ -453,6 +475,6 @@ void tier_check_exact(void)
     assert_int_equal(remote_marker_load_latest(&bucket.store, &place, 0, &marker, NULL, NULL), 0);
     assert_true(remote_id_equal(marker.head.id, head.id));
     assert_int_equal(bucket_count("/topic"), 1);
-    assert_int_equal(bucket.count - bucket_count("/presence/"),
+    assert_int_equal(bucket.count - bucket_count("/presence/") - bucket_count("/store/"),
                      head.objects + pages_seen + (head.objects > 0) + 2);
 }

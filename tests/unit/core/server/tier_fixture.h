@@ -22,7 +22,7 @@ struct bucket {
         struct slice bytes; // malloc'd
     } objects[BUCKET_OBJECTS_MAX];
     unsigned count;
-    unsigned calls;                      // so far, without the next
+    unsigned calls;                      // so far, without the next and those about the identity
     unsigned presence_calls;             // about presence objects
     unsigned failing_call;               // the call of this number fails; 0 none
     bool failure_lands;                  // but takes effect
@@ -35,6 +35,8 @@ extern struct bucket bucket;
 extern struct nodes nodes;
 
 void bucket_put(const char *key, struct slice bytes);
+void bucket_lose(const char *part); // removes the objects whose keys contain this
+bool bucket_is_empty(void);         // apart from its identity
 bool bucket_has(const char *key);
 unsigned bucket_count(const char *part); // of keys that contain this
 
@@ -43,6 +45,7 @@ unsigned bucket_count(const char *part); // of keys that contain this
 void tier_start(unsigned brokers, const char *properties, const char *configs);
 int tier_teardown(void **state);
 int16_t tier_configure(const char *configs);
+void tier_configure_brokers(const char *configs);
 void tier_delete_topic(void);
 void tier_delete_topic_at(struct sim_node *broker);
 void tier_delete_records(log_offset below);
@@ -62,8 +65,8 @@ struct tier_figures tier_figures(void);
 // All segments of the head, read and checked: they follow each other, and hold every offset once.
 const struct remote_entry *tier_segments(void);
 struct remote_footer tier_footer(const struct remote_entry *segment);
-// The same, and the bucket holds nothing but the head's objects, its marker, the topic object and presence
-// objects.
+// The same, and the bucket holds nothing but the head's objects, its marker, the topic object, its identity
+// and presence objects.
 void tier_check_exact(void);
 
 #endif

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// The time from which a segment's age is counted, although a producer's clock may be far ahead.
+#ifndef KRAFT_STORAGE_LOG_AGE_H
+#define KRAFT_STORAGE_LOG_AGE_H
+
+#include "core/base/mutex.h"
+#include "storage/log/log.h"
+
+// retention.ms believes a record time that is up to this far ahead, because it deletes the last copy. Rules
+// that lose nothing by acting early believe no time in the future.
+#define RETENTION_AHEAD_MS_MAX (366LL * 86400000)
+
+// The newest record time of segment `i`, or when it was begun if it has none. If that is after `latest`: when
+// the segment was closed, or `if_active`. `lock` (may be NULL) is released to read a time index.
+time_ms plog__age_from(struct partition_log *log, unsigned i, time_ms latest, time_ms if_active,
+                       struct mutex *lock);
+
+#endif
