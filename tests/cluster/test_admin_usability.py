@@ -92,6 +92,7 @@ def test_the_spellings_of_rpk(node):
     assert run(node, "topic consume spelled --offset start --num 1").stdout == "a\n"
     run(node, "topics alter spelled --set retention.ms=7d --set segment.bytes=5MB")
     kraft.wait_for("units", lambda: re.search(r"604800000 \(7 d\).*\n.*5000000 \(5.0 MB\)", run(node, "configs describe spelled").stdout))
+    assert "retention.ms=604800000 (7 d)" in run(node, "topics describe spelled").stdout
     assert answer(node, "configs describe spelled --key retention.ms")[0]["value"] == "604800000"
     run(node, "group seek spelled --to end --topics spelled")
     assert answer(node, "group seek spelled --to start")["partitions"][0]["committed_offset"] == 2
@@ -146,6 +147,16 @@ def test_a_denial_comes_at_once_and_names_the_operation(node):
 def test_features_set_reports_the_level_in_force(node):
     assert "share.version stays at level 2" in run(node, "features set share.version=1").stdout
     assert answer(node, "features set share.version=1")["levels"] == {"share.version": 2}
+
+
+def test_diagnostics_have_every_answer_and_no_password(cluster):
+    node = cluster.single(extra={"ssl.key.password": "hunter2"})
+    create(node, "seen")
+    text = run(node, "diagnostics").stdout
+    commands = json.loads(text)["commands"]
+    assert [line for line, part in commands.items() if part["status"] or part["answer"] is None] == []
+    assert commands["topics describe"]["answer"][0]["topic"] == "seen"
+    assert "ssl.key.password" in text and "hunter2" not in text
 
 
 # ---- at a terminal
@@ -323,12 +334,9 @@ def test_a_dash_is_standard_input_or_output(node, tmp_path):
     assert at_terminal(node, "", "quorum", "backup", "-")[0] == 1
     run(node, "produce dashed --file -", input="a\nb\n")
     run(node, "produce dashed -F -", input="client.id=x\n", status=2)
-    assert answer_of_reset(node, "dashed,0,1\n") == 1
+    reset = run(node, "groups reset-offsets dashed --from-file - -o json", input="dashed,0,1\n")
+    assert json.loads(reset.stdout)["partitions"][0]["new_offset"] == 1
     run(node, "users set dashed --password-file -", input="secret\n")
-
-
-def answer_of_reset(node, lines):
-    return json.loads(run(node, "groups reset-offsets dashed --from-file - -o json", input=lines).stdout)["partitions"][0]["new_offset"]
 
 
 # ---- sums

@@ -50,8 +50,7 @@ static bool is_size(const char *key)
     return strstr(key, "bytes") || ends_with(key, "throttled.rate") || ends_with(key, "buffer.size");
 }
 
-// For people, a large time or size is followed by what it comes to: "604800000 (7 d)".
-static json_t *value_json(struct admin *a, struct slice name, struct slice value)
+json_t *configs_value_json(struct admin *a, struct slice name, struct slice value)
 {
     const char *key = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(name));
     int64_t number = 0, ms = 0, unit = time_unit_of(key);
@@ -214,7 +213,7 @@ static int configs_describe(struct admin *a)
         found = true;
         json_array_append_new(rows,
                               json_pack("{s:o, s:o, s:s, s:b, s:b, s:o}", "key", admin_text(c->name), "value",
-                                        value_json(a, c->name, c->value), "source",
+                                        configs_value_json(a, c->name, c->value), "source",
                                         source_name(c->config_source), "read_only", c->read_only, "sensitive",
                                         c->is_sensitive, "documentation", admin_text(c->documentation)));
     }

@@ -26,6 +26,9 @@ int configs_value(struct admin *a, int8_t type, const char *name, const char *ke
 // Turns "7d" or "1GiB" into the number that a time or size key takes. Other values stay as they are.
 struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value);
 
+// A value for display. Unless the output is JSON, a large time or size gets units: "604800000 (7 d)".
+json_t *configs_value_json(struct admin *a, struct slice name, struct slice value);
+
 // Puts the configs that are set on the topic or group itself into `out`. ADMIN_OK or an exit code.
 int configs_of_topic(struct admin *a, struct slice topic, json_t *out);
 int configs_of_group(struct admin *a, struct slice group, json_t *out);

@@ -10,6 +10,7 @@
 #include "tools/kraft-admin/no_quorum.h"
 
 #define FIND_COORDINATOR_VERSION 3
+#define LIST_DIAL_MS 3000
 #define EMBEDDED_VERSION_BYTES 2 // in front of a subscription or assignment; later versions extend version 0
 
 int group_open(struct group_client *g, struct admin *a)
@@ -186,6 +187,8 @@ int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t
 {
     int64_t since = 0;
     int rc;
+    if (!g->a->patient) // a machine that is gone must not use up the time in which the voters are looked at
+        g->a->client->dial_ms = LIST_DIAL_MS;
     do {
         group_release(g);
         *found = group_hold(g, json_object());
@@ -196,6 +199,7 @@ int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t
             return status;
         rc = list_brokers(g, list_broker, shards, *found);
     } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
+    g->a->client->dial_ms = 0;
     return rc ? admin_failed(g->a, rc) : ADMIN_OK;
 }
 

@@ -38,6 +38,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   consume_verbs,
                                                   replay_verbs,
                                                   bench_verbs,
+                                                  diagnostics_verbs,
                                                   profiles_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
@@ -78,7 +79,7 @@ static const char *const letters[] = {"compression,z",
 static const char *const single[] = {"broker", "client", "ip", "partition", "user", NULL};
 
 static const struct args_section sections[] = {
-    {"Cluster", "health,cluster,profiles"},
+    {"Cluster", "health,cluster,diagnostics,profiles"},
     {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
                            "delete,topics,produce,consume,configs,apply,export"},
     {"Groups and transactions", "groups,txn"},
@@ -103,6 +104,7 @@ static const struct args_alias aliases[] = {
     {"cluster", "cluster metadata", NULL},
     {"cluster", "cluster status", NULL},
     {"consume", "topics consume", NULL},
+    {"diagnostics", "debug bundle", NULL},
     {"groups delete", "groups rm", NULL},
     {"groups delete-offsets", "groups offset-delete", NULL},
     {"groups list", "groups ls", NULL},

@@ -157,7 +157,7 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
 {
     json_t *moves = json_array();
     json_int_t copies = 0, bytes = 0, deferred = 0;
-    bool reached = already_reached(d);
+    bool reached = already_reached(d), partial = false;
     request->moves =
         arena_alloc(&d->a->arena, (size_t)d->input.partitions_count * sizeof *request->moves + 1);
     request->moves_count = 0;
@@ -182,11 +182,12 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
         int32_t added = broker_list_missing(p->target, p->replicas);
         copies += added;
         bytes += added * p->size;
+        partial |= added > 0 && !d->chosen[i].measured;
         json_array_append_new(moves, move_json(&d->chosen[i], m, added * p->size));
     }
-    json_object_update_new(report,
-                           json_pack("{s:i, s:I, s:I, s:I, s:o}", "partitions", request->moves_count,
-                                     "copies", copies, "bytes", bytes, "deferred", deferred, "moves", moves));
+    json_object_update_new(report, json_pack("{s:i, s:I, s:I, s:b, s:I, s:o}", "partitions",
+                                             request->moves_count, "copies", copies, "bytes", bytes,
+                                             "bytes_partial", partial, "deferred", deferred, "moves", moves));
 }
 
 static int report_brokers(const struct draft *d, json_t *report)
@@ -265,14 +266,15 @@ void moves_print_plan(json_t *report, bool with_moves)
                                                   {"FROM", "{from}"},
                                                   {"TO", "{to}"},
                                                   {"COPY", "{bytes/size}"}}};
-    static const struct view summary = {.line = "{goal}: {partitions} partition{partitions#} to change, "
-                                                "{copies} replica{copies#} to copy ({bytes/size})",
-                                        .rows = "brokers",
-                                        .columns = {{"BROKER", "{broker}"},
-                                                    {"STATE", "{state}"},
-                                                    {"REPLICAS", "{replicas} -> {replicas_after}"},
-                                                    {"LEADERS", "{leaders} -> {leaders_after}"},
-                                                    {"SIZE", "{bytes/size} -> {bytes_after/size}"}}};
+    static const struct view summary = {
+        .line = "{goal}: {partitions} partition{partitions#} to change, "
+                "{copies} replica{copies#} to copy ({bytes_partial?at least :}{bytes/size})",
+        .rows = "brokers",
+        .columns = {{"BROKER", "{broker}"},
+                    {"STATE", "{state}"},
+                    {"REPLICAS", "{replicas} -> {replicas_after}"},
+                    {"LEADERS", "{leaders} -> {leaders_after}"},
+                    {"SIZE", "{bytes/size} -> {bytes_after/size}"}}};
     static const struct view deferred = {.line = "{deferred} more partitions do not fit in one plan: run the "
                                                  "command again when this one is done."};
     bool empty = json_array_size(json_object_get(report, "moves")) == 0;

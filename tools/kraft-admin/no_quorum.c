@@ -79,7 +79,7 @@ bool no_quorum_ends_retries(struct admin *a, int64_t since_ms)
         kclient_any(a->client, &conn, NULL) == 0 && no_quorum_find(a, conn) && lacks_majority(a->no_quorum);
     a->no_quorum = NULL; // the caller may reset the arena
     if (a->majority_lost)
-        err_prefix(&a->err, "%.120s", failure.text);
+        (void)admin_refused(a, "%s", failure.text);
     else
         a->err = failure;
     return a->majority_lost;

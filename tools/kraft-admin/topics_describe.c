@@ -44,6 +44,11 @@ static int describe_one(struct admin *a, const topic_metadata *topic, bool unhea
             shown = true;
         }
     int status = shown ? configs_of_topic(a, topic->name, configs) : ADMIN_OK;
+    for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
+        json_object_iter_set_new(
+            configs, it,
+            configs_value_json(a, slice_str(json_object_iter_key(it)),
+                               slice_str(json_string_value(json_object_iter_value(it)))));
     uuid_format(topic->topic_id, id);
     if (shown)
         json_array_append_new(out, json_pack("{s:o, s:s, s:b, s:O, s:i, s:O}", "topic",

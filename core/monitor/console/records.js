@@ -17,7 +17,7 @@ function localTime(ms) {
 
 function readRecordsState(parameters) {
   const number = name => /^\d{1,15}$/.test(parameters.get(name)) ? Number(parameters.get(name)) : undefined;
-  const time = /^\d{10,15}$/.test(parameters.get('at')) ? number('at') : Date.parse(parameters.get('at'));
+  const time = /^\d{10,15}$/.test(parameters.get('at')) ? number('at') * (number('at') < 1e11 ? 1000 : 1) : Date.parse(parameters.get('at'));
   const from = Object.hasOwn(STARTS, parameters.get('from')) ? parameters.get('from') : 'newest';
   return {
     from, at: {offset: number('at') ?? 0, time: time >= 0 ? time : 0}[from], partition: number('partition'), search: parameters.get('search') ?? '',
