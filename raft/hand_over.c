@@ -5,6 +5,7 @@
 // leader hands over to a voter with a strictly lower one, so the role never moves between equally bad voters.
 // A voter that knows of a better one holds back its candidacy. It does stand if its longer log is needed or
 // nobody else wins, and then hands over once the other has caught up.
+#include "core/base/backoff.h"
 #include "raft/quorum_impl.h"
 
 static uint32_t handicap_of(const struct quorum *q, node_id node, bool is_full)
@@ -57,7 +58,7 @@ void quorum__hand_over_tick(struct quorum *q)
     mono_us now = node_clock(q->opts.node);
     uint32_t handicap = own_handicap(q);
     if (handicap == 0)
-        h->pause_ms = 0;
+        h->tries = 0;
     if (q->raft.state != RAFT_LEADER) {
         h->followed_at = now;
         return;
@@ -65,8 +66,8 @@ void quorum__hand_over_tick(struct quorum *q)
     h->led_at = now;
     // A broken link counts at both ends, which find it at different times.
     bool settled = now - h->followed_at > (mono_us)q->raft.election_timeout * 1000;
-    if (q->closing || (!settled && handicap < QUORUM_HANDICAP_DISK) ||
-        now - h->tried_at < (mono_us)h->pause_ms * 1000)
+    uint64_t pause_ms = backoff_ms(RAFT_HAND_OVER_PAUSE_MS_MIN, RAFT_HAND_OVER_PAUSE_MS_MAX, h->tries);
+    if (q->closing || (!settled && handicap < QUORUM_HANDICAP_DISK) || now - h->tried_at < pause_ms * 1000)
         return;
     const struct peer *successor = better_voter(q, handicap);
     if (!successor || quorum_transfer_leadership(q, successor->node_id) != 0)
@@ -76,9 +77,7 @@ void quorum__hand_over_tick(struct quorum *q)
              "successor=%d reason=%s", (int)successor->node_id,
              handicap & QUORUM_HANDICAP_DISK ? disk : "broken_links");
     h->tried_at = now;
-    h->pause_ms = h->pause_ms ? 2 * h->pause_ms : RAFT_HAND_OVER_PAUSE_MS_MIN;
-    if (h->pause_ms > RAFT_HAND_OVER_PAUSE_MS_MAX)
-        h->pause_ms = RAFT_HAND_OVER_PAUSE_MS_MAX;
+    h->tries++;
 }
 
 bool quorum__holds_back(struct quorum *q)

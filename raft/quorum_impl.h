@@ -155,7 +155,7 @@ struct leader_watch {
 // hand_over.c
 struct hand_over {
     mono_us tried_at;    // the last one
-    uint32_t pause_ms;   // before the next; 0 once the handicap is gone
+    uint32_t tries;      // since this member last had no handicap
     mono_us led_at;      // the last tick as the leader
     mono_us followed_at; // and in another role
     mono_us needed_at;   // when a candidate last had a shorter log than this member
