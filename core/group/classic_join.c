@@ -13,14 +13,19 @@ struct join {
     struct kp_join_group_response *out;
 };
 
-// The instance id or client id, then a random UUID.
-static struct slice make_member_id(const struct join *j)
+// The instance id or client id, then a UUID. That of a static member is later than its predecessor's.
+static struct slice make_member_id(const struct join *j, const struct member *previous)
 {
     struct slice prefix =
         slice_is_null(j->in->group_instance_id) ? j->call->client_id : j->in->group_instance_id;
     if (prefix.len > ID_PREFIX_BYTES_MAX || !slice_is_utf8(prefix))
         prefix = SLICE_LIT("member");
     struct uuid id = shard_random_id(j->group->group->shard);
+    if (!slice_is_null(j->in->group_instance_id)) {
+        time_ms now = j->group->group->shard->wall, before = previous ? member_id_time(previous->id) : 0;
+        uint64_t time = (uint64_t)(now > before ? now : before + 1);
+        bytes_store_be64(id.b, time << 16 | 0x7000 | (bytes_load_be16(id.b + 6) & 0x0fffU));
+    }
     return slice_str(arena_printf(j->call->arena, SLICE_FMT "-%08x-%04x-%04x-%04x-%04x%08x",
                                   SLICE_ARG(prefix), bytes_load_be32(id.b), bytes_load_be16(id.b + 4),
                                   bytes_load_be16(id.b + 6), bytes_load_be16(id.b + 8),
@@ -94,8 +99,8 @@ static int16_t replace_static_member(const struct join *j, struct classic_member
 
 static int16_t join_without_id(const struct join *j)
 {
-    j->out->member_id = make_member_id(j);
     struct member *previous = roster_find_static(&j->group->roster, j->in->group_instance_id);
+    j->out->member_id = make_member_id(j, previous);
     if (previous)
         return replace_static_member(j, classic_member_of(previous));
     if (!join_requires_member_id(j->call, j->in))

@@ -72,13 +72,40 @@ struct member *roster_find_joiner(const struct roster *r, const struct kp_join_g
                                  : roster_find_static(r, in->group_instance_id);
 }
 
+int64_t member_id_time(struct slice id)
+{
+    static const char form[] = "-tttttttt-tttt-vxxx-xxxx-xxxxxxxxxxxx";
+    static const char digits[] = "0123456789abcdef";
+    if (id.len < sizeof form - 1)
+        return -1;
+    const uint8_t *text = id.data + id.len - (sizeof form - 1);
+    int64_t time = 0;
+    for (size_t i = 0; form[i]; i++) {
+        const char *digit = memchr(digits, text[i], sizeof digits - 1);
+        if (form[i] == '-' ? text[i] != '-' : !digit)
+            return -1;
+        if (form[i] == 't')
+            time = time * 16 + (digit - digits);
+        if (form[i] == 'v' && text[i] != '7')
+            time = 0;
+    }
+    return time;
+}
+
+// Clients give up when they are fenced, so only a member that was really replaced is. A sender without an id
+// has lost its session. One with a later id than the holder's got it in a rebalance that a previous
+// coordinator never stored. Both join again.
 int16_t roster_identify(const struct roster *r, struct slice id, struct slice instance_id,
                         struct member **out)
 {
     *out = slice_is_null(instance_id) ? roster_find(r, id) : roster_find_static(r, instance_id);
     if (!*out)
         return KE_UNKNOWN_MEMBER_ID;
-    return slice_equal((*out)->id, id) ? KE_NONE : KE_FENCED_INSTANCE_ID;
+    if (slice_equal((*out)->id, id))
+        return KE_NONE;
+    int64_t holder_time = member_id_time((*out)->id);
+    bool is_later = holder_time >= 0 && member_id_time(id) > holder_time;
+    return id.len == 0 || is_later ? KE_UNKNOWN_MEMBER_ID : KE_FENCED_INSTANCE_ID;
 }
 
 // ---- protocols

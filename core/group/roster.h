@@ -46,6 +46,9 @@ struct member *roster_find(const struct roster *r, struct slice id);
 struct member *roster_find_static(const struct roster *r, struct slice instance_id); // null finds nobody
 // The member that a JoinGroup comes from or would replace.
 struct member *roster_find_joiner(const struct roster *r, const struct kp_join_group_request *in);
+// When a coordinator made the id of a static classic member, which ends in a version 7 UUID. 0 if it ends in
+// another UUID, and -1 if no classic coordinator made it.
+int64_t member_id_time(struct slice id);
 // The sender of a request. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
 int16_t roster_identify(const struct roster *r, struct slice id, struct slice instance_id,
                         struct member **out);

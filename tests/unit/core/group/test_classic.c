@@ -123,6 +123,27 @@ static void a_static_member_restarts_without_a_rebalance_even_in_a_full_group(vo
     assert_int_equal(heartbeat(f, &b), KE_REBALANCE_IN_PROGRESS);
 }
 
+static void a_static_member_that_nobody_replaced_is_not_fenced(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.instance = "a"};
+    struct client b = {.instance = "b"};
+    struct client again = {.instance = "a"};
+    struct client last = {.instance = "a"};
+    form_group(f, &a, &b);
+    assert_int_equal(heartbeat(f, &(struct client){.instance = "a", .id = SLICE_LIT("")}),
+                     KE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(join(f, &again), KE_NONE);
+    b.protocols[0] = "other";
+    b.protocols[1] = "range";
+    assert_int_equal(join(f, &b), HELD);
+    assert_int_equal(join(f, &last), KE_NONE);
+    reload(f, false); // the new coordinator knows `again`, and not `last`
+    assert_int_equal(heartbeat(f, &last), KE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(heartbeat(f, &a), KE_FENCED_INSTANCE_ID);
+    assert_int_equal(join(f, &last), KE_UNKNOWN_MEMBER_ID);
+}
+
 static void a_lower_size_limit_shrinks_the_group(void **state)
 {
     struct fixture *f = *state;
@@ -154,6 +175,7 @@ int main(void)
         GROUP_TEST(a_repeated_join_releases_the_earlier_request),
         GROUP_TEST(members_need_the_same_type_and_a_common_protocol),
         GROUP_TEST(a_static_member_restarts_without_a_rebalance_even_in_a_full_group),
+        GROUP_TEST(a_static_member_that_nobody_replaced_is_not_fenced),
         GROUP_TEST(a_lower_size_limit_shrinks_the_group),
         GROUP_TEST(session_timeouts_are_bounded),
     };
