@@ -4,6 +4,8 @@ import concurrent.futures
 import random
 import threading
 
+import pytest
+
 import guarded
 import kraft
 import replicated
@@ -13,7 +15,7 @@ import wire
 from share_wire import ACCEPT, RELEASE, ShareSession
 
 SETTINGS = {'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 2}
-TOPIC_DENIED, GROUP_DENIED = 29, 30
+TOPIC_DENIED, GROUP_DENIED, SESSION_LIMIT_REACHED = 29, 30, 133
 
 
 class LoggedIn(ShareSession, sasl.Client):
@@ -111,3 +113,29 @@ def test_a_moved_partition_continues_at_its_new_leader(cluster):
         assert session.acquire() == {partition: [(2, 3, 1), (6, 9, 1)]}
         session.send_fetch(wait_ms=600000)
         brokers[12].stop()
+
+
+@pytest.mark.parametrize(('limit', 'partitions'), [({'group.share.max.share.sessions': 3}, 1), ({'kraft.memory.budget.bytes': 256 << 20}, 1000)])
+def test_the_user_with_the_most_share_sessions_gives_way(cluster, limit, partitions):
+    node = guarded.Node(cluster, ['worker', 'guest'])
+    node.server.stop()
+    node.server.extra = {**node.server.extra, **SETTINGS, **limit}
+    node.server.write_config()
+    node.server.start()
+    with wire.Client(node.server.port) as client:
+        client.create_topics(['jobs'])
+        kraft.wait_for('a leader', lambda: client.produce('jobs', wire.batch())[0] == wire.NONE)
+    [partition] = join_at_earliest([node.server], 'jobs')
+    node.allow('worker', 'read', '--group', 'workers', '--topic', 'jobs')
+    node.allow('guest', 'read', '--group', 'guests')
+    with LoggedIn(node.ports['broker'], 'guests') as guest, LoggedIn(node.ports['broker'], 'workers', [partition]) as worker:
+        assert guest.login('PLAIN', 'guest', 'password') == worker.login('PLAIN', 'worker', 'password') == wire.NONE
+        for number in range(1000):
+            guest.member, guest.epoch, guest.partitions = f'm{number}', 0, [(b'\7' * 16, i) for i in range(partitions)]
+            guest.send_fetch(wait_ms=0)
+            guest.response()
+            partitions //= 4 if guest.error else 1
+            if partitions == 0:
+                break
+        assert guest.error == SESSION_LIMIT_REACHED
+        assert worker.acquire() == {partition: [(0, 0, 1)]}

@@ -19,6 +19,89 @@ static void charge(struct share_session *s, int64_t bytes)
     budget_add(s->leader->budget, bytes);
 }
 
+// ---- giving way
+
+static void close_locked(struct share_session *s, bool releases);
+
+struct holding {
+    uint64_t user;
+    int64_t amount;                      // bytes or sessions
+    int64_t largest;                     // bytes of its largest session
+    struct share_session_stripe *stripe; // of that session
+};
+
+static void add_holdings(struct hmap *holdings, struct share_session_stripe *stripe, bool by_count)
+{
+    size_t at = 0;
+    mutex_lock(&stripe->lock);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&stripe->sessions, &at));) {
+        const struct share_session *s = slot->value;
+        struct holding *h = hmap_get_u64(holdings, s->user);
+        int64_t bytes = s->charged;
+        if (!h) {
+            h = mem_zalloc(sizeof *h);
+            h->user = s->user;
+            (void)hmap_put_u64(holdings, s->user, h);
+        }
+        h->amount += by_count ? 1 : bytes;
+        if (bytes > h->largest)
+            *h = (struct holding){h->user, h->amount, bytes, stripe};
+    }
+    mutex_unlock(&stripe->lock);
+}
+
+// Closes the largest session of the user who holds the most, if that is more than `user` would hold with
+// `wanted` more bytes, or with one more session if `wanted` is 0. Returns the bytes that this frees soon, or
+// 0.
+static int64_t evict(struct share_leader *leader, uint64_t user, int64_t wanted)
+{
+    struct hmap holdings;
+    struct holding most = {0};
+    int64_t own = wanted ? wanted : 1;
+    size_t at = 0;
+    hmap_init(&holdings, HMAP_U64);
+    for (unsigned i = 0; i < SHARE_SESSION_STRIPES; i++)
+        add_holdings(&holdings, &leader->stripes[i], wanted == 0);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&holdings, &at));) {
+        struct holding *h = slot->value;
+        if (h->user == user)
+            own += h->amount;
+        else if (h->amount > most.amount)
+            most = *h;
+        mem_free(h);
+    }
+    hmap_fini(&holdings);
+    if (most.amount <= own)
+        return 0;
+    struct share_session *victim = NULL;
+    at = 0;
+    mutex_lock(&most.stripe->lock);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&most.stripe->sessions, &at));) {
+        struct share_session *s = slot->value;
+        if (s->user == most.user && (!victim || s->charged > victim->charged))
+            victim = s;
+    }
+    int64_t freed = victim ? victim->charged : 0;
+    if (victim)
+        close_locked(victim, true);
+    mutex_unlock(&most.stripe->lock);
+    return freed;
+}
+
+// A closed session is freed later, on its own loop, and `*credit` stands for that memory meanwhile.
+static bool make_room(struct share_leader *leader, uint64_t user, int64_t bytes, int64_t *credit)
+{
+    while (!budget_has_room(leader->budget, bytes - *credit)) {
+        int64_t freed = evict(leader, user, bytes);
+        if (freed == 0) {
+            budget_count_refusal(leader->budget);
+            return false;
+        }
+        *credit += freed;
+    }
+    return true;
+}
+
 // ---- items
 
 struct session_item *share_session_find(const struct share_session *s, struct uuid topic_id,
@@ -39,10 +122,8 @@ struct session_item *share_session_add(struct share_session *s, struct uuid topi
     struct session_item *item = share_session_find(s, topic_id, index);
     if (item)
         return item;
-    if (!budget_has_room(s->leader->budget, item_bytes(s))) {
-        budget_count_refusal(s->leader->budget);
+    if (!make_room(s->leader, s->user, item_bytes(s), &s->credit))
         return NULL;
-    }
     charge(s, item_bytes(s));
     item = mem_zalloc(sizeof *item);
     item->key = (struct session_item_key){topic_id, index};
@@ -113,12 +194,18 @@ void share_session_end(struct share_session *s)
     struct share_session_stripe *stripe = s->stripe;
     mutex_lock(&stripe->lock);
     s->busy = false;
+    s->credit = 0;
     if (s->closed)
         node_loop_post(s->home, &s->disposal);
     mutex_unlock(&stripe->lock);
 }
 
 // ---- the beginning of a request
+
+static uint64_t user_of(const struct request *rq)
+{
+    return hash_bytes_seeded(rq->ctx->principal_name.data, rq->ctx->principal_name.len, 0);
+}
 
 static struct share_session *create(struct request *rq, struct slice key, struct share_session_stripe *stripe)
 {
@@ -128,6 +215,7 @@ static struct share_session *create(struct request *rq, struct slice key, struct
     s->member = slice_of(s->key + 1, s->key[0]);
     s->group = slice_of(s->key + 1 + s->member.len, key.len - 1 - s->member.len);
     s->holder = hash_bytes_seeded(s->member.data, s->member.len, 0);
+    s->user = user_of(rq);
     list_init(&s->items);
     hmap_init_for_peers(&s->by_key, HMAP_SLICE);
     s->stripe = stripe;
@@ -140,13 +228,9 @@ static struct share_session *create(struct request *rq, struct slice key, struct
     return s;
 }
 
-static bool take_slot(struct request *rq, size_t key_bytes)
+static bool take_slot(struct request *rq)
 {
     struct share_leader *leader = request_broker(rq)->share_leader;
-    if (!budget_has_room(leader->budget, (int64_t)(sizeof(struct share_session) + key_bytes))) {
-        budget_count_refusal(leader->budget);
-        return false;
-    }
     if (atomic_fetch_add(&leader->sessions_count, 1) <
         share_leader_loop(rq->loop->data)->settings.sessions_max)
         return true;
@@ -161,7 +245,7 @@ static int16_t begin_locked(struct request *rq, struct slice key, struct share_s
     if (epoch == SHARE_EPOCH_OPEN) {
         if (s)
             close_locked(s, false);
-        if (!take_slot(rq, key.len))
+        if (!take_slot(rq))
             return KE_SHARE_SESSION_LIMIT_REACHED;
         s = create(rq, key, stripe);
     }
@@ -188,11 +272,21 @@ int16_t share_session_begin(struct request *rq, struct slice group, struct slice
     key[0] = (uint8_t)member.len;
     memcpy(key + 1, member.data, member.len);
     memcpy(key + 1 + member.len, group.data, group.len);
+    struct share_leader *leader = request_broker(rq)->share_leader;
     struct share_session_stripe *stripe =
-        &request_broker(rq)->share_leader->stripes[hash_bytes_seeded(key, len, 0) % SHARE_SESSION_STRIPES];
-    mutex_lock(&stripe->lock);
-    int16_t error = begin_locked(rq, slice_of(key, len), stripe, epoch, out);
-    mutex_unlock(&stripe->lock);
+        &leader->stripes[hash_bytes_seeded(key, len, 0) % SHARE_SESSION_STRIPES];
+    int16_t error = KE_SHARE_SESSION_LIMIT_REACHED;
+    int64_t credit = 0;
+    bool go_on =
+        epoch != SHARE_EPOCH_OPEN || make_room(leader, user_of(rq), (int64_t)(sizeof **out + len), &credit);
+    while (go_on) {
+        mutex_lock(&stripe->lock);
+        error = begin_locked(rq, slice_of(key, len), stripe, epoch, out);
+        mutex_unlock(&stripe->lock);
+        go_on = error == KE_SHARE_SESSION_LIMIT_REACHED && evict(leader, user_of(rq), 0) > 0;
+    }
+    if (error == KE_NONE)
+        (*out)->credit = credit;
     if (key != short_key)
         mem_free(key);
     return error;

@@ -3,6 +3,8 @@
 //
 // A session belongs to a group and member, and ends with the connection that opened it. One request uses it
 // at a time, between share_session_begin and share_session_end, and needs no lock for its items.
+//
+// When the table or the memory is full, the user who holds the most loses a session to one who holds less.
 #ifndef KRAFT_SERVER_SHARE_SESSION_H
 #define KRAFT_SERVER_SHARE_SESSION_H
 
@@ -37,8 +39,10 @@ struct share_session {
     struct slice group, member; // in `key`
     window_holder holder;
     struct list items;
-    struct hmap by_key; // struct session_item_key -> item
-    int64_t charged;    // to the memory budget
+    struct hmap by_key;      // struct session_item_key -> item
+    uint64_t user;           // hash of the principal that opened it
+    _Atomic int64_t charged; // to the memory budget; other loops read it
+    int64_t credit;          // what sessions that gave way to the request under way will free
 
     struct share_session_stripe *stripe; // its lock guards the next four
     int32_t epoch;                       // of the next request

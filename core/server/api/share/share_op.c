@@ -18,6 +18,7 @@
 
 #define QUEUE_POLL_MS 2       // only a client that overlaps the requests of a session is ever queued
 #define QUEUE_US_MAX 30000000 // longer than a state write takes
+#define WAIT_STEP_MS 1000     // a waiting fetch notices within this time that its session was closed
 #define ANSWERS_AT_FIRST 4
 
 static mono_us now_of(const struct share_op *op)
@@ -193,8 +194,9 @@ static void refuse(struct share_op *op, int16_t error, const char *message)
 static void wait_until_deadline(struct share_op *op)
 {
     mono_us now = now_of(op);
-    node_timer_start(op->rq->loop->loop, &op->timer,
-                     op->deadline > now ? (op->deadline - now + 999) / 1000 : 0);
+    uint64_t left_ms = op->deadline > now ? (op->deadline - now + 999) / 1000 : 0;
+    op->stepping = op->state == SHARE_OP_WAITING && left_ms > WAIT_STEP_MS;
+    node_timer_start(op->rq->loop->loop, &op->timer, op->stepping ? WAIT_STEP_MS : left_ms);
 }
 
 static void fetch(struct share_op *op, bool all)
@@ -396,6 +398,8 @@ static void timer_fired(struct node_timer *t)
     struct share_op *op = LIST_ENTRY(t, struct share_op, timer);
     if (op->state == SHARE_OP_QUEUED) {
         begin_session(op);
+    } else if (op->stepping && !atomic_load(&op->session->closed)) {
+        wait_until_deadline(op);
     } else if (op->state == SHARE_OP_WAITING && op->min_bytes > 1) {
         op->deadline = 0; // it takes what there is
         fetch(op, true);

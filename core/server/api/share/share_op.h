@@ -73,6 +73,7 @@ struct share_op {
     int32_t answers_cap;
     struct share_writes writes;
     struct waiter waiter;
+    bool stepping; // `timer` fires before the deadline
     struct node_timer timer;
     mono_us arrived, deadline;
     bool posted; // request_post is under way
