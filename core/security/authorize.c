@@ -21,6 +21,15 @@ bool authorize_quiet(const struct request_context *ctx, enum acl_operation opera
     return !ctx->authorizer || authorizer_decide(ctx, operation, resource, name).allowed;
 }
 
+bool authorize_explicit(const struct request_context *ctx, enum acl_operation operation,
+                        enum acl_resource resource, struct slice name)
+{
+    if (!ctx->authorizer)
+        return false;
+    struct acl_decision decision = authorizer_decide(ctx, operation, resource, name);
+    return decision.allowed && decision.rule != RULE_DEFAULT_ALLOW;
+}
+
 bool authorize_any(const struct request_context *ctx, enum acl_operation operation,
                    enum acl_resource resource)
 {

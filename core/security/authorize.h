@@ -12,6 +12,10 @@ bool authorize(const struct request_context *ctx, enum acl_operation operation, 
 // The same without logging: for filtering a list, and for a right that has an alternative.
 bool authorize_quiet(const struct request_context *ctx, enum acl_operation operation,
                      enum acl_resource resource, struct slice name);
+// Whether a super user or an ACL allows it, and not just allow.everyone.if.no.acl.found. False without an
+// authorizer.
+bool authorize_explicit(const struct request_context *ctx, enum acl_operation operation,
+                        enum acl_resource resource, struct slice name);
 // Whether the operation is allowed on at least one resource of the type. Logs a denial.
 bool authorize_any(const struct request_context *ctx, enum acl_operation operation,
                    enum acl_resource resource);

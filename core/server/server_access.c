@@ -23,6 +23,11 @@ void server_init_authorizer(struct server *s)
         log_warn(s->log, "config",
                  "nodes may be unable to reach each other until their principals are super users",
                  "key=super.users");
+    if (s->config->authorizer && s->config->allow_if_no_acl && s->config->is_controller)
+        log_warn(s->log, "config",
+                 "while the cluster resource has no ACL, whoever can log in on the controller listener "
+                 "counts as a node and can read secrets",
+                 "key=allow.everyone.if.no.acl.found");
 }
 
 bool server_admits_peer(struct server *s, const struct request_context *peer)

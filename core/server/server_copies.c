@@ -14,6 +14,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/recovery/log_inventory.h"
 #include "core/security/audit.h"
+#include "core/security/authorize.h"
 #include "core/server/api/security/access.h"
 #include "core/server/request/copy_source.h"
 #include "core/server/server_history.h"
@@ -124,7 +125,10 @@ static void encode(struct node_job *job)
     if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
         call->error =
             err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
-                    "the metadata holds secrets and there is no authorizer, so ask on the listener %s",
+                    s->config->authorizer
+                        ? "the metadata holds secrets: ask as a super user, with an ACL for ClusterAction on "
+                          "the cluster, or with this node's own login on the listener %s"
+                        : "the metadata holds secrets and there is no authorizer, so ask on the listener %s",
                     s->config->inter_broker_listener);
     else if (call->in.with_logs && s->config->is_broker &&
              log_inventory_take(s->opts.fs, s->config, &call->copy, &call->why) != 0)
@@ -187,6 +191,18 @@ static void ask_broker(struct node_task *task)
         leave_broker(call, 0);
 }
 
+// The controller listener serves the whole log to whoever passes there. Clients may share the inter-broker
+// listener, so a node is recognized there by its login, if there are logins and an authorizer.
+static bool may_see_secrets(const struct server *s, const struct request *rq)
+{
+    if (rq->listener->controller ||
+        authorize_explicit(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return true;
+    return strcmp(rq->listener->name, s->config->inter_broker_listener) == 0 &&
+           (!rq->listener->authorizer || slice_equal_str(rq->ctx->principal_name, "ANONYMOUS") ||
+            server_sasl_is_own_user(s, rq->ctx->principal_name));
+}
+
 static void answer(struct copy_source *source, struct request *rq, const struct kp_copy_metadata_request *in)
 {
     struct server_copies *c = (struct server_copies *)source;
@@ -201,8 +217,7 @@ static void answer(struct copy_source *source, struct request *rq, const struct 
                                .owner = c,
                                .rq = rq,
                                .in = *in};
-    call->may_see_secrets = rq->listener->authorizer || rq->listener->controller ||
-                            strcmp(rq->listener->name, s->config->inter_broker_listener) == 0;
+    call->may_see_secrets = may_see_secrets(s, rq);
     metadata_copy_init(&call->copy);
     struct kp_metadata_copy_header *h = &call->copy.header;
     h->cluster_id = slice_str(s->cluster_id);

@@ -202,6 +202,7 @@ struct login_listener *server_sasl_listener(struct server *s,
                                             const struct config_endpoint *listener); // or NULL
 void server_sasl_start(struct server *s);            // before the first outgoing connection
 void server_sasl_load_credentials(struct server *s); // on the controller loop, before it accepts connections
+bool server_sasl_is_own_user(const struct server *s, struct slice name); // it logs in to brokers as that
 void server_sasl_stop(struct server *s);
 void server_sasl_free(struct server *s);
 

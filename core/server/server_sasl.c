@@ -241,6 +241,12 @@ void server_sasl_load_credentials(struct server *s)
     }
 }
 
+bool server_sasl_is_own_user(const struct server *s, struct slice name)
+{
+    const struct peer_identity *own = s->sasl ? s->sasl->to_brokers : NULL;
+    return own && own->credentials.user && slice_equal_str(name, own->credentials.user);
+}
+
 void server_sasl_stop(struct server *s)
 {
     s->sasl->stopping = true;

@@ -10,6 +10,7 @@ import pytest
 
 import disaster
 import group_wire
+import guarded
 import kraft
 import quorum
 import replicated
@@ -128,6 +129,24 @@ def test_without_an_authorizer_clients_cannot_copy_secrets(cluster, tmp_path, se
         kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'listener.name.internal.ssl.key.password=hidden')
     assert 'ask on the listener INTERNAL' in kraft.admin(node.address, 'quorum', 'backup', backup, check=False).stderr
     kraft.admin(f'{kraft.HOST}:{node.ports["INTERNAL"]}', 'quorum', 'backup', backup)
+
+
+def test_secrets_need_an_explicit_right_even_if_everyone_is_allowed(cluster, tmp_path):
+    node = cluster.single(extra={**guarded.AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true'})
+    node.stop()
+    sasl.add_listeners(node, {**node.extra, 'super.users': 'User:ANONYMOUS', 'inter.broker.listener.name': 'SHARED',
+                              'sasl.enabled.mechanisms': 'PLAIN', 'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+                              'listener.name.shared.plain.sasl.jaas.config': guarded.jaas(['node', 'guest'], 'node')}, SHARED='SASL_PLAINTEXT')
+    node.start()
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'listener.name.shared.ssl.key.password=hidden')
+
+    def backup(user):
+        login = sasl.client_file(tmp_path / 'login', 'PLAIN', user, 'password')
+        return kraft.admin(f'{kraft.HOST}:{node.ports["SHARED"]}', 'quorum', 'backup', tmp_path / user, '--command-config', login, check=False)
+    assert 'holds secrets' in backup('guest').stderr and not (tmp_path / 'guest').exists()
+    assert backup('node').returncode == 0
+    guarded.acls(node, 'add', '--principal', 'User:guest', '--operation', 'cluster-action', '--cluster')
+    kraft.wait_for('the backup', lambda: backup('guest').returncode == 0)
 
 
 def test_bad_backups_are_refused(cluster, tmp_path):
