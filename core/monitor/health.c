@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster's problems in words, each with the table that shows it and the command to run next.
 #include "core/monitor/view_tier.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/server_priv.h"
 
 #define LINKS_NAMED 4 // the others are counted
@@ -16,6 +17,7 @@ enum problem {
     BROKERS_DOWN,
     BROKERS_SILENT,
     VOTERS_BEHIND,
+    VOTERS_FEW,
     REPLICAS_DAMAGED,
     PARTITIONS_UNDER,
     DEAD_LETTERS_BLOCKED,
@@ -53,6 +55,9 @@ static const struct {
                         "kraft-admin brokers list"},
     [VOTERS_BEHIND] = {"Controller %lld is down or behind", "%lld controllers are down or behind", "quorum",
                        "kraft-admin quorum describe"},
+    [VOTERS_FEW] = {"Controller %lld has no vote, and the quorum survives no failure",
+                    "%lld controllers have no vote, and the quorum survives no failure", "quorum",
+                    "kraft-admin quorum add NODE"},
     [REPLICAS_DAMAGED] = {"A replica on broker %lld is damaged and awaits repair",
                           "%lld replicas are damaged and await repair", "brokers",
                           "kraft-admin partitions verify"},
@@ -95,6 +100,14 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
         const quorum_replica *voter = &q->state->current_voters[i];
         note(&found[VOTERS_BEHIND], voter->last_caught_up_timestamp < q->leader_time - VOTER_BEHIND_MS,
              voter->replica_id);
+    }
+    for (int32_t i = 0; q->state && q->state->current_voters_count < 3 && i < q->state->observers_count;
+         i++) {
+        const quorum_replica *o = &q->state->observers[i];
+        note(&found[VOTERS_FEW],
+             kp_tag_get(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER).len > 0 &&
+                 o->last_fetch_timestamp >= q->leader_time - VOTER_BEHIND_MS,
+             o->replica_id);
     }
     for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
         const struct report *r = round_report(v->round, b->id);

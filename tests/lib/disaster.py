@@ -81,8 +81,7 @@ def rejoin(node, broker):
     node.start(wait=False)
     for line in steps.splitlines():
         if 'kraft-admin ' in line:
-            command = shlex.split(line.split('kraft-admin ')[1])
-            kraft.wait_for('new voter', lambda c=command: kraft.admin(broker.address, *c, check=False).returncode == 0, 40, 0.2)
+            kraft.admin(broker.address, *shlex.split(line.split('kraft-admin ')[1]), timeout=60)
 
 
 def files_of(node):

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/recovery/founding.h"
 #include "tools/kraft-admin/group_client.h"
 #include "tools/kraft-admin/health_logs.h"
 #include "tools/kraft-admin/quorum.h"
@@ -21,12 +22,15 @@
 #define PARTITIONS_NAMED 8 // in a message
 #define WAIT_SECONDS_MAX (7 * 86400)
 
+#define VOTERS_FOR_A_FAILURE 3
+
 struct health {
-    struct admin *a;   // the command
-    int64_t expected;  // --brokers
-    json_t *report;    // of the last check; NULL if no server answered
-    bool may_describe; // the user may describe the cluster
-    json_t *moving;    // table of the partitions that are being moved, with their "adding" replicas
+    struct admin *a;     // the command
+    int64_t expected;    // --brokers
+    json_t *report;      // of the last check; NULL if no server answered
+    bool may_describe;   // the user may describe the cluster
+    json_t *moving;      // table of the partitions that are being moved, with their "adding" replicas
+    const char *warning; // of the last check; NULL none
 };
 
 struct partition_tally {
@@ -87,6 +91,7 @@ static bool read_moves(struct health *h)
 static void check_quorum(struct health *h)
 {
     struct quorum_health quorum;
+    h->warning = NULL;
     if (!read_moves(h))
         return;
     if (quorum_check_health(h->a, -1, &quorum) != ADMIN_OK) {
@@ -97,6 +102,19 @@ static void check_quorum(struct health *h)
     for (int32_t i = 0; i < quorum.voters.count; i++)
         if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]))
             add_problem(h, "voter_behind", "voter %d is down or behind", quorum.voters.ids[i]);
+    if (quorum.voters.count >= VOTERS_FOR_A_FAILURE || quorum.idle_controller < 0)
+        return;
+    // After a recovery this is an unfinished step. Otherwise it may be meant, so it is only a warning.
+    const char *advice = arena_printf(
+        &h->a->arena,
+        "the quorum has %d voter%s and survives no failure, while controller %d runs without a vote; "
+        "run 'kraft-admin quorum add %d'",
+        quorum.voters.count, quorum.voters.count == 1 ? "" : "s", quorum.idle_controller,
+        quorum.idle_controller);
+    if (quorum.epoch >= FOUNDING_TERM_JUMP)
+        add_problem(h, "too_few_voters", "%s", advice);
+    else
+        h->warning = advice;
 }
 
 // Returns whether the broker answers.
@@ -269,6 +287,8 @@ static int health(struct admin *a)
     int status = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
     if (h.report)
         print_report(a, h.report);
+    if (h.report && h.warning)
+        (void)admin_refused(a, "warning: %s", h.warning);
     else
         (void)admin_refused(a, "%s", a->said.text);
     json_decref(h.report);

@@ -12,6 +12,7 @@
 #include "tools/kraft-admin/inventory.h"
 #include "tools/kraft-admin/no_quorum.h"
 #include "tools/kraft-admin/quorum.h"
+#include "tools/kraft-admin/units.h"
 
 #define ONLINE_MS 2000 // the default of controller.quorum.fetch.timeout.ms
 
@@ -152,22 +153,39 @@ int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, c
                : ADMIN_OK;
 }
 
+// A controller that has just been started takes a moment to show up, and its old disk may still be listed.
+static int await_observer(struct admin *a, node_id id, const char **listener)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    for (int64_t deadline = kclient_now_ms() + QUORUM_SETTLE_MS;; sleep_ms(QUORUM_SETTLE_POLL_MS)) {
+        int status = quorum_ask(a, &r, &s);
+        if (status != ADMIN_OK)
+            return status;
+        const replica_state *observer = quorum_find_observer(s, id);
+        *listener = quorum_listener_of(a, observer);
+        if ((*listener && quorum_is_online(s, observer)) || quorum_find_voter(s, id) ||
+            kclient_now_ms() >= deadline)
+            return ADMIN_OK;
+    }
+}
+
 static int quorum_add(struct admin *a)
 {
     static const struct view view = {.line = "node {node} is now a voter"};
-    struct kp_describe_quorum_response r;
-    const quorum_state *s;
     const char *listener = NULL;
     struct uuid directory_id;
     node_id id;
     if (!admin_need_id(a, "node", &id))
         return ADMIN_USAGE;
-    if (!args_value(&a->args, "listener")) {
-        int status = quorum_ask(a, &r, &s);
+    bool has_listener = args_value(&a->args, "listener") != NULL;
+    if (!has_listener || !args_value(&a->args, "directory-id")) {
+        int status = await_observer(a, id, &listener);
         if (status != ADMIN_OK)
             return status;
-        listener = quorum_listener_of(a, quorum_find_observer(s, id));
-        if (!listener)
+        if (has_listener)
+            listener = NULL;
+        else if (!listener)
             return admin_usage(a,
                                "no controller %d follows the quorum as an observer: start it, or give "
                                "--listener NAME://HOST:PORT",

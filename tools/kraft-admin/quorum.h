@@ -10,12 +10,16 @@
 typedef struct kp_describe_quorum_response_replica_state replica_state;
 typedef struct kp_describe_quorum_response_partition_data quorum_state;
 
+#define QUORUM_SETTLE_MS 5000 // for a new controller to appear, and a stopped one to be missed
+#define QUORUM_SETTLE_POLL_MS 100
+
 struct quorum_health {
     node_id leader;               // the active controller
     leader_epoch epoch;           // its epoch
     struct broker_list voters;    // all
     struct broker_list caught_up; // voters that had the whole log at some time during the check
     struct broker_list observers; // nodes without a vote
+    node_id idle_controller;      // one that runs as an observer; -1 none
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.

@@ -7,9 +7,6 @@
 #include "tools/kraft-admin/quorum.h"
 #include "tools/kraft-admin/units.h"
 
-#define SETTLE_MS 5000 // for a new controller to appear, and a stopped one to be missed
-#define POLL_MS 100
-
 struct replacement {
     node_id old_id, new_id;        // may be the same
     const replica_state *old;      // the voter that goes; NULL if there is none
@@ -86,10 +83,10 @@ int quorum_replace(struct admin *a)
     r.new_id = r.old_id;
     if (args_value(&a->args, "with") && !admin_need_id(a, "with", &r.new_id))
         return ADMIN_USAGE;
-    int64_t deadline = kclient_now_ms() + SETTLE_MS;
+    int64_t deadline = kclient_now_ms() + QUORUM_SETTLE_MS;
     int status = look(a, &r);
     while (status == ADMIN_OK && !r.is_static && !is_clear(&r) && kclient_now_ms() < deadline) {
-        sleep_ms(POLL_MS);
+        sleep_ms(QUORUM_SETTLE_POLL_MS);
         status = look(a, &r);
     }
     if (status != ADMIN_OK)

@@ -18,10 +18,12 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
     int status = quorum_ask(a, &r, &s);
     if (status != ADMIN_OK)
         return status;
-    *out = (struct quorum_health){s->leader_id, s->leader_epoch,
+    *out = (struct quorum_health){s->leader_id,
+                                  s->leader_epoch,
                                   broker_list_create(&a->arena, s->current_voters_count),
                                   broker_list_create(&a->arena, s->current_voters_count),
-                                  broker_list_create(&a->arena, s->observers_count)};
+                                  broker_list_create(&a->arena, s->observers_count),
+                                  -1};
     for (int32_t i = 0; *since < 0 && i < s->current_voters_count; i++)
         if (s->current_voters[i].replica_id == s->leader_id)
             *since = s->current_voters[i].last_caught_up_timestamp;
@@ -30,8 +32,11 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
         if (*since >= 0 && s->current_voters[i].last_caught_up_timestamp >= *since)
             out->caught_up.ids[out->caught_up.count++] = s->current_voters[i].replica_id;
     }
-    for (int32_t i = 0; i < s->observers_count; i++)
-        out->observers.ids[out->observers.count++] = s->observers[i].replica_id;
+    for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++) {
+        out->observers.ids[out->observers.count++] = o->replica_id;
+        if (quorum_listener_of(a, o) && quorum_is_online(s, o) && !quorum_find_voter(s, o->replica_id))
+            out->idle_controller = o->replica_id;
+    }
     return ADMIN_OK;
 }
 
