@@ -8,8 +8,9 @@
 
 #define ADVICE_RECOVER "run kraft-format recover --config FILE --dry-run (recovery.md)"
 #define ADVICE_REPLACE                                                                                       \
-    "If the other voters are a majority, format a fresh directory as in 'Replace a controller' "             \
-    "(operations.md); "                                                                                      \
-    "if not, " ADVICE_RECOVER
+    "If the other voters are a majority, follow 'Replace a controller' (operations.md); if "                 \
+    "not, " ADVICE_RECOVER
+
+#define ADVICE_ALONE "This is the only voter, so no other can send the log: " ADVICE_RECOVER
 
 #endif

@@ -28,7 +28,7 @@ uint32_t quorum__handicap(const struct quorum *q, const struct peer *p)
 static bool can_take_over(struct quorum *q, const struct peer *p)
 {
     raft_index match = 0;
-    return p->id != q->replaced_peer &&
+    return p->fell_back_at == 0 && !p->report.lost &&
            node_clock(q->opts.node) - p->heard_at < (mono_us)RAFT_SUCCESSOR_TICKS * q->tick_ms * 1000 &&
            raft_match_index(&q->raft, p->id, &match) == 0 && match > 0 && match >= q->raft.commit_index;
 }

@@ -178,5 +178,6 @@ int handshake_hello(struct link *l, enum wire_kind kind, struct slice body)
     if (kind == WIRE_HELLO)
         send_hello(l, WIRE_WELCOME, h.id);
     transport_link_ready(l, &h, quorum__peer_id(l->q, &h));
+    returning_introduce(l);
     return 0;
 }

@@ -18,6 +18,7 @@
 #include "storage/layout.h"
 
 #define WINDOW_BYTES (2u * QUORUM_BATCH_BYTES_MAX) // read at once; holds the largest batch
+#define UNREAD_TYPES 64                            // above all of Kafka's record types
 
 struct inspection {
     struct vfs *fs;
@@ -214,16 +215,16 @@ static int take_batch(struct inspection *in, const struct entry_batch *e, struct
 }
 
 // A crash tears the end of the last segment only, so an intact batch behind a bad one means damage.
-static bool good_batch_follows(struct slice rest)
+static size_t find_good_batch(struct slice rest, size_t from) // its position, or the length
 {
-    for (size_t at = 1; at + BATCH_HEADER_BYTES <= rest.len; at++) {
+    for (size_t at = from; at + BATCH_HEADER_BYTES <= rest.len; at++) {
         const uint8_t *b = rest.data + at;
         size_t size;
         if (batch_magic(b) == 2 && batch_count(b) > 0 && batch_last_offset_delta(b) == batch_count(b) - 1 &&
             batch_parse(slice_of(b, rest.len - at), &size, NULL) == 0 && batch_check_crc(b, NULL) == 0)
-            return true;
+            return at;
     }
-    return false;
+    return rest.len;
 }
 
 // Takes the batches of `bytes` and advances `*pos` past them. `more`: the file goes on after them.
@@ -236,7 +237,7 @@ static int take_window(struct inspection *in, struct slice bytes, bool more, boo
         int err = entry_batch_parse(rest, &e, why);
         if (err && more && at > 0)
             return 0; // the next window begins with it
-        if (err && is_last && err != ERR_MALFORMED && !good_batch_follows(rest)) {
+        if (err && is_last && err != ERR_MALFORMED && find_good_batch(rest, 1) == rest.len) {
             in->copy->torn = in->stopped = true;
             return 0;
         }
@@ -309,6 +310,88 @@ static int read_log(struct inspection *in, struct errmsg *msg)
     return err;
 }
 
+// ---- what lies behind damage ----
+// These records cannot be replayed, because they may build on lost ones.
+struct unread {
+    struct inspection *in;
+    uint32_t counts[UNREAD_TYPES]; // by record type
+    struct strbuf topics;          // that they create or configure
+};
+
+static void note_topic(struct unread *u, struct slice name)
+{
+    const char *word = arena_printf(&u->in->arena, " " SLICE_FMT ",", SLICE_ARG(name));
+    if (u->topics.len < ERRMSG_BYTES && !strstr(strbuf_text(&u->topics), word))
+        strbuf_add_str(&u->topics, word);
+}
+
+static void count_batch(struct unread *u, const uint8_t *batch)
+{
+    struct record_iter it;
+    struct record r;
+    struct metadata_record m;
+    record_iter_init(&it, batch, NULL, NULL);
+    while (!batch_is_control(batch) && record_iter_next(&it, &r, NULL) == 0) {
+        if (r.offset >= u->in->copy->end_offset &&
+            metadata_record_decode(&m, r.value, &u->in->arena, NULL) == 0 && m.type != METADATA_NO_OP &&
+            (unsigned)m.type < UNREAD_TYPES) {
+            u->counts[m.type]++;
+            if (m.type == METADATA_TOPIC)
+                note_topic(u, m.body.topic.name);
+            if (m.type == METADATA_CONFIG && m.body.config.resource_type == CONFIG_RESOURCE_TOPIC)
+                note_topic(u, m.body.config.resource_name);
+        }
+        arena_reset(&u->in->arena);
+    }
+    record_iter_fini(&it);
+}
+
+static int count_segment_cb(void *data, const char *name, bool is_dir)
+{
+    struct unread *u = data;
+    struct vfs *fs = u->in->fs;
+    struct layout_name file = layout_parse(name);
+    struct vfs_file *f;
+    char *path = path_join(u->in->dir, name);
+    bool opened = !is_dir && file.kind == LAYOUT_LOG && file.state == LAYOUT_PLAIN &&
+                  fs->ops->open(fs, path, VFS_READ, &f, NULL) == 0;
+    mem_free(path);
+    if (!opened)
+        return 0;
+    uint8_t *window = mem_alloc(WINDOW_BYTES);
+    size_t got = WINDOW_BYTES;
+    for (uint64_t pos = 0; got == WINDOW_BYTES && fs->ops->pread(f, window, WINDOW_BYTES, pos, &got) == 0;) {
+        size_t done = 0;
+        for (size_t at; (at = find_good_batch(slice_of(window, got), done)) < got;
+             done = at + batch_size(window + at))
+            count_batch(u, window + at);
+        pos += done > WINDOW_BYTES / 2 ? done : WINDOW_BYTES / 2; // a batch that starts earlier was whole
+    }
+    mem_free(window);
+    vfs_file_unref(f);
+    return 0;
+}
+
+static void describe_unread(struct inspection *in)
+{
+    struct unread u = {.in = in};
+    struct strbuf text;
+    strbuf_init(&u.topics);
+    strbuf_init(&text);
+    (void)in->fs->ops->list(in->fs, in->dir, count_segment_cb, &u);
+    for (uint32_t type = 0; type < UNREAD_TYPES; type++) {
+        if (u.counts[type])
+            strbuf_printf(&text, "%s%u %s", text.len ? ", " : "", u.counts[type],
+                          metadata_record_type_name(type));
+    }
+    if (u.topics.len)
+        strbuf_printf(&text, "; for the topics%.*s", (int)u.topics.len - 1, strbuf_text(&u.topics));
+    if (text.len)
+        (void)err_set(&in->copy->unread, 0, "%s", strbuf_text(&text));
+    strbuf_fini(&text);
+    strbuf_fini(&u.topics);
+}
+
 // ---- the directory ----
 static int read_state(struct inspection *in, struct errmsg *msg)
 {
@@ -320,6 +403,11 @@ static int read_state(struct inspection *in, struct errmsg *msg)
         c->writer = quorum_state_is_kafkas(in->fs, in->dir) ? RAFT_WRITER_KAFKA : RAFT_WRITER_KRAFT;
     if (!err)
         c->term = state.term;
+    if (!err && state.lost) {
+        (void)err_set(&why, ERR_CORRUPT, "%s lost part of its log, and no other voter has sent it again",
+                      in->dir);
+        note_damage(in, &why);
+    }
     if (!err && !c->voters && !c->dynamic)
         err = quorum_state_read_voters(in->fs, in->dir, &c->voters, &why);
     if (err == ERR_CORRUPT)
@@ -343,6 +431,8 @@ static int read_directory(struct inspection *in, struct errmsg *msg)
         err = read_log(in, msg);
     if (!err && skipped_end > in->copy->end_offset) // else the log has made up for it
         in->copy->damage = skipped;
+    if (!err && in->copy->damage.text[0])
+        describe_unread(in);
     return err ? err : read_state(in, msg);
 }
 

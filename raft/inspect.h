@@ -28,6 +28,7 @@ struct raft_copy {
     int8_t zk_migration_state;      // the last ZkMigrationStateRecord; 0: none
     bool torn;                      // the log ends in an incomplete batch, as after a crash
     struct errmsg damage;           // the first damage found, which may hide later records; empty: none
+    struct errmsg unread;           // the intact metadata records behind it, in words; empty: none
 };
 
 // `path` is a __cluster_metadata-0 directory or a snapshot file under its own name. If `image` is not NULL it

@@ -71,7 +71,7 @@ static bool is_stale(const char *name)
 {
     const char *suffix = strrchr(name, '.');
     return strcmp(name, "raft-mark") == 0 || strcmp(name, "raft-voter-memory") == 0 ||
-           strcmp(name, "leader-epoch-checkpoint") == 0 ||
+           strcmp(name, "raft-last-known") == 0 || strcmp(name, "leader-epoch-checkpoint") == 0 ||
            (suffix && (strcmp(suffix, ".raftindex") == 0 || strcmp(suffix, ".snapshot") == 0));
 }
 

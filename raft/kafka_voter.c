@@ -104,8 +104,7 @@ static bool may_outbid(struct quorum *q)
 {
     struct kafka_roll *roll = &q->roll;
     uint64_t since_ms = (node_clock(q->opts.node) - roll->outbid_at) / 1000;
-    if (!q->active || q->closing || raft_transferee(&q->raft) != 0 || since_ms < roll->outbid_pause_ms ||
-        q->raft.last_stored < raft_last_index(&q->raft)) // libraft would not stand
+    if (!q->active || since_ms < roll->outbid_pause_ms || !quorum__can_stand_again(q))
         return false;
     bool again = roll->outbid_pause_ms != 0 && since_ms < 2ULL * RAFT_OUTBID_PAUSE_MS_MAX;
     roll->outbid_pause_ms = (uint32_t)backoff_ms(again ? roll->outbid_pause_ms : q->raft.election_timeout,
@@ -114,7 +113,6 @@ static bool may_outbid(struct quorum *q)
     return true;
 }
 
-// libraft is told of the higher term as if by that voter, which then hands leadership back.
 static void outbid(struct peer *p, leader_epoch epoch)
 {
     struct quorum *q = p->q;
@@ -122,19 +120,7 @@ static void outbid(struct peer *p, leader_epoch epoch)
         return;
     log_info(q->log, "raft", "a Kafka voter has a higher epoch, taking a new term",
              "node=%d epoch=%d term=%llu", (int)p->node_id, (int)epoch, q->raft.current_term);
-    raft_term term = (raft_term)epoch + RAFT_OUTBID_TERMS;
-    struct raft_message higher = {.type = RAFT_APPEND_ENTRIES_RESULT};
-    higher.append_entries_result = (struct raft_append_entries_result){.term = term, .rejected = 1};
-    quorum__deliver(q, &higher, p->id);
-    struct raft_message stand = {.type = RAFT_TIMEOUT_NOW};
-    stand.timeout_now = (struct raft_timeout_now){.term = term,
-                                                  .last_log_index = raft_last_index(&q->raft),
-                                                  .last_log_term = (raft_term)mlog_last_epoch(q->log_store)};
-    MUST(q->raft.state == RAFT_FOLLOWER);
-    q->raft.follower_state.current_leader.id = p->id;
-    quorum__deliver(q, &stand, p->id);
-    if (q->raft.state == RAFT_FOLLOWER)
-        q->raft.follower_state.current_leader.id = 0;
+    quorum__stand_again(q, p, (raft_term)epoch + RAFT_OUTBID_TERMS);
 }
 
 static int take_epoch_response(struct peer *p, struct kp_reader *reader)

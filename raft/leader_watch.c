@@ -44,7 +44,7 @@ static void stand(struct quorum *q)
         r->follower_state.randomized_election_timeout = 0;
     }
     quorum__enter(q);
-    q->tick(&q->io);
+    quorum__tick(q);
     quorum__leave(q);
 }
 

@@ -53,10 +53,14 @@
 #define RAFT_CLOCK_STEP_TICKS 3   // a longer gap in this member's own running counts as that long
 #define RAFT_UPGRADE_WAIT_MS 5000 // for the first dynamic snapshot, before an upgrade is answered without it
 #define RAFT_NO_QUORUM_MS 5000    // without a majority, until the first warning: voters seldom start together
-#define RAFT_NO_QUORUM_AGAIN_MS 30000            // between further warnings
-#define RAFT_TERM_MAX (INT32_MAX / 2)            // a term is a leader epoch; nobody has counted further
-#define RAFT_OFFSET_MAX (1LL << 61)              // far above any log; its position is still a valid index
-#define RAFT_REPLACED_LOGS_MAX 10000             // kept by recoveries in one directory
+#define RAFT_NO_QUORUM_AGAIN_MS 30000 // between further warnings
+#define RAFT_INTRODUCTION_TICKS 2     // after a start, for the voters that are up to connect
+#define RAFT_OBJECTION_ELECTIONS 4    // election timeouts for the voter with the longest log to stand twice
+#define RAFT_FALL_BACK_TICKS 3        // of answers below a peer's match index, until the leader believes them
+#define RAFT_SALVAGE_ROUNDS 6         // loads at one start: each may find another kind of damage
+#define RAFT_TERM_MAX (INT32_MAX / 2) // a term is a leader epoch; nobody has counted further
+#define RAFT_OFFSET_MAX (1LL << 61)   // far above any log; its position is still a valid index
+#define RAFT_REPLACED_LOGS_MAX 10000  // kept by recoveries in one directory
 #define RAFT_KAFKA_RESPONSE_BYTES_MAX (1u << 20) // of a Kafka voter, on the wire and decoded
 #define RAFT_OUTBID_TERMS 8 // above a Kafka voter's epoch, which may go on rising during the election
 #define RAFT_OUTBID_PAUSE_MS_MAX 30000         // pauses between such elections double up to here

@@ -376,8 +376,8 @@ void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data)
 
 // ---- leadership
 // ------------------------------------------------------------------------------------------------
-// Of the connected voters other than `but` with the lowest handicap, the most advanced; 0: none.
-static raft_id most_advanced(struct quorum *q, raft_id but)
+// Of the connected voters with the lowest handicap, the most advanced; 0: none.
+static raft_id most_advanced(struct quorum *q)
 {
     raft_id id = 0;
     raft_index best = 0;
@@ -387,7 +387,7 @@ static raft_id most_advanced(struct quorum *q, raft_id but)
         raft_index match = 0;
         const struct quorum_server *s = &set->servers[i];
         const struct peer *p = transport_peer(q, s->id);
-        if (s->role != RAFT_VOTER || s->id == but || !p || !transport_connected(p) ||
+        if (s->role != RAFT_VOTER || !p || !transport_connected(p) ||
             raft_match_index(&q->raft, s->id, &match) != 0)
             continue;
         uint32_t handicap = quorum__handicap(q, p);
@@ -424,23 +424,9 @@ int quorum_transfer_leadership(struct quorum *q, node_id to)
             return ERR_NOTFOUND;
         id = s->id;
     } else {
-        id = most_advanced(q, q->replaced_peer);
+        id = most_advanced(q);
     }
     return id ? transfer_to(q, id) : ERR_NOTFOUND;
-}
-
-void quorum__replaced_settle(struct quorum *q)
-{
-    if (q->replaced_peer == 0)
-        return;
-    if (q->raft.state != RAFT_LEADER || q->raft.current_term != q->replaced_term) {
-        q->replaced_peer = 0; // whoever leads a later term begins with an open mind
-        return;
-    }
-    raft_id id = most_advanced(q, q->replaced_peer);
-    if (id != 0 && transfer_to(q, id) == 0)
-        log_info(q->log, "raft", "transferring leadership because a voter returned with a replaced disk",
-                 "node=%d", (int)(q->replaced_peer - 1));
 }
 
 // ---- description

@@ -26,7 +26,10 @@
 #include "raft/voter_set.h"
 
 #define WIRE_PROTOCOL 1
-#define WIRE_CLUSTER_BYTES 128 // longest cluster id, with its NUL
+// Versions of a VOTE that asks for nothing, and names the sender's own term and log (returning.c).
+#define WIRE_INTRODUCTION 128
+#define WIRE_INTRODUCTION_LOST 129 // the sender has lost its log or vote
+#define WIRE_CLUSTER_BYTES 128     // longest cluster id, with its NUL
 
 enum wire_kind {
     WIRE_HELLO = 1,

@@ -62,6 +62,11 @@ struct mlog_base {
     log_offset offset;  // offset after it
 };
 
+struct mlog_place {
+    log_offset segment; // base offset
+    uint64_t pos;       // in its file
+};
+
 enum mlog_op_kind { MLOG_WRITE, MLOG_CREATE, MLOG_CUT, MLOG_RESET, MLOG_ROLL, MLOG_DROP, MLOG_CLOSE };
 typedef void (*mlog_done)(void *data);
 struct mlog_op {
@@ -83,14 +88,15 @@ struct mlog_op {
 };
 
 struct mlog_opts {
-    struct node *node;      // for node_stop
-    struct node_loop *loop; // controller loop
-    struct node_pool *pool; // of one thread
-    struct vfs *fs;         // disk
-    const char *dir;        // directory; copied
-    uint32_t segment_bytes; // roll before an append that would pass this
-    struct log_sink *log;   // may be NULL
-    bool imported;          // indexes are counted from the snapshot, whatever the sidecars say
+    struct node *node;         // for node_stop
+    struct node_loop *loop;    // controller loop
+    struct node_pool *pool;    // of one thread
+    struct vfs *fs;            // disk
+    const char *dir;           // directory; copied
+    uint32_t segment_bytes;    // roll before an append that would pass this
+    struct log_sink *log;      // may be NULL
+    bool imported;             // indexes are counted from the snapshot, whatever the sidecars say
+    struct mlog_place *damage; // where mlog_open notes the start of what it cannot use; may be NULL
 };
 struct mlog {
     struct mlog_opts opts;          // with `dir` copied

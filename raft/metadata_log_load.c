@@ -15,11 +15,9 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "raft/advice.h"
 #include "raft/limits.h"
 
 #define WINDOW_BYTES (QUORUM_BATCH_BYTES_MAX + (1u << 20)) // holds the largest batch
-#define REJOIN "This controller cannot start without metadata that it has acknowledged. " ADVICE_REPLACE
 
 struct scan {
     struct mlog *m;
@@ -36,6 +34,12 @@ struct scan {
     log_offset mark;       // synced up to here
     bool stopped;          // a torn batch was cut; later segments go
 };
+
+static void note_damage(const struct scan *s, log_offset segment, uint64_t pos)
+{
+    if (s->m->opts.damage)
+        *s->m->opts.damage = (struct mlog_place){segment, pos};
+}
 
 static int compare_offset(const void *a, const void *b)
 {
@@ -165,11 +169,11 @@ static int bad_batch(struct scan *s, struct mlog_segment *seg, uint64_t pos, con
 {
     char path[MLOG_PATH_BYTES];
     mlog__path(s->m, seg->base, ".log", path);
-    if (s->next < s->mark)
-        return err_set(msg, ERR_CORRUPT,
-                       "%s is damaged at position %llu (offset %lld, synced up to %lld): %s. " REJOIN, path,
-                       (unsigned long long)pos, (long long)s->next, (long long)s->mark, why);
-    return cut_torn(s, seg, pos, why, msg);
+    if (s->next >= s->mark)
+        return cut_torn(s, seg, pos, why, msg);
+    note_damage(s, seg->base, pos);
+    return err_set(msg, ERR_CORRUPT, "%s is damaged at position %llu (offset %lld, synced up to %lld): %s",
+                   path, (unsigned long long)pos, (long long)s->next, (long long)s->mark, why);
 }
 
 // NULL: it follows what was read so far.
@@ -208,6 +212,8 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
         if (!end && have < WINDOW_BYTES && at == 0) {
             int err =
                 seg->file->fs->ops->pread(seg->file, window + have, WINDOW_BYTES - have, pos + have, &got);
+            if (err == ERR_IO)
+                note_damage(s, seg->base, pos);
             if (err)
                 return err_set(msg, err, "segment %lld: %s", (long long)seg->base, err_text(err));
             end = have + got < WINDOW_BYTES;
@@ -250,11 +256,13 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
         first = s->base.index + 1;
     int side = m->opts.imported ? 0 : mlog__read_sidecar(m, s->bases[i], &first);
     if (i == 0 && side != 0 && count_to_base(s, &first) != 0) {
-        if (s->bases[0] < s->mark)
+        if (s->bases[0] < s->mark) {
+            note_damage(s, 0, 0);
             return err_set(msg, ERR_CORRUPT,
                            "the sidecar of the first segment in %s is missing and no snapshot reaches the "
-                           "start of the log. " REJOIN,
+                           "start of the log",
                            m->opts.dir);
+        }
         first = s->base.index + 1;
     }
     if (i > 0 && first != s->index + 1)
@@ -284,9 +292,10 @@ static int scan_all(struct scan *s, struct errmsg *msg)
         bool follows = i == 0 || s->bases[i] == s->next;
         if (s->stopped || !follows) {
             if (s->next < s->mark && !s->stopped) {
-                err = err_set(msg, ERR_CORRUPT,
-                              "%s: the segment at offset %lld is missing (synced up to %lld). " REJOIN,
-                              s->m->opts.dir, (long long)s->next, (long long)s->mark);
+                note_damage(s, s->bases[i], 0);
+                err =
+                    err_set(msg, ERR_CORRUPT, "%s: the segment at offset %lld is missing (synced up to %lld)",
+                            s->m->opts.dir, (long long)s->next, (long long)s->mark);
                 break;
             }
             s->stopped = true; // what lies behind a torn place was never acknowledged
@@ -338,21 +347,25 @@ static int judge(struct scan *s, struct errmsg *msg)
     struct mlog *m = s->m;
     if (s->count == 0) {
         m->end = s->base.offset;
-        if (s->mark > s->base.offset)
-            return err_set(msg, ERR_CORRUPT,
-                           "%s: there are no segments, but the log was synced up to offset %lld. " REJOIN,
-                           m->opts.dir, (long long)s->mark);
-        return 0;
+        if (s->mark <= s->base.offset)
+            return 0;
+        note_damage(s, 0, 0);
+        return err_set(msg, ERR_CORRUPT,
+                       "%s: there are no segments, but the log was synced up to offset %lld", m->opts.dir,
+                       (long long)s->mark);
     }
-    if (s->bases[0] > s->base.offset)
+    if (s->bases[0] > s->base.offset) {
+        note_damage(s, 0, 0);
         return err_set(msg, ERR_CORRUPT,
                        "%s: the log begins at offset %lld and no snapshot reaches it (the newest good one "
-                       "ends at %lld). " REJOIN,
+                       "ends at %lld)",
                        m->opts.dir, (long long)s->bases[0], (long long)s->base.offset);
-    if (m->end < s->mark && s->base.offset < s->mark)
-        return err_set(msg, ERR_CORRUPT,
-                       "%s: the log ends at offset %lld, but was synced up to %lld. " REJOIN, m->opts.dir,
-                       (long long)m->end, (long long)s->mark);
+    }
+    if (m->end < s->mark && s->base.offset < s->mark) {
+        note_damage(s, INT64_MAX, 0);
+        return err_set(msg, ERR_CORRUPT, "%s: the log ends at offset %lld, but was synced up to %lld",
+                       m->opts.dir, (long long)m->end, (long long)s->mark);
+    }
     if (s->at_base && !s->disagrees)
         return 0;
     log_info(m->opts.log, "raft", "restarted the metadata log at the snapshot",

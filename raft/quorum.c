@@ -159,6 +159,8 @@ void quorum__leave(struct quorum *q)
         MUST(raft_last_index(&q->raft) == mlog_last_index(q->log_store));
     MUST(q->term_to_store == 0);
     store_leadership(q);
+    returning_settle(q);
+    last_known_update(q);
     quorum__image_catch_up(q);
     count_applied(q);
     mlog_hold(q->log_store, false);
@@ -385,12 +387,36 @@ static int start_library(struct quorum *q, struct errmsg *msg)
     q->raft_live = true;
     configure(q);
     q->seen_state = RAFT_UNAVAILABLE;
-    q->heard_leader_at = q->snapshot_at = node_clock(q->opts.node);
+    q->heard_leader_at = q->snapshot_at = q->returning.started_at = node_clock(q->opts.node);
+    q->returning.warn_at = q->returning.started_at + RAFT_NO_QUORUM_MS * 1000ull;
     quorum__note_space(q);
     quorum__enter(q);
+    if (q->state.lost) // the library would elect a member whose shortened log names no other voter
+        q->raft.id = 0;
     rv = raft_start(&q->raft);
+    q->raft.id = q->self;
     quorum__leave(q);
     return rv ? err_set(msg, ERR_STATE, "libraft: %s", raft_errmsg(&q->raft)) : 0;
+}
+
+// Damage must show twice before files are given up for it, since a read can fail just once.
+static struct quorum *load(const struct quorum_opts *opts, int *err, struct errmsg *msg)
+{
+    for (unsigned round = 0;; round++) {
+        struct errmsg why = {""};
+        struct quorum *q = quorum_new(opts);
+        *err = quorum__load(q, &why);
+        bool again = *err && q->damage && salvage_is_possible(q, &why) && round < RAFT_SALVAGE_ROUNDS;
+        if (again && round > 0) {
+            *err = salvage(q, &why);
+            again = *err == 0;
+        }
+        if (!again && *err)
+            (void)err_set(msg, *err, "%s", why.text);
+        if (!again)
+            return q;
+        quorum_destroy(q);
+    }
 }
 
 int quorum_create(const struct quorum_opts *opts, struct quorum **out, struct errmsg *msg)
@@ -399,12 +425,11 @@ int quorum_create(const struct quorum_opts *opts, struct quorum **out, struct er
     if (err)
         return err;
     use_our_heap();
-    struct quorum *q = quorum_new(opts);
+    struct quorum *q = load(opts, &err, msg);
     if (!q->opts.reserve_bytes)
         q->opts.reserve_bytes = RESERVE_BYTES_DEFAULT;
     if (!q->opts.outstanding_bytes)
         q->opts.outstanding_bytes = OUTSTANDING_BYTES_DEFAULT;
-    err = quorum__load(q, msg);
     if (!err)
         err = voter_memory_load(q, msg);
     if (!err)
@@ -435,6 +460,7 @@ void quorum_destroy(struct quorum *q)
     while (q->sets_count)
         voter_set_unref(q->sets[--q->sets_count].set);
     voter_set_unref(q->current_set);
+    voter_set_unref(q->known.voters);
     voter_set_unref(q->install_info.voters);
     for (size_t i = 0; q->load_entries && i < q->load_count; i++)
         raft_free(q->load_entries[i].buf.base);

@@ -187,8 +187,11 @@ struct quorum {
     struct mlog *log_store;    // the log
     struct quorum_state state; // term and vote on disk
     leader_epoch generation;   // as on disk (generation.h)
-    raft_term term_to_store;   // set_term remembered it; 0: none (rule 24)
-    struct set_at *sets;       // configurations of the log, ascending; [0] is the snapshot's
+    struct last_known known;   // as on disk
+    enum quorum_damage damage; // why the load has failed
+    struct mlog_place damage_at;
+    raft_term term_to_store; // set_term remembered it; 0: none (rule 24)
+    struct set_at *sets;     // configurations of the log, ascending; [0] is the snapshot's
     uint32_t sets_count, sets_cap;
     struct voter_set *set_put;       // endpoints of what was appended last, to tell on_voters
     struct list appends;             // pending_append
@@ -238,13 +241,12 @@ struct quorum {
     raft_term loss_told;           // term whose leader was said to have lost what is committed; 0: none
     struct raft_transfer transfer; // memory of it
     raft_id timeout_now_to;        // transferee that is told to stand once it has everything; 0: none
-    raft_id replaced_peer;         // voter that came back on a new disk in this leadership; 0: none
-    raft_term replaced_term;       // term in which it did
     struct node_timer takeover_timer;
     raft_id takeover_leader; // whose process died
     int takeover_tries;      // so far
     struct leader_watch watch;
     struct hand_over hand_over;
+    struct returning returning;
     struct kafka_roll roll;
     uint64_t append_position; // what the AppendEntries being delivered named as its previous entry; else 0
 
@@ -312,6 +314,7 @@ void quorum__note_space(struct quorum *q);
 // ---- raft_io.c, raft_fsm.c ----
 void quorum__io_init(struct quorum *q);
 void quorum__store_state(struct quorum *q, const struct quorum_state *s); // or stops the node
+void quorum__tick(struct quorum *q);                                      // inside a bracket
 void quorum__fsm_init(struct quorum *q);
 void quorum__timeout_now_settle(struct quorum *q); // after each bracket
 void quorum__image_catch_up(struct quorum *q);     // ends the builder: quorum.image is that of last_applied
@@ -344,9 +347,6 @@ void quorum__barrier(struct quorum *q); // own barrier of a new term (rule 23)
 void quorum__change_settle(struct quorum *q);
 bool quorum__promotee_is_away(
     struct quorum *q); // asked at every tick: a promotion that waits for nobody ends
-// A leader's match index of a peer never goes back, so one that came back on an empty disk is sent nothing:
-// another voter must lead. Called at every tick.
-void quorum__replaced_settle(struct quorum *q);
 void quorum__change_answer(struct quorum *q, int err, const char *why);
 
 // ---- quorum_kind.c ----
@@ -374,6 +374,9 @@ bool quorum__offer_from_positions(const struct quorum *q, struct wire_install *o
 void quorum__announce_commit(struct quorum *q);
 void quorum__leader_process_gone(struct quorum *q, raft_id leader);
 void quorum__take_over_stop(struct quorum *q);
+// The leader steps down as if `p` had named the higher `term`, and stands in the one after it at once.
+bool quorum__can_stand_again(struct quorum *q);
+void quorum__stand_again(struct quorum *q, const struct peer *p, raft_term term);
 uint64_t quorum__own_rank(struct quorum *q, raft_id leader); // among the voters that could succeed it
 
 // ---- hand_over.c ----

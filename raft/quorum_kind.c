@@ -37,7 +37,8 @@ bool quorum__is_meant(const struct quorum *q, raft_id expected)
     if (expected == 0 || expected == q->self)
         return true;
     if (expected == quorum_raft_id(o->id, UUID_ZERO, false)) // otherwise that is this node's predecessor
-        return q->dynamic && voter_set_find_voter(quorum__voters(q), o->id, o->directory_id);
+        return q->dynamic && voter_set_find_voter(q->state.lost ? q->known.voters : quorum__voters(q), o->id,
+                                                  o->directory_id);
     return q->dynamic && expected == quorum_raft_id(o->id, o->directory_id, true);
 }
 

@@ -9,12 +9,13 @@
 //   4. the log from there on: every entry goes to libraft (it never applies past a gap), with a block of its
 //   own each (rule 17)
 //   5. a sole voter starts with term + 1 and its own vote (rule 18)
+//
+// A load that fails for damage says so in quorum.damage, for salvage.c.
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
-#include "raft/advice.h"
 #include "raft/format.h"
 #include "raft/found.h"
 #include "raft/generation.h"
@@ -29,6 +30,12 @@ struct found {
     char **stale;     // names to remove
     uint32_t stale_count, stale_cap;
 };
+
+static int damaged(struct quorum *q, enum quorum_damage kind, int err)
+{
+    q->damage = kind;
+    return err;
+}
 
 static bool ends_with(const char *name, const char *suffix)
 {
@@ -150,7 +157,7 @@ static int load_snapshots(struct quorum *q, struct found *f, struct errmsg *msg)
             }
         }
         mem_free(path);
-        if (err && !is_damage(err))
+        if (err && !is_damage(err) && err != ERR_IO)
             return err_set(msg, err, "%s", why.text);
         if (err)
             note_damage(f, f->names[i], why.text);
@@ -191,15 +198,16 @@ static int read_bootstrap(struct quorum *q, struct found *f, struct checkpoint_i
         char *path = path_join(q->dir, name);
         int err = checkpoint_read(q->opts.fs, path, info, keep_bootstrap, q, &why);
         mem_free(path);
-        if (!is_damage(err) || f->damaged == f->count)
+        if ((!is_damage(err) && err != ERR_IO) || f->damaged == f->count)
             return err ? err_set(msg, err, "%s", why.text) : 0;
         note_damage(f, (struct manifest){0}, why.text);
         q->bootstrap_count = 0;
     }
     if (q->current.manifest.end_offset > 0 || (q->opts.static_voters && !q->current_set))
         return ERR_NOTFOUND;
-    return err_set(msg, ERR_CORRUPT, "%s/%s is damaged, and no other snapshot is intact. " ADVICE_REPLACE,
-                   q->dir, name);
+    return damaged(
+        q, DAMAGED_SNAPSHOTS,
+        err_set(msg, ERR_CORRUPT, "%s/%s is damaged, and no other snapshot is intact", q->dir, name));
 }
 
 static int load_bootstrap(struct quorum *q, struct found *f, struct errmsg *msg)
@@ -214,13 +222,15 @@ static int load_bootstrap(struct quorum *q, struct found *f, struct errmsg *msg)
     if (err && err != ERR_NOTFOUND)
         return err;
     if (err && !listed && q->current.index == 0)
-        return err_set(msg, ERR_NOTFOUND,
-                       "%s has no metadata log: mount its disk or restore it. " ADVICE_REPLACE, q->dir);
+        return damaged(
+            q, DAMAGED_SNAPSHOTS,
+            err_set(msg, ERR_NOTFOUND, "%s has no metadata log: mount its disk or restore it", q->dir));
     if (q->dynamic && q->current.index > 0 && !q->current_set)
-        return err_set(
-            msg, ERR_CORRUPT,
-            "%s was formatted for a dynamic quorum, but its newest snapshot names no voters. " ADVICE_REPLACE,
-            q->dir);
+        return damaged(
+            q, DAMAGED_SNAPSHOTS,
+            err_set(msg, ERR_CORRUPT,
+                    "%s was formatted for a dynamic quorum, but its newest snapshot names no voters",
+                    q->dir));
     if (q->dynamic && listed && q->state.imported) // Kafka allows the key to stay
         return 0;
     if (formatted_dynamic && listed)
@@ -228,6 +238,10 @@ static int load_bootstrap(struct quorum *q, struct found *f, struct errmsg *msg)
                        "%s was formatted for a dynamic quorum, but controller.quorum.voters is set: use "
                        "controller.quorum.bootstrap.servers instead",
                        q->dir);
+    if (!q->dynamic && !listed && (f->damaged || q->state.lost) && q->known.voters &&
+        voter_set_is_dynamic(q->known.voters))
+        return damaged(q, DAMAGED_SNAPSHOTS,
+                       err_set(msg, ERR_CORRUPT, "%s has no intact snapshot of the dynamic quorum", q->dir));
     if (!q->dynamic && !listed)
         return err_set(msg, ERR_INVALID,
                        "%s was formatted for a static quorum, but controller.quorum.voters is not set: keep "
@@ -360,13 +374,17 @@ static int load_log(struct quorum *q, struct errmsg *msg)
                           .dir = q->dir,
                           .segment_bytes = q->opts.segment_bytes ? q->opts.segment_bytes : 1u << 30,
                           .log = q->log,
-                          .imported = q->state.imported};
+                          .imported = q->state.imported,
+                          .damage = &q->damage_at};
+    q->damage_at.segment = -1;
     struct mlog_base base = {q->current.index, (leader_epoch)q->current.term, q->current.manifest.end_offset};
     if (q->current_set)
         quorum__sets_push(q, q->current_conf_index, true, q->current_set);
     q->self = quorum__id_of(q, q->opts.id, q->dynamic ? q->opts.directory_id : UUID_ZERO);
     quorum_raft_address(q->self, q->address);
     int err = mlog_open(&o, &base, take_entry, q, &q->log_store, msg);
+    if (err && q->damage_at.segment >= 0)
+        q->damage = DAMAGED_LOG;
     if (!err && q->log_store->count == 0 && q->load_count > 0)
         forget_entries(q); // the log begins anew at the snapshot
     if (err)
@@ -385,11 +403,12 @@ static int store_state(struct quorum *q, struct errmsg *msg)
                               msg);
 }
 
-static int lost_vote(const struct quorum *q, struct errmsg *msg)
+static int lost_vote(struct quorum *q, struct errmsg *msg)
 {
+    q->damage = DAMAGED_STATE;
     return err_set(msg, ERR_CORRUPT,
                    "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
-                   "its vote. " ADVICE_REPLACE,
+                   "its vote",
                    q->dir);
 }
 
@@ -412,19 +431,26 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     if (last < (leader_epoch)q->current.term)
         last = (leader_epoch)q->current.term;
     const struct voter_set *set = quorum__voters(q);
-    bool sole = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
+    bool sole = !q->state.lost && set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
                 voter_set_find(set, q->self)->role == RAFT_VOTER;
-    if (q->state.kafkas && q->log_store->end == 0 && q->state.term < last) // Kafka's epochs begin at 0
+    bool may_lag = q->state.lost == LOST_VOTE ||
+                   (q->state.kafkas && q->log_store->end == 0); // Kafka's epochs begin at 0
+    if (may_lag && q->state.term < last)
         q->state.term = last;
     if (had_file && q->state.term < last)
-        return err_set(msg, ERR_CORRUPT,
-                       "%s/quorum-state has term %d, but the log has entries of term %d: the file is "
-                       "outdated. " ADVICE_REPLACE,
-                       q->dir, (int)q->state.term, (int)last);
+        return damaged(q, DAMAGED_STATE,
+                       err_set(msg, ERR_CORRUPT,
+                               "%s/quorum-state has term %d, but the log has entries of term %d: the file is "
+                               "outdated",
+                               q->dir, (int)q->state.term, (int)last));
     if (!had_file && q->log_store->end > 0)
         return lost_vote(q, msg);
     if (q->state.term < last)
         q->state = (struct quorum_state){.term = last, .voted = -1};
+    if (!had_file && q->opts.disk_replaced && !q->dynamic && !sole) {
+        q->state.lost = LOST_VOTE;
+        return store_state(q, msg);
+    }
     int err = q->state.kafkas ? finish_import(q, msg) : 0;
     if (err || !sole)
         return err;
@@ -443,16 +469,24 @@ static int load_state(struct quorum *q, bool *had_file, struct errmsg *msg)
     if (!err)
         err = raft_found_finish(fs, q->dir, msg);
     if (!err)
-        err = generation_read(fs, q->dir, &q->generation, msg);
+        err = last_known_load(q, msg);
     if (err)
         return err;
-    struct errmsg why = {""};
-    err = quorum_state_read(fs, q->dir, &q->state, &why);
+    err = generation_read(fs, q->dir, &q->generation, msg);
     if (err)
-        (void)err_set(msg, err, "%s%s", why.text, err == ERR_CORRUPT ? ". " ADVICE_REPLACE : "");
+        return damaged(q, err == ERR_CORRUPT && q->known.generation ? DAMAGED_GENERATION : DAMAGED_NOTHING,
+                       err);
+    err = quorum_state_read(fs, q->dir, &q->state, msg);
+    if (err == ERR_CORRUPT || err == ERR_IO || err == ERR_TOO_LARGE) {
+        q->state = (struct quorum_state){.voted = -1};
+        return damaged(q, DAMAGED_STATE, err);
+    }
     *had_file = err == 0;
-    if (!err && q->state.kafkas)
+    if (!err && q->state.kafkas) {
+        voter_set_unref(q->known.voters); // of the time before Kafka
+        q->known = (struct last_known){0};
         return kafka_quorum_import(fs, q->dir, node_wall(q->opts.node), msg);
+    }
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
@@ -475,13 +509,20 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
         err = static_base(q, msg);
     if (!err)
         err = load_log(q, msg);
+    if (!err && f.damaged && f.names[0].end_offset > q->log_store->end && !q->state.lost) {
+        q->damage_at = (struct mlog_place){INT64_MAX, 0};
+        err = damaged(q, DAMAGED_LOG,
+                      err_set(msg, ERR_CORRUPT,
+                              "%s: the snapshot at offset %lld is damaged, and the log ends before it",
+                              q->dir, (long long)f.names[0].end_offset));
+    }
     if (!err)
         err = settle_term(q, had_state, msg);
     for (uint32_t i = 0; !err && i < f.damaged; i++)
         set_aside(q, &f.names[i]);
     mem_free(f.names);
     // A majority of voters like this one begins a new log, whatever there was before.
-    if (!err && q->log_store->end == 0)
+    if (!err && q->log_store->end == 0 && !q->state.lost)
         log_info(q->log, "raft",
                  "the metadata log is empty: new controller or replaced disk (a majority with empty disks "
                  "would start a new cluster)",

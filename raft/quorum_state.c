@@ -14,6 +14,7 @@
 #define SPARE_BYTES_MIN 512 // enough for the text of most
 #define STATE_BYTES_MAX 65536
 #define IMPORTED_KEY ",\"imported\":true"
+#define LOST_KEY ",\"lost\":"
 #define CHECKSUM_KEY ",\"crc32c\":" // its value is the checksum of all the text but this key and its value
 
 static int write_and_sync(struct vfs *fs, const char *path, struct slice text, struct errmsg *msg)
@@ -176,6 +177,8 @@ static bool says_imported(const char *text)
 static uint32_t checksum(const char *before, size_t before_len, const char *after)
 {
     uint32_t crc = crc32c_extend(crc32c(before, before_len), after, strlen(after));
+    if (strstr(before, LOST_KEY)) // a release that would ignore the key, and vote, must not start either
+        crc++;
     return says_imported(before) ? ~crc : crc;
 }
 
@@ -218,7 +221,7 @@ static bool checksum_fits(const char *text)
 
 static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
 {
-    int32_t version, voted = -1, leader = -1;
+    int32_t version, voted = -1, leader = -1, lost = 0;
     const char *start = text + strspn(text, " \n\r\t");
     const char *end = strrchr(text, '}');
     if (*start != '{' || !end || !find_int(text, "data_version", &version))
@@ -235,6 +238,8 @@ static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
     out->elected = leader >= 0 && leader == out->voted;
     out->kafkas = is_kafkas(text);
     out->imported = out->kafkas || says_imported(text);
+    (void)find_int(text, "lost", &lost);
+    out->lost = lost == LOST_NOTHING || lost == LOST_LOG ? (enum quorum_loss)lost : LOST_VOTE;
     if (version == 0)
         return 0;
     const char *dir = find_value(text, "votedDirectoryId");
@@ -314,6 +319,8 @@ int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char
     }
     if (state->imported)
         strbuf_add_str(&b, IMPORTED_KEY);
+    if (state->lost)
+        strbuf_printf(&b, LOST_KEY "%d", (int)state->lost);
     const char *end = dynamic ? ",\"data_version\":1}" : ",\"data_version\":0}";
     uint32_t crc = checksum(strbuf_text(&b), strlen(strbuf_text(&b)), end);
     strbuf_printf(&b, CHECKSUM_KEY "%u%s", (unsigned)crc, end);

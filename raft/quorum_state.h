@@ -12,6 +12,9 @@
 #include "raft/voter_set.h"
 #include "storage/vfs.h"
 
+// What a voter knows that its disk has forgotten, until the others have made up for it (returning.c).
+enum quorum_loss { LOST_NOTHING, LOST_LOG, LOST_VOTE }; // LOST_VOTE includes the log
+
 struct quorum_state {
     leader_epoch term;           // 0: the file is not there
     node_id voted;               // node id that this node voted for in `term`; -1 none
@@ -19,6 +22,7 @@ struct quorum_state {
     bool elected;  // `voted` is known to lead `term`. Kafka must not lead a term again that this node has led
     bool imported; // the Raft indexes on disk mean nothing, since Kafka has written here (positions.c)
     bool kafkas;   // Kafka wrote the file; `imported` is set too
+    enum quorum_loss lost;
 };
 
 // ERR_NOTFOUND: no file (term 0, no vote). ERR_CORRUPT (also where the checksum does not fit),

@@ -85,7 +85,8 @@ static int io_set_vote(struct raft_io *io, raft_id id)
 {
     struct quorum *q = quorum_of_io(io);
     MUST(q->term_to_store != 0);
-    struct quorum_state s = {.term = (leader_epoch)q->term_to_store, .imported = q->state.imported};
+    struct quorum_state s = {
+        .term = (leader_epoch)q->term_to_store, .imported = q->state.imported, .lost = q->state.lost};
     vote_identity(q, id, &s);
     q->term_to_store = 0;
     quorum__store_state(q, &s);
@@ -480,6 +481,19 @@ static void ask_before_next_term(struct quorum *q)
     r->candidate_state.disrupt_leader = false; // a transfer is over by now
 }
 
+// A follower that must not stand yet does not reach its election timeout.
+void quorum__tick(struct quorum *q)
+{
+    unsigned *timeout_ms = &q->raft.follower_state.randomized_election_timeout;
+    bool held = q->raft.state == RAFT_FOLLOWER && !returning_may_stand(q);
+    unsigned before_ms = held ? *timeout_ms : 0;
+    if (held)
+        *timeout_ms = UINT_MAX;
+    q->tick(&q->io);
+    if (held && *timeout_ms == UINT_MAX)
+        *timeout_ms = before_ms;
+}
+
 // Rule 12: with the heartbeat timeout at 1 every tick sends one, so that idle peers are not put back to
 // probing.
 static void tick_fire(struct node_timer *t)
@@ -489,7 +503,7 @@ static void tick_fire(struct node_timer *t)
     quorum__note_space(q);
     if (q->closing && q->close_begun)
         return;
-    quorum__replaced_settle(q);
+    returning_report(q);
     quorum__hand_over_tick(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
@@ -501,7 +515,7 @@ static void tick_fire(struct node_timer *t)
     if (promotee_is_away)
         raft_set_max_catch_up_round_duration(&q->raft, 0); // the library ends the promotion
     ask_before_next_term(q);
-    q->tick(&q->io);
+    quorum__tick(q);
     raft_set_max_catch_up_round_duration(&q->raft, round_ms);
     raft_set_heartbeat_timeout(&q->raft, q->tick_ms);
     quorum__leave(q);

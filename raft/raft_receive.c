@@ -24,6 +24,8 @@ struct incoming {
 void quorum__deliver(struct quorum *q, struct raft_message *m, raft_id from)
 {
     char address[RAFT_ADDRESS_BYTES];
+    if (m->type == RAFT_TIMEOUT_NOW && !returning_may_stand(q))
+        return;
     quorum_raft_address(from, address);
     m->server_id = from;
     m->server_address = address;
@@ -197,6 +199,7 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
         return 0; // the library's answer to an old term would read as a success with an index that it never
                   // set
     uint64_t position = l->by_position ? w.prev_index : 0;
+    const struct wire_append sent = w;
     if (l->by_position && !quorum__append_from_positions(q, &w))
         return ERR_MALFORMED;
     struct arena arena;
@@ -216,6 +219,7 @@ static int receive_append(struct quorum *q, struct link *l, struct slice body)
             q->heard_leader_at = node_clock(q->opts.node);
             q->heard_term = w.term;
             q->heard_commit = w.leader_commit;
+            returning_heard_leader(q, l, &sent);
             quorum__watch_heard(q, l->peer);
         }
     }
@@ -246,7 +250,7 @@ static bool leader_is_silent(struct quorum *q)
     if (q->raft.state != RAFT_FOLLOWER)
         return false;
     return q->watch.missing ||
-           (raft_role(&q->raft) != RAFT_VOTER &&
+           ((raft_role(&q->raft) != RAFT_VOTER || !returning_may_stand(q)) &&
             node_clock(q->opts.node) - q->heard_leader_at > q->raft.election_timeout * 1000ull);
 }
 
@@ -299,12 +303,14 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
     memset(&m, 0, sizeof m);
     if (!wire_get_small(kind, body, &m))
         return ERR_MALFORMED;
+    if (kind == WIRE_VOTE && m.request_vote.candidate_id != l->own_id)
+        return ERR_MALFORMED;
+    if (!returning_admits(q, l, &m))
+        return 0;
     if (l->by_position)
         quorum__small_from_positions(q, &m);
     raft_id from = l->peer->id;
     if (kind == WIRE_VOTE) {
-        if (m.request_vote.candidate_id != l->own_id)
-            return ERR_MALFORMED;
         m.request_vote.candidate_id = from;
         if (m.request_vote.last_log_term < (raft_term)q->generation)
             return 0; // empty members of a recovered quorum must not elect one another
@@ -324,7 +330,10 @@ static int receive_small(struct quorum *q, struct link *l, enum wire_kind kind, 
     // term. What is new in it we hear from its member with the next message that counts.
     if (kind == WIRE_VOTE_RESULT && q->raft.state != RAFT_CANDIDATE)
         return 0;
+    const struct raft_message got = m;
     quorum__deliver(q, &m, from);
+    if (kind == WIRE_APPEND_RESULT)
+        returning_check_answer(q, l->peer, &got.append_entries_result);
     return 0;
 }
 
@@ -350,6 +359,8 @@ int quorum__receive(struct quorum *q, struct link *l, enum wire_kind kind, struc
         return 0; // an authorized peer repeats it once its own connection is up
     if (request)
         l->peer->asks_over_in = !l->outgoing;
+    if (q->state.lost == LOST_VOTE && (kind == WIRE_APPEND || kind == WIRE_INSTALL))
+        return 0; // it may have helped to depose this leader
     switch (kind) {
     case WIRE_APPEND:
         return receive_append(q, l, body);

@@ -82,3 +82,26 @@ void quorum__take_over_stop(struct quorum *q)
 {
     node_timer_stop(q->opts.loop, &q->takeover_timer);
 }
+
+bool quorum__can_stand_again(struct quorum *q)
+{
+    return !q->closing && raft_transferee(&q->raft) == 0 &&
+           q->raft.last_stored >= raft_last_index(&q->raft); // or libraft would not stand
+}
+
+// libraft is told of the higher term as if by that voter, which then hands leadership back.
+void quorum__stand_again(struct quorum *q, const struct peer *p, raft_term term)
+{
+    struct raft_message higher = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    higher.append_entries_result = (struct raft_append_entries_result){.term = term, .rejected = 1};
+    quorum__deliver(q, &higher, p->id);
+    struct raft_message stand = {.type = RAFT_TIMEOUT_NOW};
+    stand.timeout_now = (struct raft_timeout_now){.term = term,
+                                                  .last_log_index = raft_last_index(&q->raft),
+                                                  .last_log_term = (raft_term)mlog_last_epoch(q->log_store)};
+    MUST(q->raft.state == RAFT_FOLLOWER);
+    q->raft.follower_state.current_leader.id = p->id;
+    quorum__deliver(q, &stand, p->id);
+    if (q->raft.state == RAFT_FOLLOWER)
+        q->raft.follower_state.current_leader.id = 0;
+}

@@ -13,6 +13,7 @@
 #include "core/base/node.h"
 #include "raft/kafka_voter.h"
 #include "raft/message.h"
+#include "raft/returning.h"
 #include "raft/voter_set.h"
 
 struct quorum;
@@ -58,6 +59,8 @@ struct peer {
     time_ms last_contact;     // wall clock of its last answer; -1
     time_ms last_caught_up;   // the same, when it had everything; -1
     mono_us snapshot_sent_at; // first of the offers that it has not caught up from yet; 0: none
+    mono_us fell_back_at;     // it has answered below its match index since; 0: it has not
+    struct peer_report report;
 };
 struct transport {
     struct list links;                 // link

@@ -4,18 +4,29 @@
 //
 // `raft-voter-memory`, text, one line a node: "NODE DIRECTORY\n". A wiped disk comes back with another
 // directory id, and with it a voter that has forgotten its vote: it is refused until its operator says that
-// the disk was replaced.
+// the disk was replaced. A last line "crc32c N" covers the others; older releases neither write nor update
+// it.
 #include <stdlib.h>
 #include "core/base/mem.h"
+#include "core/record/crc32c.h"
 #include "raft/advice.h"
 #include "raft/quorum_impl.h"
 
 #define MEMORY_NAME "raft-voter-memory"
+#define CHECKSUM_KEY "crc32c "
 #define MEMORY_BYTES_MAX 65536
 
 int voter_memory_load(struct quorum *q, struct errmsg *msg)
 {
     int err = quorum_file_read(q->opts.fs, q->dir, MEMORY_NAME, MEMORY_BYTES_MAX, &q->transport.memory, msg);
+    char *text = q->transport.memory, *key = err ? NULL : strstr(text, CHECKSUM_KEY);
+    if (key && strtoull(key + strlen(CHECKSUM_KEY), NULL, 10) != crc32c(text, (size_t)(key - text))) {
+        log_warn(q->log, "raft", "the directory ids of the voters are damaged, and are learned again",
+                 "file=%s/" MEMORY_NAME, q->dir);
+        key = text; // a wrong id would stop a sound voter
+    }
+    if (key)
+        *key = 0;
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
@@ -61,17 +72,15 @@ int voter_memory_check(struct quorum *q, node_id node, struct uuid directory, bo
         memcpy(b.data + (line - q->transport.memory), text, UUID_TEXT_BYTES - 1);
     else
         strbuf_printf(&b, "%d %s\n", (int)node, text);
-    int err = 0;
-    err = quorum_file_replace(q->opts.fs, q->dir, MEMORY_NAME, strbuf_slice(&b), msg);
+    size_t lines_bytes = b.len;
+    strbuf_printf(&b, CHECKSUM_KEY "%u\n", (unsigned)crc32c(b.data, b.len));
+    int err = quorum_file_replace(q->opts.fs, q->dir, MEMORY_NAME, strbuf_slice(&b), msg);
     if (err) {
         strbuf_fini(&b);
         return err;
     }
-    if (line && node != q->opts.id) {
-        q->replaced_peer = quorum_raft_id(node, directory, false);
-        q->replaced_term = q->raft.current_term;
-    }
     mem_free(q->transport.memory);
     q->transport.memory = strbuf_take(&b);
+    q->transport.memory[lines_bytes] = 0;
     return 0;
 }

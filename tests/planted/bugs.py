@@ -21,6 +21,7 @@ RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
 RAFT_STRANGERS = 'tests/unit/raft/test_raft_random strangers 1 16'
 RAFT_KAFKA = 'tests/unit/raft/test_raft_random kafka 1 12'
 RAFT_IMPORT = 'tests/unit/raft/test_raft_import'
+RAFT_RETURNING = 'tests/unit/raft/test_raft_returning'
 RAFT_FOUND = 'tests/unit/raft/test_raft_found'
 BROKERS = 'tests/unit/core/model/core_model --model brokers --seeds 50'
 ANSWERS = 'tests/unit/core/model/core_model --model answers --seeds 50'
@@ -95,6 +96,8 @@ BUGS = [
     Bug('raft-old-generation-admitted', 'raft/handshake.c', 'h->generation < q->generation', 'false', RAFT_FOUND),
     Bug('raft-old-log-from-kafka-admitted', 'raft/handshake.c', 'h->snapshot_epoch >= generation', 'true', RAFT_FOUND),
     Bug('raft-damaged-state-imported', 'raft/quorum_state.c', 'if (!key) return is_kafkas(text);', 'if (!key) return true;', RAFT_IMPORT),
+    Bug('raft-damaged-voter-votes', 'raft/salvage.c', 's.lost = LOST_LOG;', ';', RAFT_RETURNING),
+    Bug('raft-longer-log-ignored', 'raft/returning.c', 's.objections == 0', 'true', RAFT_RETURNING),
     Bug('raft-empty-member-elected', 'raft/raft_receive.c', 'm.request_vote.last_log_term < (raft_term)q->generation', 'false', RAFT_FOUND),
 
     # Broker, leader, partition, producer and session epochs

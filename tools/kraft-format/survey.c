@@ -75,6 +75,8 @@ static int inspect(struct survey *s, const char *path, struct surveyed *node, st
     copy->header.dynamic = found.dynamic;
     if (found.damage.text[0])
         node->remark = arena_printf(&s->arena, "read up to damage: %s", found.damage.text);
+    if (found.unread.text[0])
+        node->unread = arena_printf(&s->arena, "%s", found.unread.text);
     raft_copy_fini(&found);
     return 0;
 }
@@ -238,4 +240,9 @@ void survey_print(const struct survey *s, const struct surveyed *chosen)
                node->remark ? ")" : "");
     }
     printf("\n");
+    if (chosen && chosen->unread)
+        printf("Intact changes behind the damage in %s are dropped, because they may build on the lost ones: "
+               "%s. "
+               "Make them again afterwards.\n\n",
+               chosen->where, chosen->unread);
 }

@@ -29,6 +29,7 @@ struct surveyed {
     const char *where;                    // path or address
     struct metadata_copy *copy;           // NULL: it could not be read
     const char *remark;                   // why not, or what is wrong with the copy; NULL none
+    const char *unread;                   // intact records behind damage in the copy; NULL none
     bool may_run;                         // the copy is from a file, and the node has not been asked yet
     bool named;                           // its address is in --bootstrap-server
     const char *host;                     // of a running node; else NULL

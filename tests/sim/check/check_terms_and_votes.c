@@ -93,6 +93,10 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     const struct raft *r = &q->raft;
     if (p->disk_number != n->disk_number)
         *p = (struct promised){.disk_number = n->disk_number};
+    if (q->state.lost == LOST_VOTE) { // it takes no part until the others have told it the term
+        *p = (struct promised){n->disk_number, p->voted_for == q->self ? 0 : p->term, 0};
+        return;
+    }
     if (r->current_term < p->term)
         sim_fail(v->sim, NAME, "node %d was in term %llu and is in %llu now", n->id,
                  (unsigned long long)p->term, (unsigned long long)r->current_term);

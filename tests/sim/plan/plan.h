@@ -70,6 +70,8 @@ enum plan_mode {
       "the same id, 1 under a new one, 2 as well, but its files still name the old one")                     \
     X(DAMAGE, "damage",                                                                                      \
       "a file of a broker's replicas is damaged; a: enum plan_damage, b: plan_damage_time")                  \
+    X(VOTER_DAMAGE, "voter-damage",                                                                          \
+      "process dies, and a file of its metadata log is damaged; a: enum plan_damage, b 1: all of its kind")  \
     /* clocks */                                                                                             \
     X(CLOCK_JUMP, "clock-jump", "wall clock jumps by a ms")                                                  \
     X(CLOCK_DRIFT, "clock-drift", "clock runs a ppm faster")                                                 \

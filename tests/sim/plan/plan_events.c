@@ -64,7 +64,7 @@ static int draw_target(struct plan_maker *m, struct stream *s)
         return plan_maker_broker(m);
     if (s->kind == PLAN_RECOVER)
         return (int)plan_between(&m->random, 0, m->p->controllers - 1);
-    if (s->kind == PLAN_VOTER_ADD || s->kind == PLAN_VOTER_REMOVE)
+    if (s->kind == PLAN_VOTER_ADD || s->kind == PLAN_VOTER_REMOVE || s->kind == PLAN_VOTER_DAMAGE)
         return draw_controller(m);
     switch (s->target) {
     case TARGET_ONE:
@@ -150,6 +150,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
                                   : (int64_t)plan_between(r, PLAN_DAMAGE_CUT, PLAN_DAMAGE_STALE);
         e->b = (int64_t)plan_between(r, e->a == PLAN_DAMAGE_FLIP ? PLAN_DAMAGE_RUNNING : PLAN_DAMAGE_KILLED,
                                      PLAN_DAMAGE_STOPPED);
+        break;
+    case PLAN_VOTER_DAMAGE:
+        e->a = (int64_t)plan_between(r, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_DELETE);
+        e->b = plan_chance(r, 30);
         break;
     case PLAN_RECOVER:
         e->a = plan_chance(r, 50);
@@ -252,8 +256,8 @@ static void add_kind(struct plan_maker *m, enum plan_kind kind)
     s.target = (enum target)plan_between(r, TARGET_ANY, TARGET_IN_TURN);
     s.victim = plan_maker_node(m);
     s.for_ms = plan_scaled(r, 20, 12000);
-    bool slow =
-        kind == PLAN_WIPE || kind == PLAN_RESTORE_OLD || kind == PLAN_READ_ROT || kind == PLAN_RECOVER;
+    bool slow = kind == PLAN_WIPE || kind == PLAN_RESTORE_OLD || kind == PLAN_READ_ROT ||
+                kind == PLAN_RECOVER || kind == PLAN_VOTER_DAMAGE;
     uint64_t shortest = slow ? 8000 : plan_kind_is_fault(kind) ? 800 : 1500;
     uint64_t gap = plan_scaled(r, shortest, shortest > m->p->faults_ms / 2 ? shortest : m->p->faults_ms / 2);
     bool bursts = plan_chance(r, 25) && !slow;
@@ -279,6 +283,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->brokers > 0 && !p->tiered;
     case PLAN_LEADER_MOVE:
         return p->controllers > 1;
+    case PLAN_VOTER_DAMAGE:
+        return p->controllers >= 3;
     case PLAN_TOPIC_CREATE:
     case PLAN_TOPIC_DELETE:
     case PLAN_PARTITIONS_ADD:
@@ -315,8 +321,8 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         struct plan_random own = plan_random_make(m->p->seed + 1, plan_kind_word((enum plan_kind)k));
         bool of_store = plan_kind_is_of_store((enum plan_kind)k);
         // The fixed seeds keep their other faults.
-        bool apart =
-            k == PLAN_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOSE_PORT || k == PLAN_CLOCK_WRONG || of_store;
+        bool apart = k == PLAN_DAMAGE || k == PLAN_VOTER_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOSE_PORT ||
+                     k == PLAN_CLOCK_WRONG || of_store;
         uint32_t percent = of_store ? STORE_FAULT_PERCENT : fault ? share : operations;
         bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, percent);
         bool named = f->only && (fault || operator_named);

@@ -19,7 +19,8 @@ static uint64_t event_end(const struct plan *p, const struct plan_event *e)
 
 static bool takes_promises(const struct plan_event *e)
 {
-    return e->kind == PLAN_WIPE || e->kind == PLAN_READ_ROT || (e->kind == PLAN_RESTORE_OLD && e->b == 0);
+    return e->kind == PLAN_WIPE || e->kind == PLAN_VOTER_DAMAGE || e->kind == PLAN_READ_ROT ||
+           (e->kind == PLAN_RESTORE_OLD && e->b == 0);
 }
 
 // May it keep a node from having what the others have?
@@ -76,8 +77,9 @@ const char *plan_limits_broken(const struct plan *p, ssize_t *event)
             return "an event after the end of the faults";
         if (e->kind == PLAN_RECOVER && (e->node < 0 || (uint32_t)e->node >= p->controllers))
             return "a quorum is founded by a node that is not one of the first voters";
-        if (e->kind == PLAN_RECOVER && (plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
-                                        plan_has_event(p, PLAN_READ_ROT)))
+        if (e->kind == PLAN_RECOVER &&
+            (plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
+             plan_has_event(p, PLAN_READ_ROT) || plan_has_event(p, PLAN_VOTER_DAMAGE)))
             return "a recovery of the quorum in a plan that loses single disks";
         if (!takes_promises(e))
             continue;

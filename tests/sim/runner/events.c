@@ -4,6 +4,7 @@
 // What does not fit when its time comes is skipped with a line in the trace. An end does nothing where a
 // younger fault of the same kind has hit the node, or the link, since.
 #include <stdlib.h>
+#include "raft/quorum_impl.h"
 #include "tests/sim/runner/runner.h"
 
 #include "core/base/assert.h"
@@ -380,9 +381,9 @@ static void on_new_disk(struct run *r, void *data, uint64_t number)
         sim_node_wipe(n);
         x->wiped = r->sim.plan->mode == PLAN_BREAK && n->disk_replaced; // nobody says that it was on purpose
         n->disk_replaced = n->disk_replaced && !x->wiped;
-        x->rotten = x->replace = x->older = false;
+        x->rotten = x->replace = false;
     } else if (e->b == 0 && !voters_have_changed(r, n)) {
-        x->older = sim_node_restore_old(n);
+        (void)sim_node_restore_old(n);
         x->rotten = x->rotten || x->rotted;
     }
     x->old = true;
@@ -428,6 +429,16 @@ void run_event_prepare(struct run *r, const struct plan_event *e)
     run_after(r, e->at_ms > age ? e->at_ms - age : 0, on_save, NULL, (uint64_t)e->node);
 }
 
+static void damage_voter(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    const struct quorum *q = sim_node_quorum(n);
+    if (!q || !q->returning.over) // it has never been a member
+        return;
+    sim_node_crash(n, false);
+    run_damage_voter(r, e, n);
+    run_restart_after(r, n, e->for_ms ? e->for_ms : 100);
+}
+
 // A voter may lose what it promised only while the others have everything.
 static void lose_when_whole(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
@@ -442,6 +453,8 @@ static void lose_when_whole(struct run *r, const struct plan_event *e, struct si
     done(r, e, n);
     if (e->kind == PLAN_READ_ROT)
         disk_fault(r, e, n);
+    else if (e->kind == PLAN_VOTER_DAMAGE)
+        damage_voter(r, e, n);
     else
         lose_disk(r, e, n);
 }
@@ -497,7 +510,8 @@ static void takes_promises(struct run *r, const struct plan_event *e, struct sim
         return;
     }
     // An older disk cannot tell that it is one: even in PLAN_BREAK only what the others have is taken.
-    if (harmless || (r->sim.plan->mode == PLAN_BREAK && e->kind != PLAN_RESTORE_OLD))
+    if (harmless ||
+        (r->sim.plan->mode == PLAN_BREAK && e->kind != PLAN_RESTORE_OLD && e->kind != PLAN_VOTER_DAMAGE))
         lose_when_whole(r, e, n);
     else
         on_whole_look(r, (void *)(uintptr_t)e, run_now_ms(r) + WHOLE_WAIT_MS);
@@ -509,11 +523,6 @@ static void hand_over(void *data)
     (void)quorum_transfer_leadership(sim_node_quorum(data), -1);
 }
 
-void run_hand_over(struct run *r, struct sim_node *active)
-{
-    (void)world_call(world_host_node(active->host), hand_over, active);
-}
-
 static void leader_move(struct run *r, const struct plan_event *e)
 {
     struct sim_node *active = sim_cluster_active(r->sim.cluster);
@@ -522,7 +531,7 @@ static void leader_move(struct run *r, const struct plan_event *e)
         return;
     }
     done(r, e, active);
-    run_hand_over(r, active);
+    (void)world_call(world_host_node(active->host), hand_over, active);
 }
 
 static void unregister(struct run *r, const struct plan_event *e, struct sim_node *n)
@@ -560,7 +569,8 @@ static void run_fault(struct run *r, const struct plan_event *e)
         skip(r, e, "the node is down");
         return;
     }
-    if (e->kind == PLAN_WIPE || e->kind == PLAN_RESTORE_OLD || e->kind == PLAN_READ_ROT) {
+    if (e->kind == PLAN_WIPE || e->kind == PLAN_RESTORE_OLD || e->kind == PLAN_READ_ROT ||
+        e->kind == PLAN_VOTER_DAMAGE) {
         takes_promises(r, e, n);
         return;
     }

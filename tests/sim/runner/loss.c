@@ -146,8 +146,9 @@ static bool tells_of_loss(struct run *r, const struct sim_note *n)
     static const char *const met[] = {"the quorum lost committed records",
                                       "the controllers belong to another cluster",
                                       "has a different directory id than in the voter set", NULL};
-    static const char *const ends[] = {"format a fresh directory", "has forgotten its vote",
-                                       "meta.properties", "If it is damaged instead", NULL};
+    static const char *const ends[] = {"Replace a controller",     "This is the only voter",
+                                       "has forgotten its vote",   "meta.properties",
+                                       "If it is damaged instead", NULL};
     if (!n->node || !n->text)
         return false;
     if ((n->kind == NOTE_NODE_DOWN || n->kind == NOTE_LOG) && has_any(n->text, met))

@@ -13,7 +13,6 @@
 #include "tests/sim/runner/runner.h"
 
 #define ASK_MS 3000     // between two requests of the operator for one node
-#define OLD_LOG_MS 3000 // that the log of a voter with an old disk stands still
 #define OFFLINE_MS 3000 // with a directory offline before a broker is started again
 #define OFFLINE_STARTS_MAX                                                                                   \
     5                     // such starts of a node after the faults: what still fails then is broken for good
@@ -53,8 +52,9 @@ bool run_voters_whole(struct run *r, const struct sim_node *but, const char **wh
             continue;
         *why_not = "another voter does not have everything";
         struct quorum *theirs = n && n->server ? sim_node_quorum(n) : NULL;
-        whole = m->is_voter && theirs && !run_node_of(r, n)->rots && m->log_end_offset == end &&
-                quorum_log_end(theirs) == end && quorum_term(theirs) == quorum_term(q);
+        whole = m->is_voter && theirs && !theirs->state.lost && !run_node_of(r, n)->rots &&
+                m->log_end_offset == end && quorum_log_end(theirs) == end &&
+                quorum_term(theirs) == quorum_term(q);
     }
     free(d);
     if (whole && voters < 3) {
@@ -199,38 +199,10 @@ static void replace(struct run *r, struct sim_node *n)
     run_disk_lost(r, n);
     run_heal_disk(r, n);
     sim_node_wipe(n);
-    x->replace = x->rotten = x->older = false;
+    x->replace = x->rotten = false;
     x->old = true;
     x->bad_starts = 0;
     run_restart_after(r, n, 100);
-}
-
-// A leader knows how far the log of a voter went before an older disk came back, and never sends it less: the
-// leadership has to change.
-static void look_for_old_log(struct run *r, struct sim_node *n)
-{
-    struct run_node *x = run_node_of(r, n);
-    struct sim_node *active = sim_cluster_active(r->sim.cluster);
-    struct quorum *mine = n->server ? sim_node_quorum(n) : NULL;
-    if (!x->older || !mine || !active || active == n)
-        return;
-    log_offset end = quorum_log_end(mine);
-    if (end != x->old_end || end >= quorum_log_end(sim_node_quorum(active))) {
-        x->old_end = end;
-        x->old_end_ms = run_now_ms(r);
-    } else if (run_now_ms(r) - x->old_end_ms > OLD_LOG_MS) {
-        x->old_end_ms = run_now_ms(r);
-        bool is_member = !r->sim.plan->dynamic || membership_of(r, n).present_may;
-        if (!is_member) // it gets nothing from anybody
-            return;
-        sim_trace(&r->sim, "repair", "another leader for n%u with its old disk", n->index);
-        if (x->old_tries++ % 2 == 0) {
-            run_hand_over(r, active);
-        } else { // the only other voter may be that one
-            sim_node_crash(active, false);
-            run_restart_after(r, active, 300);
-        }
-    }
 }
 
 // A running broker that the cluster has forgotten.
@@ -314,7 +286,6 @@ void run_repair_tick(struct run *r)
             rejoin(r, n);
         look_for_refused(r, n);
         look_for_stranger(r, n);
-        look_for_old_log(r, n);
         look_for_registration(r, n);
         look_for_offline_dir(r, n);
     }

@@ -49,7 +49,6 @@ struct run_node {
     bool rotten;              // rot may have stayed on its disk
     bool rotted;              // one of its disks did, which may come back
     bool old;                 // its disk is an older one, or was wiped: others may refuse it
-    bool older;               // it is an older one
     bool saved_alone;         // it was the only voter when its disk was saved
     uint64_t saved_voters;    // who the voters were then; 0: not known
     uint64_t faults[5];       // faults of the disk that are under way, by enum run_disk_fault
@@ -60,9 +59,6 @@ struct run_node {
     bool joins;               // it was a voter of a dynamic quorum and is to be one again
     const struct plan_event *new_disk; // lost its disk by this event; the next one is still to come
     uint64_t asked_ms;                 // when the operator was last asked to change the voters for it
-    log_offset old_end;                // of the log on an older disk, when it was last looked at
-    unsigned old_tries;                // to change the leader for it
-    uint64_t old_end_ms;               // since when it is there
     uint64_t offline_ms;               // since when a directory of the running broker is offline; 0: none is
     unsigned offline_starts;           // restarts for that, after the faults
     uint64_t unregistered_ms;          // since when its registration is missing; 0: it is there
@@ -133,7 +129,6 @@ void run_event(struct run *r, const struct plan_event *e);
 void run_heal_disk(struct run *r, struct sim_node *n); // every fault of its disk
 void run_set_port(struct run *r, const struct plan_event *e, struct sim_node *n,
                   bool closed);                                    // PLAN_CLOSE_PORT
-void run_hand_over(struct run *r, struct sim_node *active);        // the active controller's leadership
 void run_event_prepare(struct run *r, const struct plan_event *e); // before the run
 void run_heal(struct run *r);
 // life.c: what follows from notes of nodes: restarts, and deaths that nobody ordered.
@@ -154,6 +149,7 @@ void run_damage_before_start(struct run *r, struct sim_node *n);
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_free(struct run *r);
+void run_damage_voter(struct run *r, const struct plan_event *e, struct sim_node *n); // voter_damage.c
 // clone.c: copies of running brokers.
 const char *run_clone(struct run *r, const struct plan_event *e,
                       struct sim_node *holder);                  // why not; NULL: done

@@ -82,8 +82,8 @@ static void check_vote_request(const struct server *s)
 static void check_successor(const struct server *s, raft_id of, raft_term term)
 {
     int leader = number_of(s->q, of);
-    if (leader >= 0 && transport_peer(s->q, of)->kafka.confirmed)
-        return; // a leader that takes a term above this voter's
+    if (leader >= 0 && (transport_peer(s->q, of)->kafka.confirmed || transport_peer(s->q, of)->fell_back_at))
+        return; // a leader that takes a new term for this voter's sake
     bool denied = s->q->raft.voted_for == 0 && term > 0 && s->c->heard_in_term[term - 1] == leader + 1;
     if (leader >= 0 && s->c->heard_in_term[term] != leader + 1 && !denied)
         cluster_fail("successors-follow-a-leader",

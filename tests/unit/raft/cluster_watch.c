@@ -132,6 +132,8 @@ void cluster_watch(struct server *s)
 // A new term begins with the pre-votes of a majority, or with a leader that hands over.
 static void check_candidate(struct server *s, const struct raft_request_vote *v)
 {
+    if (v->version >= WIRE_INTRODUCTION)
+        return;
     if (v->pre_vote)
         s->watch.asked = v->term;
     else if (!v->disrupt_leader && s->watch.asked != v->term)

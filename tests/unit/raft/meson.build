@@ -25,7 +25,7 @@ test('raft random late', raft_random, args: ['late', '2', '8'], suite: 'quick')
 test('raft random turns', raft_random, args: ['turns', '2', '8'], suite: 'long')
 test('raft random upgrade', raft_random, args: ['upgrade', '2', '8'], suite: 'long')
 test('raft random kafka', raft_random, args: ['kafka', '2', '6'], suite: 'long', timeout: 180)
-foreach name : ['import', 'kafka_voter', 'found']
+foreach name : ['import', 'kafka_voter', 'found', 'returning']
   test('raft ' + name, executable('test_raft_' + name, 'test_' + name + '.c', include_directories: root_inc,
     dependencies: raft_cluster_dep), suite: 'quick')
 endforeach

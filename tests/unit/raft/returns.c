@@ -495,7 +495,8 @@ static void replace_disk(struct cluster *c)
     returns_calm(c);
     s->disk_replaced = false;
     leader_epoch now = c->servers[cluster_active(c)].term;
-    if (term != 0 && now > term + 1) // the one that led begins anew with it by handing over, and that is all
+    if (term != 0 &&
+        now > term + 2) // the leader steps down in one term and is elected in the next, and that is all
         cluster_fail("leaders-lead-on", "one replaced disk ends the terms from %d to %d", (int)term,
                      (int)now - 1);
 }

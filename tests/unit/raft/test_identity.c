@@ -403,6 +403,7 @@ static void a_second_vote_in_a_term_is_refused(void **state)
     raw_peer_send_hello(b, &hb);
     assert_true(raw_peer_hear(a, WIRE_WELCOME, 1000, NULL));
     assert_true(raw_peer_hear(b, WIRE_WELCOME, 1000, NULL));
+    cluster_run(c, 300); // it gives the fourth voter time to connect
     struct raft_message m = vote_request(c, 2, 50), got;
     struct slice body;
     m.request_vote.last_log_term = 40;

@@ -162,7 +162,7 @@ static void a_log_that_lost_its_synced_tail_is_refused(void **state)
     assert_int_equal(fs->ops->size(f, &size), 0);
     assert_int_equal(fs->ops->truncate(f, size - 100), 0);
     vfs_file_unref(f);
-    refuses(c, ERR_CORRUPT, "format a fresh directory");
+    refuses(c, ERR_CORRUPT, "This is the only voter");
 }
 
 static void a_log_that_is_gone_is_refused(void **state)
