@@ -9,6 +9,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), 'lib
 
 import consumers  # noqa: E402
 import kraft  # noqa: E402
+import monitoring  # noqa: E402
+import s3_mock  # noqa: E402
+import wire  # noqa: E402
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -27,10 +30,32 @@ def cluster(request):
 
 
 @pytest.fixture(scope='module')
-def shared_node():
-    """One combined node for all tests of a module."""
+def shared_node(request):
+    """One combined node for all tests of a module, with the module's NODE_SETTINGS. It must outlive them and stop cleanly."""
+    settings = getattr(request.module, 'NODE_SETTINGS', {})
     with kraft.Cluster() as c:
-        yield c.single()
+        node = monitoring.single(c, settings) if getattr(request.module, 'NODE_SERVES_HTTP', False) else c.single(extra=dict(settings))
+        yield node
+        assert node.running(), node.log_tail()
+        node.stop()
+
+
+@pytest.fixture(scope='module')
+def node(shared_node):
+    """A module whose node needs topics, users or listeners of its own overrides this."""
+    return shared_node
+
+
+@pytest.fixture
+def client(node):
+    with wire.Client(node.port, timeout=60) as connection:
+        yield connection
+
+
+@pytest.fixture
+def s3():
+    with s3_mock.S3Mock() as mock:
+        yield mock
 
 
 @pytest.fixture

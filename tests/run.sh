@@ -155,7 +155,7 @@ case $mode in
 default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not slow and not extended' ;;
 --all)
     side_by_side tests/cluster tests/clients -n 2 --dist loadfile -m 'not extended'
-    KRAFT_TSAN_SERVER=$PWD/build-tsan/tools/kraft-server stage tsan-cluster pytest tests/cluster/test_races.py
+    KRAFT_TSAN_SERVER=$PWD/build-tsan/tools/kraft-server stage tsan-cluster pytest tests/cluster/limits/test_races.py
     stage request-cost "$python" tests/bench/guard.py
     ;;
 --extended)

@@ -2,7 +2,7 @@
 """A history of what clients asked and were told, and what was done to the cluster meanwhile: JSON lines; and its judge.
 
 Each operation has two lines with its number: `invoke`, and `ok` (answered), `fail` (surely not carried out) or `info` (nobody knows).
-tests/cluster/linearizability, a small Go program, says whether some order of the operations explains all answers.
+tests/cluster/failover/linearizability, a small Go program, says whether some order of the operations explains all answers.
 """
 import fcntl
 import json
@@ -14,7 +14,7 @@ import time
 
 import kraft
 
-SOURCE = os.path.join(kraft.TOP, 'tests', 'cluster', 'linearizability')
+SOURCE = os.path.join(kraft.TOP, 'tests', 'cluster', 'failover', 'linearizability')
 
 
 class History:

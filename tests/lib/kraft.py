@@ -260,6 +260,13 @@ class Cluster:
         return node.start()
 
 
+def start_all(nodes):
+    for node in nodes:
+        node.start(wait=False)
+    for node in nodes:
+        node.wait_answer()
+
+
 @contextlib.contextmanager
 def frozen(*nodes):
     for node in nodes:

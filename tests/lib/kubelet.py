@@ -13,7 +13,7 @@ import pytest
 
 import kraft
 
-FILES = Path(kraft.TOP, 'tests/cluster/kubelet')
+FILES = Path(kraft.TOP, 'tests/cluster/deploy/kubelet')
 # Later releases need a newer containerd than Debian 12 has.
 PACKAGES = ['kubernetes-server=1.34', 'kubernetes-node=1.34', 'kubernetes-client=1.34', 'kubernetes-helm', 'etcd', 'coredns']
 

@@ -16,7 +16,7 @@ import kraft
 KAFKA, KRAFT = 'Kafka', 'Kraft'
 PATIENCE = 240  # seconds; several JVMs may share one core
 MIXED_SECONDS = 10  # a quorum stays mixed for longer than its timeouts and the brokers' sessions
-KAFKA_3 = Path(kraft.TOP, 'tests', 'cluster', 'kafka-3')
+KAFKA_3 = Path(kraft.TOP, 'tests', 'cluster', 'upgrading', 'kafka-3')
 SETTINGS = {'metadata.log.max.record.bytes.between.snapshots': 2000, 'metadata.log.segment.ms': 2000, 'metadata.max.retention.bytes': 1,
             'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0,
             'log.cleaner.dedupe.buffer.size': 4 << 20, 'log.cleaner.backoff.ms': 1000, 'auto.create.topics.enable': 'false'}

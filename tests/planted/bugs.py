@@ -108,7 +108,7 @@ BUGS = [
     Bug('record-of-old-broker-replayed', 'core/metadata/replay_brokers.c', 'if (b->epoch != epoch)', 'if (false)', BROKERS),
     Bug('producer-ids-for-old-broker', 'core/controller/controller_producer_ids.c',
         'controller__check_epoch(c, in->broker_id, in->broker_epoch)', 'KE_NONE', SIM),
-    Bug('unclean-stop-taken-for-clean', 'core/controller/controller_brokers.c', 'in->previous_broker_epoch == old->epoch', 'true', STOPS),
+    Bug('unclean-stop-taken-for-clean', 'core/controller/controller_brokers.c', 'old && in->previous_broker_epoch == old->epoch', 'old', STOPS),
     Bug('isr-change-of-old-leader', 'core/controller/controller_alter_partition.c', 'in->leader_epoch < p->epoch', 'false', PARTITIONS),
     Bug('isr-change-of-old-state', 'core/controller/controller_alter_partition.c', 'in->partition_epoch < p->partition_epoch', 'false', PARTITIONS),
     Bug('isr-takes-old-broker', 'core/controller/controller_alter_partition.c', 'epoch == -1 || epoch == b->epoch', 'true', PARTITIONS),

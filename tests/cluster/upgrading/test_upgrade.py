@@ -19,8 +19,9 @@ import quorum
 import replicated
 import steady_load
 import wire
+from kraft import start_all
+from releases import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
 
-FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = 'cb9acf6', 'ba40852', '63702d9'
 STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
 STORED_THIRD = STORED.with_name(f'kraft-{THIRD_RELEASE}')
 ELR = 'eligible.leader.replicas.version=1'
@@ -42,13 +43,6 @@ def read(bootstrap, starts):
             records[m.topic(), m.partition()].append((m.offset(), m.key(), m.value(), m.headers()))
     consumer.close()
     return records
-
-
-def start_all(nodes):
-    for node in nodes:
-        node.start(wait=False)
-    for node in nodes:
-        node.wait_answer()
 
 
 def unpack(cluster, name, folder=STORED):
@@ -145,31 +139,9 @@ def test_a_removed_controller_can_be_unregistered(cluster):
     assert 'not registered' in run('unregister').stderr
 
 
-def release_tools(commit, variable):
-    """An earlier release's programs: from the environment, or built once from the git history."""
-    if variable in os.environ:
-        return Path(os.environ[variable])
-    source = Path(kraft.BUILD, f'release-{commit}')
-    if not (source / 'build' / 'build.ninja').exists():
-        archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', commit], capture_output=True, check=False)
-        if archive.returncode:
-            pytest.skip(f'commit {commit} is not in this checkout; set {variable}')
-        source.mkdir(exist_ok=True)
-        subprocess.run(['tar', '-x'], cwd=source, input=archive.stdout, check=True)
-        subprocess.run(['meson', 'setup', 'build', '-Doptimization=0', '-Ddebug=false', '-Dtests=false'], cwd=source, check=True)
-    subprocess.run(['ninja', '-C', 'build', 'tools/kraft-server', 'tools/kraft-format'], cwd=source, check=True)
-    return source / 'build' / 'tools'
-
-
 @pytest.fixture(scope='module')
 def old_tools():
     return release_tools(FIRST_RELEASE, 'KRAFT_OLD_TOOLS')
-
-
-def restart_as(node, program):
-    node.stop()
-    node.program = program
-    node.start()
 
 
 def create_replicated(node, topic):

@@ -13,23 +13,16 @@ import wire
 RECORDS = 20
 
 
+NODE_SETTINGS = {'socket.request.max.bytes': 20000000, 'kraft.memory.frames.bytes': 64 << 20, 'socket.listen.backlog.size': 1000}
+
+
 @pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as c:
-        n = c.single(extra={'socket.request.max.bytes': 20000000, 'kraft.memory.frames.bytes': 64 << 20, 'socket.listen.backlog.size': 1000})
-        with wire.Client(n.port) as client:
-            assert client.create_topics(['read'])[0][1] == 0
-            for i in range(RECORDS):
-                assert client.produce('read', wire.batch([b'%d' % i + b'x' * 1000]))[0] == 0
-        yield n
-        assert n.running(), n.log_tail()
-        n.stop()
-
-
-@pytest.fixture
-def client(node):
-    with wire.Client(node.port) as c:
-        yield c
+def node(shared_node):
+    with wire.Client(shared_node.port) as client:
+        assert client.create_topics(['read'])[0][1] == 0
+        for i in range(RECORDS):
+            assert client.produce('read', wire.batch([b'%d' % i + b'x' * 1000]))[0] == 0
+    return shared_node
 
 
 @pytest.mark.parametrize('max_bytes', [0, 1, -1, -2147483648, 2147483647])

@@ -16,7 +16,7 @@ import certificates
 import chart
 import kraft
 import kubelet
-from test_upgrade import THIRD_RELEASE, release_tools
+from releases import THIRD_RELEASE, release_tools
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3

@@ -14,18 +14,11 @@ import wire
 pytestmark = pytest.mark.skipif(not os.access('/dev/shm', os.W_OK), reason='/dev/shm is not writable')
 
 
-def start(nodes):
-    for node in nodes:
-        node.start(wait=False)
-    for node in nodes:
-        node.wait_answer()
-
-
 def crash_all(cluster, min_isr, between=lambda brokers: None):
     """Writes a record to each of three partitions, calls `between`, writes another and kills all nodes at one moment."""
     nodes, _ = quorum.build(cluster, 3, combined=True, extra={**replicated.SETTINGS, 'min.insync.replicas': min_isr,
                                                              'broker.session.timeout.ms': 3000})
-    start(nodes)
+    kraft.start_all(nodes)
     brokers = replicated.Brokers(nodes)
     kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(node.port)) == 3 for node in nodes))
     brokers.create_topic('t', [[3, 1, 2], [1, 2, 3], [2, 3, 1]])
@@ -44,7 +37,7 @@ def crash_all(cluster, min_isr, between=lambda brokers: None):
 @pytest.mark.parametrize('min_isr', [1, 2])
 def test_two_brokers_serve_without_the_third(cluster, min_isr):
     brokers = crash_all(cluster, min_isr)
-    start(brokers.nodes[:2])
+    kraft.start_all(brokers.nodes[:2])
     for index in range(3):
         brokers.wait_isr('t', [1, 2], index)
         assert brokers.produce('t', wire.batch(), index) == 2
@@ -74,7 +67,7 @@ def test_brokers_without_a_proof_wait_for_the_third(cluster, lose, reason):
     brokers = crash_all(cluster, 2, copy_disks)
     for node in brokers.nodes[:2]:
         lose(node)
-    start(brokers.nodes[:2])
+    kraft.start_all(brokers.nodes[:2])
     kraft.wait_for('fencing of the third', lambda: [p.leader for p in replicated.partitions(brokers[1], 't')] == [-1] * 3)
     assert all(reason in Path(node.log_path).read_text() for node in brokers.nodes[:2])
     brokers[3].start()

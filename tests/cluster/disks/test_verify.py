@@ -13,7 +13,7 @@ import pytest
 import replicated
 import wire
 from monitoring import Metrics, problems, rows, until
-from test_upgrade import SECOND_RELEASE, release_tools
+from releases import SECOND_RELEASE, release_tools
 from verifying import BATCHES, batch, fill, flip, overwrite, segments, verify
 
 BROKER = 4

@@ -12,11 +12,8 @@ import quorum
 import sasl
 
 
-@pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as cluster:
-        yield cluster.single(extra={'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS',
-                                    'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1})
+NODE_SETTINGS = {'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS',
+                 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1}
 
 
 @pytest.fixture

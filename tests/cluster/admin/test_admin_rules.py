@@ -9,21 +9,6 @@ import kraft
 import wire
 
 
-@pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as c:
-        n = c.single()
-        yield n
-        assert n.running(), n.log_tail()
-        n.stop()
-
-
-@pytest.fixture
-def client(node):
-    with wire.Client(node.port, timeout=60) as c:
-        yield c
-
-
 def test_ten_thousand_and_one_topics_are_too_many_for_one_request(node, client):
     answers = client.create_topics([f'many-{i}' for i in range(10001)])
     errors = {e for _, e, _ in answers}

@@ -5,8 +5,8 @@ import kraft
 import pytest
 import quorum
 import replicated
+from releases import SECOND_RELEASE, release_tools, restart_as
 from share_member import ShareMember
-from test_upgrade import SECOND_RELEASE, release_tools, restart_as, start_all
 
 
 @pytest.mark.extended
@@ -16,7 +16,7 @@ def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, m
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
-    start_all(cluster.nodes)
+    kraft.start_all(cluster.nodes)
     kraft.wait_for('both brokers', lambda: len(kraft.live_brokers(first.port)) == 2)
     replicated.Brokers([first, last]).create_topic('jobs', [[11, 12]])
     kraft.admin(first.address, 'features', 'set', '--feature', 'share.version=1')

@@ -13,13 +13,6 @@ import messages
 import quorum
 
 
-def start_all(nodes):
-    for node in nodes:
-        node.start(wait=False)
-    for node in nodes:
-        node.wait_answer()
-
-
 def admin_json(node, *args, status=0):
     done = kraft.admin(node.address, *args, "--output", "json", check=False)
     assert done.returncode == status, done.stderr
@@ -55,14 +48,14 @@ def replace_disk(cluster, node):
 
 def test_the_quorum_forms_after_every_voter_has_moved(cluster):
     nodes, _ = quorum.build(cluster, combined=True)
-    start_all(nodes)
+    kraft.start_all(nodes)
     quorum.create_topic(nodes[0], "before")
     ports = kraft.free_ports(3)
     for node, port in zip(nodes, ports):
         node.kill()
         node.controller_port, node.bootstrap = port, ",".join(f"{kraft.HOST}:{p}" for p in ports)
         node.write_config()
-    start_all(nodes)
+    kraft.start_all(nodes)
     assert "before" in quorum.topics(nodes[0])
     wanted = [f"CONTROLLER://{kraft.HOST}:{p}" for p in ports]
     kraft.wait_for("the new addresses", lambda: [v["address"] for v in voters(nodes[0]).values()] == wanted, step=0.1)
@@ -71,7 +64,7 @@ def test_the_quorum_forms_after_every_voter_has_moved(cluster):
 def test_a_release_upgrade_makes_a_static_quorum_dynamic(cluster):
     """3.6 has no controller registrations, so the gate can see the controllers only halfway through the request."""
     controllers, (broker,) = quorum.build(cluster, static=True, options=[["--release-version", "3.6"]] * 3)
-    start_all([*controllers[:2], broker])
+    kraft.start_all([*controllers[:2], broker])
     upgrade = ["features", "set", "--feature", "kraft.version=1", "--feature", "metadata.version=3.9-IV0"]
     refused = kraft.admin(broker.address, *upgrade, check=False)
     assert refused.returncode == 1 and "Controller 3 does not answer" in refused.stderr
@@ -123,7 +116,7 @@ def test_a_controller_without_a_vote_observes_and_takes_a_voters_place(cluster):
 @pytest.mark.slow
 def test_a_combined_node_with_a_new_metadata_disk_is_led_back_into_its_cluster(cluster):
     nodes, _ = quorum.build(cluster, combined=True)
-    start_all(nodes)
+    kraft.start_all(nodes)
     victim, other = nodes[0], nodes[1]
     quorum.create_topic(other, "orders")
     victim.kill()
@@ -166,7 +159,7 @@ def test_a_new_quorum_is_not_formatted_beside_partitions(cluster):
 @pytest.mark.slow
 def test_without_a_majority_the_tools_name_the_voters_to_start(cluster):
     nodes, _ = quorum.build(cluster, combined=True)
-    start_all(nodes)
+    kraft.start_all(nodes)
     survivor = next(n for n in nodes if n.id != quorum.leader_of(nodes[0]))
     kraft.admin(survivor.address, "topics", "create", "--topic", "orders", "--replication-factor", "3")
     kraft.wait_for("the topic", lambda: "orders" in quorum.topics(survivor))

@@ -21,10 +21,7 @@ SETTINGS = {'share.coordinator.state.topic.num.partitions': 2, 'transaction.stat
             'group.share.max.session.timeout.ms': 600000, 'group.share.session.timeout.ms': 600000}
 
 
-@pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as cluster:
-        yield monitoring.single(cluster, SETTINGS)
+NODE_SETTINGS, NODE_SERVES_HTTP = SETTINGS, True
 
 
 def admin(node, *args, **options):

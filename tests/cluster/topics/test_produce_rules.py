@@ -10,20 +10,10 @@ import wire
 
 
 @pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as c:
-        n = c.single()
-        with wire.Client(n.port) as client:
-            assert client.create_topics(['rules'])[0][1] == 0
-        yield n
-        assert n.running(), n.log_tail()
-        n.stop()
-
-
-@pytest.fixture
-def client(node):
-    with wire.Client(node.port) as c:
-        yield c
+def node(shared_node):
+    with wire.Client(shared_node.port) as client:
+        assert client.create_topics(['rules'])[0][1] == 0
+    return shared_node
 
 
 def assert_refused(client, records, errors, **options):

@@ -12,7 +12,6 @@ import monitoring
 import pytest
 import wire
 from monitoring import Metrics, get, problems, rows
-from s3_mock import S3Mock
 
 REMOTE = 'kafka_server_brokertopicmetrics_remote'
 SETTINGS = {'kraft.remote.log.upload.interval.ms': -1, 'log.retention.check.interval.ms': 100, 'remote.log.manager.task.interval.ms': 100,
@@ -56,12 +55,6 @@ def start(cluster, settings):
         assert client.create_topics(['orders'], configs=TIERED)[0][1] == client.create_topics(['plain'])[0][1] == wire.NONE
     until('a leader', lambda: status(node)['partitions'])
     return node
-
-
-@pytest.fixture
-def s3():
-    with S3Mock() as mock:
-        yield mock
 
 
 def test_sizes_lag_and_errors_are_shown(cluster, s3):

@@ -22,12 +22,7 @@ TOKEN = 'a-token-of-some-length'
 GOOD = b'GET /livez HTTP/1.1\r\nHost: localhost\r\n'
 
 
-@pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as cluster:
-        node = monitoring.single(cluster)
-        yield node
-        node.stop()
+NODE_SERVES_HTTP = True
 
 
 def connect(node):

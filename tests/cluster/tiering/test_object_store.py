@@ -27,12 +27,6 @@ STEPS = ['write', 'read', 'read a range', 'read a missing object', 'list', 'dele
 
 
 @pytest.fixture
-def s3():
-    with S3Mock() as mock:
-        yield mock
-
-
-@pytest.fixture
 def run_check(tmp_path):
     """Runs the command in an empty environment, so that it finds no credentials but those of the test."""
     def run(settings, *options, **environment):

@@ -19,10 +19,7 @@ START = int(time.time()) * 1000 - 10 * HOUR
 NAMES = (f'name-{n}' for n in itertools.count())
 
 
-@pytest.fixture(scope='module')
-def node():
-    with kraft.Cluster() as c:
-        yield c.single(extra={**consumers.SETTINGS, 'group.consumer.session.timeout.ms': 60000})
+NODE_SETTINGS = {**consumers.SETTINGS, 'group.consumer.session.timeout.ms': 60000}
 
 
 class Group:
