@@ -70,10 +70,12 @@ const char *admin_denial(struct admin *a, struct slice subject, int error_code)
     const char *user = user_of(a->client->opts.security);
     const char *who =
         user ? arena_printf(&a->arena, "User:%s", user) : "the user of this certificate or token";
+    bool also_describe = strcmp(a->verb, "topics describe") == 0; // neither of the two implies the other
     return arena_printf(
         &a->arena,
-        "; %s needs the operation %s on the %s. An administrator can see why with: kraft-admin "
-        "acls explain --principal User:%s --operation %s --%s %s",
-        who, operation, kind, shell_word(a, slice_str(user)), operation, kind,
+        "; %s needs the operation%s %s on the %s. An administrator can see why with: kraft-admin "
+        "acls explain --principal User:%s%s --operation %s --%s %s",
+        who, also_describe ? "s describe and" : "", operation, kind, shell_word(a, slice_str(user)),
+        also_describe ? " --operation describe" : "", operation, kind,
         shell_word(a, resource_of(a, kind, subject)));
 }

@@ -142,6 +142,7 @@ def test_a_denial_comes_at_once_and_names_the_operation(node):
     for line, operation in ("consume", "read"), ("consume -g spies", "read"), ("produce", "write"):
         message = run(node, f"{line} salaries --timeout 1h", status=1, input="").stderr
         assert f"acls explain --principal User:ANONYMOUS --operation {operation} --topic salaries" in message
+    assert "operations describe and describe-configs" in run(node, "topics describe salaries", status=1).stderr
 
 
 def test_features_set_reports_the_level_in_force(node):
@@ -337,6 +338,18 @@ def test_a_dash_is_standard_input_or_output(node, tmp_path):
     reset = run(node, "groups reset-offsets dashed --from-file - -o json", input="dashed,0,1\n")
     assert json.loads(reset.stdout)["partitions"][0]["new_offset"] == 1
     run(node, "users set dashed --password-file -", input="secret\n")
+
+
+def test_a_dash_in_the_other_programs(cluster, background, tmp_path):
+    node = cluster.single()
+    node.stop()
+    export = [kraft.tool("kraft-format"), "export", "--config", node.config, "--file"]
+    subprocess.run([*export, tmp_path / "named"], check=True)
+    piped = subprocess.check_output([*export, "-"], cwd=tmp_path)
+    assert len(piped) == (tmp_path / "named").stat().st_size
+    server = background(node.program, node.config, "--log-file", "-", cwd=tmp_path)
+    kraft.wait_for("a log line on standard output", server.lines)
+    assert not (tmp_path / "-").exists()
 
 
 # ---- sums
