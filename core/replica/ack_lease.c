@@ -5,6 +5,7 @@
 #include "core/replica/partition_state.h"
 
 #define OVERDUE_PERIODS 2 // by then the failure detector doubts a follower that is cut off
+#define RESTS_PER_TERM 25 // 2 ms by default
 
 log_offset ack_lease_replicated(const struct partition_state *s)
 {
@@ -21,8 +22,17 @@ bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, t
     log_offset replicated = ack_lease_replicated(s);
     if (replicated == s->log_end)
         return true;
-    if (l->sample_end == 0 || replicated >= l->sample_end)
-        *l = (struct ack_lease){.granted = l->sampled, .sample_end = s->log_end, .sampled = now};
+    bool rested =
+        replicated >= l->last_end && now - l->last_append > ack_lease_term_ms(times) / RESTS_PER_TERM;
+    if (l->sample_end == 0 || replicated >= l->sample_end) {
+        l->granted = rested ? 0 : l->sampled;
+        l->sample_end = s->log_end;
+        l->sampled = now;
+    }
+    if (l->last_end != s->log_end) {
+        l->last_end = s->log_end;
+        l->last_append = now;
+    }
     if (l->sampled > now)
         l->sampled = now;
     return now >= l->granted && now - l->granted <= ack_lease_term_ms(times);

@@ -2,10 +2,11 @@
 // Decides when a leader may acknowledge an acks=1 write before its followers have it.
 //
 // Quick failover replaces a leader that is paused or cut off long before the leader can know, and whatever it
-// acknowledges meanwhile is truncated later. So it answers at once only under a lease, which runs for a fifth
-// of a period from the last append that has reached all in-sync followers. Without the lease, the answer is
-// held until the followers have the records. Two cases grant the lease without them, so that acks=1 does not
-// depend on a follower for long:
+// acknowledges meanwhile is truncated later. So the answer is held until the followers have the records,
+// unless the leader has a lease. That is for streams which the wait would slow down: it runs for a fifth of a
+// period from the last append that has reached all in-sync followers, and ends when they have caught up and
+// the appends take a rest. Two cases grant it without them, so that acks=1 does not depend on a follower for
+// long:
 //  - They have been behind for two periods, and the failure detector has no doubt about them: they are slow.
 //  - They have been behind for a broker session, after which Kafka's timeouts would replace the leader too.
 //
@@ -27,6 +28,8 @@ struct ack_lease {
     time_ms granted;       // when it began
     log_offset sample_end; // of the append that will renew it; 0 none
     time_ms sampled;       // the time of that append
+    log_offset last_end;   // of the newest append
+    time_ms last_append;   // its time
 };
 
 static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)

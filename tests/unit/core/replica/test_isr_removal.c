@@ -164,19 +164,29 @@ static bool is_acked_at(time_ms now)
            (ack_lease_is_overdue(&s, times, now) && ack_lease_excuse(&s, times, now));
 }
 
-static void the_lease_lasts_while_all_followers_keep_up(void **state)
+static void the_lease_lasts_while_all_followers_keep_up_with_a_stream(void **state)
 {
     lead(3, 2);
     assert_false(is_acked_at(NOW));
-    for (time_ms now = NOW + 10; now <= 2000; now += 10) {
+    for (time_ms now = NOW + 1; now <= 2000; now++) {
         fetch(2);
         fetch(3);
         assert_true(is_acked_at(now));
     }
     fetch(2);
-    assert_true(is_acked_at(2040));
+    assert_true(is_acked_at(2049));
     fetch(2);
-    assert_false(is_acked_at(2041));
+    assert_false(is_acked_at(2050));
+}
+
+static void appends_with_rests_between_them_never_have_a_lease(void **state)
+{
+    lead(2, 1);
+    for (time_ms now = NOW; now <= 2000; now += 3) {
+        fetch(2);
+        assert_false(is_acked_at(now));
+    }
+    assert_false(is_acked_at(2001)); // the follower is cut off
 }
 
 // The fetches that it reads on waking were sent before the pause.
@@ -256,7 +266,8 @@ int main(void)
                                   release),
         cmocka_unit_test_teardown(full_followers_leave_down_to_the_minimum, release),
         cmocka_unit_test_teardown(a_full_follower_delays_no_write_and_returns_once_it_has_written, release),
-        cmocka_unit_test_teardown(the_lease_lasts_while_all_followers_keep_up, release),
+        cmocka_unit_test_teardown(the_lease_lasts_while_all_followers_keep_up_with_a_stream, release),
+        cmocka_unit_test_teardown(appends_with_rests_between_them_never_have_a_lease, release),
         cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
         cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session,
                                   release),
