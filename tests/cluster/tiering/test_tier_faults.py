@@ -131,10 +131,12 @@ class Trial:
         self.wait_until_tiered()
 
     def stored(self):
-        """How many objects of each kind each partition has."""
+        """How many objects of each kind each partition has. The store's identity stays for good, and is left out."""
         counts = collections.Counter()
         for key in self.store.keys():
             _cluster, topic, partition, *rest = key.split('/')
+            if topic == 'store':
+                continue
             partition = topic if topic == 'presence' else partition
             counts[partition, 'marker' if rest[:1] == ['head'] else key.rpartition('.')[2] if rest else None] += 1
         return counts
@@ -165,7 +167,7 @@ class Trial:
         self.assert_no_orphan_stays()  # the presence object of a killed process is removed only while there is a tier
         with wire.Client(self.brokers.nodes[0].port) as client:
             assert client.delete_topics([TOPIC]) == [(TOPIC, wire.NONE)]
-        until('empty bucket', lambda: not self.store.keys())
+        until('empty bucket', lambda: not self.stored())
 
 
 def run_trial(cluster, store, partitions, faults):

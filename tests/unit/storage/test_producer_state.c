@@ -128,6 +128,10 @@ static void silent_producers_expire_but_not_inside_a_transaction(void **state)
     assert_true(marker(p, 2, 0, true, 600, &first)); // a marker's time keeps it alive
     assert_int_equal(producer_states_expire(p, 2500, 1000), 1);
     assert_non_null(producer_states_find(p, 2));
+    put(p, batch(4, 0, 0, 1, 1000000)); // in the future, so the first sweep starts its time
+    (void)producer_states_expire(p, 3000, 1000);
+    assert_int_equal(producer_states_expire(p, 3999, 1000), 0);
+    assert_int_equal(producer_states_expire(p, 4000, 1000), 1);
     producer_states_free(p);
 }
 

@@ -276,6 +276,21 @@ static void a_record_from_the_far_future_leaves_both_tiers(void **state)
     assert_int_equal(tier_log_start(), 3);
 }
 
+static void a_record_from_the_future_does_not_stop_compaction(void **state)
+{
+    tier_start(0, "log.cleaner.backoff.ms=1000",
+               "remote.log.copy.disable=true message.timestamp.after.max.ms=100000000");
+    world_clock_jump(nodes.client_host, 86400000);
+    tier_produce_keys("aaaaaaa");
+    struct partition *p =
+        replica_table_get(&tier_leader()->server->broker.replicas->topics, tier_place().topic, 0);
+    uint64_t size = plog_size(p->log);
+    configure_and_settle(
+        "remote.storage.enable=false remote.log.delete.on.disable=true cleanup.policy=compact "
+        "min.compaction.lag.ms=5000");
+    assert_true(plog_size(p->log) < size / 2);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
 
 int main(void)
@@ -294,6 +309,7 @@ int main(void)
         TEST(paused_cleanup_compacts_nothing),
         TEST(a_compacted_topic_without_a_cleaner_is_reported),
         TEST(a_record_from_the_far_future_leaves_both_tiers),
+        TEST(a_record_from_the_future_does_not_stop_compaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
