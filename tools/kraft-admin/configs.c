@@ -104,6 +104,7 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
     q.resources = &resource;
     q.resources_count = 1;
     q.include_documentation = documentation;
+    q.include_synonyms = a->json;
     int rc = call_owner(a, type, name, KP_API_DESCRIBE_CONFIGS, &q, r);
     if (rc)
         return admin_failed(a, rc);
@@ -183,6 +184,17 @@ static bool resource_of(struct admin *a, int8_t *type, const char **name)
     return found == 1;
 }
 
+// Every place that sets the key or one that it falls back on, the strongest first.
+static json_t *synonyms_json(const struct kp_describe_configs_response_describe_configs_resource_result *c)
+{
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < c->synonyms_count; i++)
+        json_array_append_new(rows, json_pack("{s:o, s:o, s:s}", "key", admin_text(c->synonyms[i].name),
+                                              "value", admin_text(c->synonyms[i].value), "source",
+                                              source_name(c->synonyms[i].source)));
+    return rows;
+}
+
 static int configs_describe(struct admin *a)
 {
     struct kp_describe_configs_response r;
@@ -211,11 +223,11 @@ static int configs_describe(struct admin *a)
         if ((key && !slice_equal_str(c->name, key)) || (!all && !own))
             continue;
         found = true;
-        json_array_append_new(rows,
-                              json_pack("{s:o, s:o, s:s, s:b, s:b, s:o}", "key", admin_text(c->name), "value",
-                                        configs_value_json(a, c->name, c->value), "source",
-                                        source_name(c->config_source), "read_only", c->read_only, "sensitive",
-                                        c->is_sensitive, "documentation", admin_text(c->documentation)));
+        json_array_append_new(
+            rows, json_pack("{s:o, s:o, s:s, s:b, s:b, s:o, s:o}", "key", admin_text(c->name), "value",
+                            configs_value_json(a, c->name, c->value), "source", source_name(c->config_source),
+                            "read_only", c->read_only, "sensitive", c->is_sensitive, "documentation",
+                            admin_text(c->documentation), "synonyms", synonyms_json(c)));
     }
     admin_sort(rows, "key");
     (void)admin_print(a, rows, &view);

@@ -31,7 +31,8 @@ struct consume {
 static void print_record(struct consumer *consumer, const struct source_partition *s, const struct record *r)
 {
     const struct consume *c = consumer->data;
-    record_print(&c->format, s->topic->name, s->index, r, stdout);
+    record_print(&c->format, (struct record_origin){s->topic->name, s->index, consumer->append_time}, r,
+                 stdout);
 }
 
 // Without traffic, a terminal would show nothing at all.
@@ -270,6 +271,12 @@ static int read_range(struct admin *a, struct consumer_range *r)
     return ADMIN_OK;
 }
 
+static void replace_if_given(struct args *args, const char *option, const char **text)
+{
+    if (args_value(args, option))
+        *text = args_value(args, option);
+}
+
 static int read_options(struct consume *c)
 {
     struct consumer *consumer = &c->consumer;
@@ -285,6 +292,9 @@ static int read_options(struct consume *c)
     if (!record_format_parse(format ? format : "value", separator ? separator : "\t", &c->format))
         return admin_usage(
             a, "--format must be value, key-value, json, or a template such as '%%p:%%o %%k %%v'");
+    replace_if_given(args, "null-text", &c->format.null_text);
+    replace_if_given(args, "header-separator", &c->format.header_separator);
+    replace_if_given(args, "record-separator", &c->format.record_separator);
     consumer->not_before = c->range.since_ms > 0 ? c->range.since_ms : 0;
     consumer->exit_eof = args_flag(args, "exit-eof") || c->range.stop_at_end;
     consumer->committed = args_flag(args, "committed") || args_is(args, "isolation-level", "read_committed");
@@ -386,6 +396,9 @@ static const struct args_option consume_options[] = {
     {"exit-eof", NULL, "exit at the end of all partitions; in a share group, when its lag is 0"},
     {"format", "FORMAT", "value (default), key-value, json or a template; one record per line"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
+    {"header-separator", "TEXT", "printed between headers (default: a comma)"},
+    {"record-separator", "TEXT", "printed after each record (default: a line feed)"},
+    {"null-text", "TEXT", "printed for a null key, value or header value (default: null)"},
     {"isolation-level", "read_uncommitted|read_committed",
      "read_committed skips aborted transactions and waits for open ones (default: read_uncommitted)"},
     {"committed", NULL, "short for --isolation-level read_committed"},
@@ -400,7 +413,8 @@ const struct admin_verb consume_verbs[] = {
       .options = consume_options,
       .details =
           "A template has %k key, %v value, %h headers, %T timestamp, %t topic, %p partition, %o offset, "
-          "%%, \\t, \\r, \\n and \\\\. At a terminal, control characters are escaped; a pipe gets every "
+          "%%, \\t, \\r, \\n and \\\\. %H and %Y print headers and timestamp as Kafka's console consumer "
+          "does. At a terminal, control characters are escaped; a pipe gets every "
           "byte.",
       .example = "kraft-admin consume orders --last 10\n"
                  "kraft-admin consume orders --since 2h --until 1h --format json"},

@@ -67,6 +67,7 @@ static int take_batch(struct consumer *c, struct source_partition *s, const uint
         control || (c->committed && batch_is_transactional(batch) && is_aborted(s, batch_producer_id(batch)));
     int rc = 0;
     if (!skip || control) {
+        c->append_time = batch_is_append_time(batch);
         record_iter_init(&it, batch, c->cache, NULL);
         while (c->left > 0 && (rc = record_iter_next(&it, &r, &c->a->err)) == 0) {
             if (control && control_type_of(r.key) == CONTROL_ABORT)

@@ -48,6 +48,7 @@ struct consumer {
     int64_t idle_ms;                  // ends after so long without a record; -1: never
     int64_t last_ms;                  // when the last record came
     bool exit_eof, committed;         // options
+    bool append_time;                 // of the batch that is being delivered
     struct codec_cache *cache;        // for unpacking
     void (*deliver)(struct consumer *c, const struct source_partition *s, const struct record *r);
     int (*after_round)(struct consumer *c);   // between two rounds of fetches; may be NULL

@@ -68,6 +68,13 @@ static int level_in(const struct kp_api_versions_response *r, struct slice featu
     return 0;
 }
 
+// The release that a level of metadata.version stands for; else NULL.
+static const char *name_of(struct slice feature, int level)
+{
+    const struct metadata_version *version = metadata_version_of((int16_t)level);
+    return version && slice_equal_str(feature, "metadata.version") ? version->name : NULL;
+}
+
 static int features_describe(struct admin *a)
 {
     struct kp_api_versions_response r;
@@ -81,9 +88,12 @@ static int features_describe(struct admin *a)
     for (int32_t i = 0; i < r.supported_features_count; i++) {
         const struct kp_api_versions_response_supported_feature_key *f = &r.supported_features[i];
         int level = level_in(&r, f->name);
-        json_array_append_new(rows, json_pack("{s:o, s:i, s:i, s:i}", "feature", admin_text(f->name), "level",
-                                              level, "min_supported", f->min_version, "max_supported",
-                                              f->max_version));
+        json_array_append_new(
+            rows, json_pack("{s:o, s:i, s:i, s:i, s:I, s:s*, s:s*, s:s*}", "feature", admin_text(f->name),
+                            "level", level, "min_supported", f->min_version, "max_supported", f->max_version,
+                            "epoch", (json_int_t)r.finalized_features_epoch, "level_name",
+                            name_of(f->name, level), "min_supported_name", name_of(f->name, f->min_version),
+                            "max_supported_name", name_of(f->name, f->max_version)));
     }
     admin_sort(rows, "feature");
     return admin_print(a, rows, &view);
@@ -128,6 +138,20 @@ static int report_levels(struct admin *a, const struct kp_update_features_reques
     return ADMIN_OK;
 }
 
+static void add_update(struct admin *a, struct kp_update_features_request *q,
+                       struct kp_update_features_request_feature_update_key *updates, struct slice feature,
+                       int16_t level)
+{
+    struct kp_update_features_request_feature_update_key *u = &updates[q->feature_updates_count++];
+    kp_update_features_request_feature_update_key_init(u);
+    u->feature = feature;
+    u->max_version_level = level;
+    u->upgrade_type = args_flag(&a->args, "unsafe")      ? DOWNGRADE_ANY
+                      : args_flag(&a->args, "downgrade") ? DOWNGRADE_SAFE
+                                                         : UPGRADE_ONLY;
+    u->allow_downgrade = u->upgrade_type != UPGRADE_ONLY;
+}
+
 static int features_set(struct admin *a)
 {
     struct kp_update_features_request q;
@@ -138,19 +162,26 @@ static int features_set(struct admin *a)
     kp_update_features_request_init(&q);
     q.feature_updates = updates;
     for (const char *text; (text = args_each(&a->args, "feature", &next));) {
-        struct kp_update_features_request_feature_update_key *u = &updates[q.feature_updates_count++];
-        kp_update_features_request_feature_update_key_init(u);
         const char *equals = strchr(text, '=');
-        u->feature = slice_of(text, strcspn(text, "="));
-        long level = equals ? parse_level(u->feature, equals + 1) : -1;
+        struct slice feature = slice_of(text, strcspn(text, "="));
+        long level = equals ? parse_level(feature, equals + 1) : -1;
         if (level < 0 || level > INT16_MAX)
             return admin_usage(
                 a, "--feature must be NAME=LEVEL, such as group.version=1 or metadata.version=4.3-IV0");
-        u->max_version_level = (int16_t)level;
-        u->upgrade_type = args_flag(&a->args, "unsafe")      ? DOWNGRADE_ANY
-                          : args_flag(&a->args, "downgrade") ? DOWNGRADE_SAFE
-                                                             : UPGRADE_ONLY;
-        u->allow_downgrade = u->upgrade_type != UPGRADE_ONLY;
+        add_update(a, &q, updates, feature, (int16_t)level);
+    }
+    const char *release = args_value(&a->args, "release-version");
+    int16_t version = release ? metadata_version_parse(slice_str(release)) : 0;
+    if (release && (!version || q.feature_updates_count > 0))
+        return admin_usage(a, "--release-version takes a release such as 4.3, and no --feature beside it");
+    int32_t count;
+    const struct feature_range *known = feature_ranges(&count);
+    for (int32_t i = 0; release && i < count; i++) {
+        struct slice feature = slice_str(known[i].name);
+        int16_t level =
+            slice_equal_str(feature, "metadata.version") ? version : feature_default(feature, version);
+        if (level > 0 || args_flag(&a->args, "downgrade") || args_flag(&a->args, "unsafe"))
+            add_update(a, &q, updates, feature, level);
     }
     if (q.feature_updates_count == 0)
         return admin_usage(a, "--feature NAME=LEVEL is needed");
@@ -170,6 +201,7 @@ static int features_set(struct admin *a)
 static const struct args_option set_options[] = {
     {"feature", "NAME=LEVEL",
      "the new level, or a metadata.version such as 4.3-IV0; 0 disables the feature; repeatable"},
+    {"release-version", "VERSION", "set every feature to its level in this release of Kafka, such as 4.3"},
     {"downgrade", NULL, "allow a downgrade that loses no metadata"},
     {"unsafe", NULL, "allow a downgrade that may lose metadata"},
     {"dry-run", NULL, "validate the request without changing anything"},

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics offsets, and the offsets that other verbs need.
+#include <time.h>
+
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
+#include "tools/kraft-admin/time_text.h"
 #include "tools/kraft-admin/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
@@ -74,32 +77,41 @@ int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, 
 int topics_offsets(struct admin *a)
 {
     struct kp_metadata_response m;
-    struct partition_offset *start, *end;
-    static const struct view view = {.columns = {{"PARTITION", "{partition}"},
-                                                 {"START", "{start_offset}"},
-                                                 {"END", "{end_offset}"},
-                                                 {"RECORDS", "{records}"},
-                                                 {"LEADER", "{leader}"}}};
+    struct partition_offset *start, *end, *found = NULL;
+    const char *at = args_value(&a->args, "at");
+    int64_t timestamp = OFFSET_MAX_TIMESTAMP;
+    if (at && strcmp(at, "max-timestamp") != 0 &&
+        !time_text_moment(at, 1000 * (int64_t)time(NULL), &timestamp))
+        return admin_usage(a, "--at must be max-timestamp, " TIME_TEXT_EXAMPLES);
+    const struct view view = {.columns = {{"PARTITION", "{partition}"},
+                                          {"START", "{start_offset}"},
+                                          {"END", "{end_offset}"},
+                                          {"RECORDS", "{records}"},
+                                          {"LEADER", "{leader}"},
+                                          {at ? "AT" : NULL, "{offset|-}"}}};
     const char *name = admin_need(a, "topic");
     if (!name)
         return ADMIN_USAGE;
     int status = admin_metadata(a, name, &m);
     if (status || (status = offsets_of(a, &m.topics[0], OFFSET_EARLIEST, false, &start)) ||
-        (status = offsets_of(a, &m.topics[0], OFFSET_LATEST, false, &end)))
+        (status = offsets_of(a, &m.topics[0], OFFSET_LATEST, false, &end)) ||
+        (at && (status = offsets_of(a, &m.topics[0], timestamp, false, &found))))
         return status;
     json_t *rows = json_array();
     for (int32_t i = 0; i < m.topics[0].partitions_count; i++) {
         int error = start[i].error ? start[i].error : end[i].error;
+        error = error || !found ? error : found[i].error;
         if (error) {
             status = admin_refused(a, "%s-%d: %s: %s", name, start[i].partition, kafka_error_name(error),
                                    kafka_error_text(error));
             continue;
         }
         json_array_append_new(rows,
-                              json_pack("{s:s, s:i, s:I, s:I, s:i, s:I}", "topic", name, "partition",
+                              json_pack("{s:s, s:i, s:I, s:I, s:i, s:I, s:o*}", "topic", name, "partition",
                                         start[i].partition, "start_offset", (json_int_t)start[i].offset,
                                         "end_offset", (json_int_t)end[i].offset, "leader", start[i].leader,
-                                        "records", (json_int_t)(end[i].offset - start[i].offset)));
+                                        "records", (json_int_t)(end[i].offset - start[i].offset), "offset",
+                                        found ? json_integer(found[i].offset) : NULL));
     }
     (void)admin_print(a, rows, &view);
     return status;

@@ -41,41 +41,53 @@ static void print_json(const char *topic, int32_t partition, const struct record
     json_decref(line);
 }
 
-static void print_data(struct slice s, FILE *out)
+static void print_data(const struct record_format *f, struct slice s, FILE *out)
 {
-    s = slice_is_null(s) ? SLICE_LIT("null") : s;
+    s = slice_is_null(s) ? slice_str(f->null_text) : s;
     fwrite(s.data, 1, s.len, out);
 }
 
-static void print_headers(struct slice left, FILE *out)
+static void print_headers(const struct record_format *f, struct slice left, char between, FILE *out)
 {
     struct record_header h;
     while (record_header_next(&left, &h)) {
-        print_data(h.key, out);
-        fputc('=', out);
-        print_data(h.value, out);
-        fputs(left.len > 0 ? "," : "", out);
+        print_data(f, h.key, out);
+        fputc(between, out);
+        print_data(f, h.value, out);
+        fputs(left.len > 0 ? f->header_separator : "", out);
     }
 }
 
-static void print_field(char name, const char *topic, int32_t partition, const struct record *r, FILE *out)
+static void print_field(const struct record_format *f, char name, struct record_origin from,
+                        const struct record *r, FILE *out)
 {
     switch (name) {
     case 'k':
-        print_data(r->key, out);
+        print_data(f, r->key, out);
         break;
     case 'v':
     case 's': // as in kcat
-        print_data(r->value, out);
+        print_data(f, r->value, out);
         break;
     case 'h':
-        print_headers(r->headers, out);
+        print_headers(f, r->headers, '=', out);
+        break;
+    case 'H':
+        print_headers(f, r->headers, ':', out);
+        fputs(r->headers_count > 0 ? "" : "NO_HEADERS", out);
+        break;
+    case 'Y':
+        if (r->timestamp < 0)
+            fputs("NO_TIMESTAMP", out);
+        else
+            fprintf(out, "%s:%lld", from.append_time ? "LogAppendTime" : "CreateTime",
+                    (long long)r->timestamp);
         break;
     case 't':
-        fputs(topic, out);
+        fputs(from.topic, out);
         break;
     case 'p':
-        fprintf(out, "%d", partition);
+        fprintf(out, "%d", from.partition);
         break;
     case 'o':
     case 'T':
@@ -87,12 +99,12 @@ static void print_field(char name, const char *topic, int32_t partition, const s
 }
 
 // A final \n is left to the caller, who ends every record with one.
-static void print_template(const char *at, const char *topic, int32_t partition, const struct record *r,
+static void print_template(const struct record_format *f, struct record_origin from, const struct record *r,
                            FILE *out)
 {
-    for (; *at && strcmp(at, "\\n") != 0; at++) {
+    for (const char *at = f->text; *at && strcmp(at, "\\n") != 0; at++) {
         if (*at == '%') {
-            print_field(*++at, topic, partition, r, out);
+            print_field(f, *++at, from, r, out);
         } else if (*at == '\\') {
             at++;
             fputc(*at == 'n' ? '\n' : *at == 't' ? '\t' : *at == 'r' ? '\r' : *at, out);
@@ -105,7 +117,7 @@ static void print_template(const char *at, const char *topic, int32_t partition,
 static bool is_template(const char *text)
 {
     for (const char *at = text; (at = strpbrk(at, "%\\")); at += 2)
-        if (!at[1] || !strchr(*at == '%' ? "kvshtpoT%" : "ntr\\", at[1]))
+        if (!at[1] || !strchr(*at == '%' ? "kvshHtpoTY%" : "ntr\\", at[1]))
             return false;
     return strchr(text, '%') != NULL;
 }
@@ -113,29 +125,28 @@ static bool is_template(const char *text)
 bool record_format_parse(const char *name, const char *key_separator, struct record_format *out)
 {
     static const char *const names[RECORD_TEMPLATE] = {"value", "key-value", "json"};
-    for (enum record_format_kind kind = 0; kind < RECORD_TEMPLATE; kind++) {
-        *out = (struct record_format){kind, key_separator, false};
-        if (strcmp(name, names[kind]) == 0)
+    *out = (struct record_format){
+        .text = key_separator, .null_text = "null", .header_separator = ",", .record_separator = "\n"};
+    for (; out->kind < RECORD_TEMPLATE; out->kind++)
+        if (strcmp(name, names[out->kind]) == 0)
             return true;
-    }
-    *out = (struct record_format){RECORD_TEMPLATE, name, false};
+    out->text = name;
     return is_template(name);
 }
 
-void record_print(const struct record_format *format, const char *topic, int32_t partition,
-                  const struct record *r, FILE *out)
+void record_print(const struct record_format *f, struct record_origin from, const struct record *r, FILE *out)
 {
-    if (format->kind == RECORD_KEY_VALUE) {
-        print_data(r->key, out);
-        fputs(format->text, out);
+    if (f->kind == RECORD_KEY_VALUE) {
+        print_data(f, r->key, out);
+        fputs(f->text, out);
     }
-    if (format->kind == RECORD_JSON)
-        print_json(format->with_topic ? topic : NULL, partition, r, out);
-    else if (format->kind == RECORD_TEMPLATE)
-        print_template(format->text, topic, partition, r, out);
+    if (f->kind == RECORD_JSON)
+        print_json(f->with_topic ? from.topic : NULL, from.partition, r, out);
+    else if (f->kind == RECORD_TEMPLATE)
+        print_template(f, from, r, out);
     else
-        print_data(r->value, out);
-    fputc('\n', out);
+        print_data(f, r->value, out);
+    fputs(f->record_separator, out);
 }
 
 // ---- parsing

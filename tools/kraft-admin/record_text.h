@@ -13,12 +13,21 @@ struct record_format {
     enum record_format_kind kind; // how a record is printed
     const char *text;             // the key separator, or the template
     bool with_topic;              // JSON names it
+    const char *null_text;        // stands for a null key, value or header value
+    const char *header_separator;
+    const char *record_separator; // follows each record
+};
+
+struct record_origin {
+    const char *topic;
+    int32_t partition;
+    bool append_time; // the broker set the record's timestamp
 };
 
 // Takes "value", "key-value", "json" or a template. False: it is none of them.
 bool record_format_parse(const char *name, const char *key_separator, struct record_format *out);
-void record_print(const struct record_format *format, const char *topic, int32_t partition,
-                  const struct record *r, FILE *out);
+void record_print(const struct record_format *f, struct record_origin from, const struct record *r,
+                  FILE *out);
 
 // Reads a record as RECORD_JSON, rpk or kcat prints it into `arena`. Fields that it lacks keep their values
 // in `out`. ERR_INVALID.

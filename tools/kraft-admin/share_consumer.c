@@ -212,6 +212,7 @@ static int take_batch(struct consumer *c, struct walk *w, const uint8_t *batch)
     struct record r;
     int rc = batch_check_crc(batch, &c->a->err);
     if (rc == 0 && !batch_is_control(batch)) {
+        c->append_time = batch_is_append_time(batch);
         record_iter_init(&it, batch, c->cache, NULL);
         while (c->left > 0 && (rc = record_iter_next(&it, &r, &c->a->err)) == 0) {
             (void)settle(w, r.offset, ACK_GAP);

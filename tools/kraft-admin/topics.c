@@ -269,6 +269,8 @@ static const struct args_option alter_options[] = {
 };
 static const struct args_option offsets_options[] = {
     {"topic", "NAME", "the topic (required)"},
+    {"at", "TIME",
+     "also show the first offset from this time on, or with max-timestamp the one with the latest time"},
     {0},
 };
 

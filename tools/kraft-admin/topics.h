@@ -27,6 +27,7 @@ int topics_delete_one(struct admin *a, const char *name);
 
 #define OFFSET_EARLIEST (-2) // timestamps of ListOffsets that mean a place
 #define OFFSET_LATEST (-1)
+#define OFFSET_MAX_TIMESTAMP (-3)
 
 struct partition_offset {
     int32_t partition; // index
