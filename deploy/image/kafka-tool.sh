@@ -118,10 +118,10 @@ show() { # show FILTER COMMAND...: the script's result, unless --output asks for
     if has output; then admin "${@:2}" "${extra[@]}" --output "${option[output]}"; else query "$@" "${extra[@]}"; fi
 }
 
-columns() { # aligns tab-separated lines
-    awk -F '\t' '{ rows[NR] = $0; for (i = 1; i <= NF; i++) if (length($i) > width[i]) width[i] = length($i) }
+columns() { # columns [GAP]: aligns tab-separated lines
+    awk -F '\t' -v gap="${1:- }" '{ rows[NR] = $0; for (i = 1; i <= NF; i++) if (length($i) > width[i]) width[i] = length($i) }
         END { for (r = 1; r <= NR; r++) { n = split(rows[r], cell, "\t"); line = ""
-              for (i = 1; i < n; i++) line = line sprintf("%-" (width[i] > 15 ? width[i] : 15) "s ", cell[i]); print line cell[n] } }'
+              for (i = 1; i < n; i++) line = line sprintf("%-" (width[i] > 15 ? width[i] : 15) "s", cell[i]) gap; print line cell[n] } }'
 }
 
 if [ "$tool" = kafka-run-class ] && [[ ${1:-} == *.GetOffsetShell ]]; then tool=kafka-get-offsets && shift; fi

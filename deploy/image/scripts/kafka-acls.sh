@@ -7,9 +7,11 @@ arguments=()
 pattern=${option[resource-pattern-type]:-literal}
 
 listing() { # listing TITLE: the filter that prints ACLs by resource
+    local blank=' '
+    [ "$1" != 'Current ACLs' ] || blank=''
     printf '%s' 'group_by([.resource_type, .name, .pattern_type])[]
-        | (.[0] | "'"$1"' for resource `ResourcePattern(resourceType=\(.resource_type), name=\(.name), patternType=\(.pattern_type))`: "),
-          (.[] | " \t(principal=\(.principal), host=\(.host), operation=\(.operation), permissionType=\(.permission))"), ""'
+        | (.[0] | "'"$1"' for resource `ResourcePattern(resourceType=\(.resource_type), name=\(.name), patternType=\(.pattern_type))`:'"$blank"'"),
+          (.[] | "'"$blank"'\t(principal=\(.principal), host=\(.host), operation=\(.operation), permissionType=\(.permission))"), ""'
 }
 
 # change PERMISSION 'RESOURCE-OPTION...' OPERATION...: for the principals and hosts of that permission

@@ -94,7 +94,7 @@ describe_users_and_quotas() {
     local field=${types[0]/client/client_id}
     show 'def entity: [{user: "user-principal", client_id: "client-id", ip: "ip"} as $labels | . as $row | ("user", "client_id", "ip")
             | select($row[.]) | if $row[.] == "<default>" then "the default \($labels[.])" else "\($labels[.]) \u0027\($row[.])\u0027" end] | join(", ");
-        map(select(.'"$field"')) | group_by(entity)[] | "Quota configs for \(.[0] | entity) are \(map("\(.quota)=\(.value)") | join(", "))"' \
+        map(select(.'"$field"')) | group_by(entity)[] | "Quota configs for \(.[0] | entity) are \(map("\(.quota)=\(.value | tostring | if test("^[0-9]+$") then . + ".0" else . end)") | join(", "))"' \
         quotas list "${entity[@]}"
     [[ ${types[*]} == user && ${names[0]-all} ]] || return 0
     WANTED=${names[0]:-} show 'map(select(env.WANTED == "" or .user == env.WANTED)) | group_by(.user)[]
@@ -102,11 +102,14 @@ describe_users_and_quotas() {
 }
 
 describe_configs() { # describe_configs NAME SELECTOR
-    local arguments=() kind=Dynamic filter='select(.source != "default" and .source != "static")'
+    local arguments=() kind=Dynamic source=${types[0]/-/ } filter='select(.source == env.SOURCE)'
     if has all || [ "${types[0]}" = broker-logger ]; then arguments=(--all) kind=All filter=.; fi
     TITLE="$kind configs for ${types[0]} $1 are:"
-    [ -n "$1" ] || TITLE='Default configs for brokers in the cluster are:'
-    TITLE=$TITLE show 'env.TITLE, (.[] | '"$filter"' | "  \(.key)=\(.value) sensitive=\(.sensitive)")' configs describe "$2" "${arguments[@]}"
+    [ -n "$1" ] || TITLE='Default configs for brokers in the cluster are:' source=cluster
+    TITLE=$TITLE SOURCE=$source show 'def source: {cluster: "DYNAMIC_DEFAULT_BROKER", "server.properties": "STATIC_BROKER", default: "DEFAULT"}[.source]
+            // "DYNAMIC_" + (.source | ascii_upcase | gsub(" "; "_"));
+        env.TITLE, (.[] | '"$filter"' | "  \(.key)=\(.value) sensitive=\(.sensitive) synonyms={\([.synonyms[] | "\(source)_CONFIG:\(.key)=\(.value)"] | join(", "))}")' \
+        configs describe "$2" "${arguments[@]}"
 }
 
 describe() {

@@ -10,20 +10,30 @@ CELLS='def row: map(. // "-" | tostring) | join("\t");'
 list() {
     [ -z "${option[state]:-}" ] || pass state
     [ -z "${option[type]:-}" ] || pass type
-    if has state || has type; then
-        show "$CELLS"'"GROUP\tTYPE\tSTATE", (.[] | [.group, .type, .state] | row)' groups list "${arguments[@]}" | columns
-    else
-        show '.[].group' groups list
-    fi
+    local groups='.[] | select(.type | ascii_downcase | IN("share", "streams") | not)' header='"GROUP"' cells=.group
+    has state || has type || { show "$groups | .group" groups list; return; }
+    ! has type || header+=', "TYPE"' cells+=', (.type | (.[:1] | ascii_upcase) + .[1:])'
+    ! has state || header+=', "STATE"' cells+=', .state'
+    show "$CELLS([$header] | row), ($groups | [$cells] | row)" groups list "${arguments[@]}" | columns
 }
 
 describe() {
-    local filter='"GROUP\tTOPIC\tPARTITION\tCURRENT-OFFSET\tLOG-END-OFFSET\tLAG\tCONSUMER-ID\tHOST\tCLIENT-ID", (. as $g | .partitions[] | .member_id as $id
-        | [$g.group, .topic, .partition, .committed_offset, .end_offset, .lag, $id, .host, ($g.members | map(select(.member_id == $id))[0].client_id)] | row)'
-    ! has members || filter='"GROUP\tCONSUMER-ID\tHOST\tCLIENT-ID\t#PARTITIONS",
-        (.group as $g | .members[] | [$g, .member_id, .host, .client_id, ([.assignment[]?.partitions[]] | length)] | row)'
-    ! has state || filter='"GROUP\tCOORDINATOR (ID)\tASSIGNMENT-STRATEGY\tSTATE\t#MEMBERS",
-        ([.group, "(\(.coordinator))", (.assignor | select(. != "") // null), .state, .member_count] | row)'
+    local filter header='' cells=''
+    if has state; then
+        export NODES
+        NODES=$(query '[.nodes[] | {key: (.node | tostring), value: "\(.host):\(.port)"}] | from_entries' cluster)
+        filter='"GROUP\tCOORDINATOR (ID)\tASSIGNMENT-STRATEGY\tSTATE\t#MEMBERS", ([.group,
+            "\((env.NODES | fromjson)[.coordinator | tostring])  (\(.coordinator))", (.assignor | select(. != "") // null), .state, .member_count] | row)'
+    elif has members; then
+        ! has verbose || header='\tCURRENT-EPOCH\tCURRENT-ASSIGNMENT\tTARGET-EPOCH\tTARGET-ASSIGNMENT' \
+            cells=', null, ([.assignment[]? | "\(.topic):\(.partitions | join(","))"] | join(";") | select(. != "") // null), null, null'
+        filter='"GROUP\tCONSUMER-ID\tHOST\tCLIENT-ID\t#PARTITIONS'$header'",
+            (.group as $g | .members[] | [$g, .member_id, .host, .client_id, ([.assignment[]?.partitions[]] | length)'$cells'] | row)'
+    else
+        ! has verbose || header='LEADER-EPOCH\t' cells='null, '
+        filter='"GROUP\tTOPIC\tPARTITION\t'$header'CURRENT-OFFSET\tLOG-END-OFFSET\tLAG\tCONSUMER-ID\tHOST\tCLIENT-ID", (. as $g | .partitions[] | .member_id as $id
+            | [$g.group, .topic, .partition, '$cells'.committed_offset, .end_offset, .lag, $id, .host, ($g.members | map(select(.member_id == $id))[0].client_id)] | row)'
+    fi
     show "$CELLS\"\", $filter" groups describe --group="$1" | columns
 }
 

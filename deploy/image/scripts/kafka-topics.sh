@@ -57,8 +57,9 @@ describe() {
         ($names | split("\n") | map({(.): true}) | add) as $selected | sort_by(.topic)[] | select($selected[.topic]) | .topic as $topic
         | (select('"$header"') | "Topic: \(.topic)\tTopicId: \(.topic_id)\tPartitionCount: \(.partition_count)"
             + "\tReplicationFactor: \(.partitions[0].replicas | length)\tConfigs: \(.configs | to_entries | map("\(.key)=\(.value)") | join(","))"),
-          (.partitions[] | select('"$rows and ($wanted)"') | "\tTopic: \($topic)\tPartition: \(.partition)"
-            + "\tLeader: \(if .leader < 0 then "none" else .leader end)\tReplicas: \(.replicas | join(","))\tIsr: \(.isr | join(","))")' <<<"$all"
+          (.partitions[] | .replicas as $replicas | select('"$rows and ($wanted)"') | "\tTopic: \($topic)\tPartition: \(.partition)"
+            + "\tLeader: \(if .leader < 0 then "none" else .leader end)\tReplicas: \(.replicas | join(","))\tIsr: \(.isr | join(","))"
+            + (if (.isr | length) < ($replicas | length) then "N/A" else "" end | "\tElr: \(.)\tLastKnownElr: \(.)"))' <<<"$all"
 }
 
 change() { # change alter|delete

@@ -13,7 +13,7 @@ import sasl
 
 
 NODE_SETTINGS = {'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS',
-                 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1}
+                 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1}
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def test_topics(kafka):
     assert kafka('topics --list --exclude-internal --topic t.[ab]') == 't-b\nt.a\n'
     header, *rows = kafka('topics --describe --topic t.a').splitlines()
     assert re.fullmatch(r'Topic: t\.a\tTopicId: \S+\tPartitionCount: 3\tReplicationFactor: 1\tConfigs: .*retention.ms=5000.*', header)
-    assert rows == [f'\tTopic: t.a\tPartition: {n}\tLeader: 1\tReplicas: 1\tIsr: 1' for n in range(3)]
+    assert rows == [f'\tTopic: t.a\tPartition: {n}\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: ' for n in range(3)]
     assert kafka('topics --describe --under-replicated-partitions') == ''
     assert kafka('topics --describe --topic t.a --at-min-isr-partitions').splitlines() == rows
     assert 'needs a value' in kafka('topics --delete --topic', '', status=2)
@@ -56,11 +56,55 @@ def test_console_clients_groups_and_offsets(kafka):
     kafka('consumer-groups --reset-offsets --group g --topic new --to-latest')
     kafka('consumer-groups --reset-offsets --group g --topic new --to-latest --dry-run --execute', status=2)
     assert kafka('consumer-groups --reset-offsets --group g --topic new --shift-by -1 --execute').split()[-1] == '0'
-    assert 'Empty' in kafka('consumer-groups --describe --group g --state')
+    assert re.search(r'\ng +\S+:\d+  \(1\) +- +Empty +0', kafka('consumer-groups --describe --group g --state'))
+    assert kafka('consumer-groups --list --state').split() == ['GROUP', 'STATE', 'g', 'Empty']
+    assert kafka('consumer-groups --list --type').split() == ['GROUP', 'TYPE', 'g', 'Classic']
+    assert kafka('consumer-groups --describe --group g --verbose').split()[3] == 'LEADER-EPOCH'
+    assert 'CURRENT-ASSIGNMENT' in kafka('consumer-groups --describe --group g --members --verbose')
     for option in '--topic new', '--dry-run':
         kafka(f'consumer-groups --delete --group g {option}', status=2)
     assert 'successful' in kafka('consumer-groups --delete --group g')
     assert '__consumer_offsets' in kafka('topics --list') and '__consumer_offsets' not in kafka('topics --list --exclude-internal')
+
+
+def test_the_formatter_and_the_line_reader_have_kafkas_forms(kafka):
+    def properties(**given):
+        return [f'--property={key.replace("_", ".")}={value}' for key, value in given.items()]
+
+    kafka('topics --create --topic stamped --config message.timestamp.type=LogAppendTime')
+    reader = properties(parse_headers='true', parse_key='true', null_marker='NIL')
+    kafka('console-producer --topic stamped', *reader, input='a:b:c,d:NIL\tk\tv\tw\nNIL\tNIL\tNIL\n')
+    assert 'No headers delimiter' in kafka('console-producer --topic stamped', *reader, input='bare\n', status=1)
+    consume = 'console-consumer --from-beginning --max-messages 2', *properties(print_timestamp='true', print_headers='true', print_key='true')
+    assert re.sub(r'\d+', '0', kafka(*consume, '--topic', 'stamped')).splitlines() == [
+        'LogAppendTime:0\ta:b:c,d:null\tk\tv\tw', 'LogAppendTime:0\tNO_HEADERS\tnull\tnull']
+    assert kafka(*consume, '--include', 'stam.*', *properties(print_timestamp='false', key_separator=' ', headers_separator=';',
+                                                             line_separator='|', null_literal='-')) == 'a:b:c;d:- k v\tw|NO_HEADERS - -|'
+
+
+def test_offsets_by_pattern_partition_and_time(kafka, node):
+    kafka('topics --create --topic times --partitions 3')
+    kraft.admin(node.address, 'produce', 'times', '--format', 'json', input=''.join(
+        f'{{"partition": 1, "value": "", "timestamp": {1700000000000 + time}}}\n' for time in (10, 30, 20)))
+    assert kafka('get-offsets --topic tim.s --partitions 0,1') == 'times:0:0\ntimes:1:3\n'
+    assert kafka('get-offsets --topic-partitions times:1-2,other --time earliest') == 'times:1:0\n'
+    assert kafka('get-offsets --topic times --time 1700000000011') == kafka('get-offsets --topic-partitions times:1- --time -3') == 'times:1:1\n'
+    assert 'Could not match' in kafka('get-offsets --topic time', status=1)
+
+
+def test_features_and_a_share_consumer(kafka, node):
+    assert kafka('features downgrade --feature share.version=1 --dry-run') == 'share.version can be downgraded to 1.\n'
+    assert kafka('features disable --feature share.version --dry-run') == 'share.version can be disabled.\n'
+    assert kafka('features upgrade --feature share.version=1 --feature group.version=1').splitlines() == [
+        'group.version was upgraded to 1.', 'share.version was upgraded to 1.']
+    levels = kafka('features upgrade --release-version 4.4 --dry-run').splitlines()
+    assert 'metadata.version can be upgraded to 33.' in levels and 'share.version can be upgraded to 2.' in levels
+    assert re.search(r'^Feature: metadata.version {26}SupportedMinVersion: 3.3-IV3 {10}SupportedMaxVersion: 4\S+ +FinalizedVersionLevel: 4\S+ +Epoch: \d+$',
+                     kafka('features describe'), re.M)
+    kafka('console-producer --topic jobs', input='one\n')
+    kafka('configs --alter --group console-share-consumer --add-config share.auto.offset.reset=earliest')
+    assert kafka('console-share-consumer --topic jobs --max-messages 1 --property print.offset=true') == 'Offset:0\tone\n'
+    assert 'console-share-consumer' not in kafka('consumer-groups --list')
 
 
 def test_configs_users_and_quotas(kafka):
@@ -68,12 +112,16 @@ def test_configs_users_and_quotas(kafka):
     assert kafka('configs --alter --entity-type topics --entity-name c --add-config cleanup.policy=[compact,delete],retention.ms=7000'
                  ) == 'Completed updating config for topic c.\n'
     kafka('configs --alter --topic c --delete-config retention.ms')
-    assert kafka('configs --describe --topic c') == 'Dynamic configs for topic c are:\n  cleanup.policy=compact,delete sensitive=false\n'
+    assert kafka('configs --describe --topic c') == (
+        'Dynamic configs for topic c are:\n  cleanup.policy=compact,delete sensitive=false '
+        'synonyms={DYNAMIC_TOPIC_CONFIG:cleanup.policy=compact,delete, DEFAULT_CONFIG:log.cleanup.policy=delete}\n')
     kafka('configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=9000000')
     assert 'log.retention.ms=9000000' in kafka('configs --describe --broker-defaults')
+    assert kafka('configs --describe --broker 1') == 'Dynamic configs for broker 1 are:\n'
     kafka('configs --alter --entity-type users --entity-name u --add-config SCRAM-SHA-256=[iterations=8192,password=p],producer_byte_rate=100')
     assert kafka('configs --describe --entity-type users').splitlines() == [
-        "Quota configs for user-principal 'u' are producer_byte_rate=100", "SCRAM credential configs for user-principal 'u' are SCRAM-SHA-256=iterations=8192"]
+        "Quota configs for user-principal 'u' are producer_byte_rate=100.0",
+        "SCRAM credential configs for user-principal 'u' are SCRAM-SHA-256=iterations=8192"]
     kafka('configs --alter --user u --delete-config SCRAM-SHA-256,producer_byte_rate')
     assert kafka('configs --describe --user u') == ''
 
@@ -85,6 +133,8 @@ def test_acls(kafka):
     kafka('acls --add --allow-principal User:a --producer --consumer --topic s --group g')
     kafka('acls --add --deny-principal User:b --operation DescribeConfigs --topic s --resource-pattern-type prefixed --cluster')
     assert operations('--topic', 's') == ['CREATE', 'DESCRIBE', 'READ', 'WRITE'] and operations('--cluster') == ['DESCRIBE_CONFIGS']
+    assert kafka('acls --list --group g') == ('Current ACLs for resource `ResourcePattern(resourceType=GROUP, name=g, patternType=LITERAL)`:\n'
+                                              '\t(principal=User:a, host=*, operation=READ, permissionType=ALLOW)\n\n')
     assert 'nothing was removed' in kafka('acls --remove --topic s', status=1)
     kafka('acls --remove --force --principal User:z --topic s', status=2)
     kafka('acls --remove --force --allow-principal User:a --operation Write --topic s')
@@ -96,7 +146,9 @@ def test_acls(kafka):
 def test_health_checks(kafka, node):
     assert re.fullmatch(r'Cluster ID: \S{22}\n', kafka('cluster cluster-id'))
     assert kafka('broker-api-versions').startswith(f'{node.address} (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): ')
-    assert re.search(r'^LeaderId: +1$', kafka('metadata-quorum describe --status'), re.M)
+    assert re.search(r'LeaderId: +1\n.*MaxFollowerLagTimeMs: +0\n.*"endpoints": \["CONTROLLER://', kafka('metadata-quorum describe --status'), re.S)
+    assert ' ms ago' in kafka('metadata-quorum describe --replication --human-readable')
+    assert 'quorum remove' in kafka('metadata-quorum remove-controller --controller-id 7', status=1)
     assert 'Leader' in image.script(node.root, 'kafka-metadata-quorum', '--bootstrap-controller', node.bootstrap, 'describe', '--replication')
     image.script(node.root, 'cub', 'kafka-ready', '-b', node.address, '1', '30')
     assert 'expected 2 brokers' in image.script(node.root, 'cub', 'kafka-ready', '2', '0', '-b', node.address, status=1)
