@@ -46,6 +46,7 @@
 #define NET_SILENT_ADDRESSES 16    // remembered by a loop and tried last
 #define NET_WARNED_NAMES 32        // unresolved names that are logged in one period ...
 #define NET_NAME_WARN_US 30000000ull  // ... of this length
+#define NET_NAME_GRACE_US 10000000ull // after the start, in which a missing name is no warning yet
 #define NET_LOG_LINES 5               // of one kind in a period ...
 #define NET_LOG_PERIOD_US 10000000ull // ... of this length
 

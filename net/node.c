@@ -184,6 +184,7 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
     struct node *n = mem_zalloc(sizeof *n);
     n->magic = NODE_MAGIC;
     n->opts = *opts;
+    n->created = node_clock(n);
     if (!n->opts.frame_memory_bytes) {
         n->opts.frame_memory_bytes = net_memory_bytes() / 4;
         if (n->opts.frame_memory_bytes < NET_FRAME_MEMORY_MIN)

@@ -59,7 +59,8 @@ bool resolve(const char *host, bool numeric_only, struct addresses *out)
 void resolver_warn(struct node *n, const char *host, const char *reason)
 {
     uint64_t hash = hash_bytes(host, strlen(host));
-    mono_us now = node_clock(n);
+    mono_us now = node_clock(n), grace_end = n->created + NET_NAME_GRACE_US;
+    bool early = now < grace_end; // containers that start together get their names one after the other
     struct warned_name *slot = NULL;
     bool recent = false;
     pthread_mutex_lock(&n->mutex);
@@ -70,11 +71,11 @@ void resolver_warn(struct node *n, const char *host, const char *reason)
             recent |= w->hash == hash;
     }
     if (slot && !recent)
-        *slot = (struct warned_name){hash, now + NET_NAME_WARN_US};
+        *slot = (struct warned_name){hash, early ? grace_end : now + NET_NAME_WARN_US};
     pthread_mutex_unlock(&n->mutex);
     if (slot && !recent)
-        log_warn(n->opts.log, "net", "cannot resolve a host name, still trying", "host=%s reason=\"%s\"",
-                 host, reason);
+        log_write(n->opts.log, early ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "net",
+                  "cannot resolve a host name, still trying", "host=%s reason=\"%s\"", host, reason);
 }
 
 static void deliver(struct node_task *t)

@@ -74,15 +74,16 @@ static inline void work_end(struct work_count *c)
 }
 
 struct node {
-    uint32_t magic;                               // NODE_MAGIC
-    struct net_options opts;                      // with defaults filled in
-    struct metric_set *metrics;                   // never NULL
-    struct metrics own_metrics;                   // registry where the user has none
-    pthread_mutex_t mutex;                        // guards the lists and counts of this struct
-    pthread_cond_t changed;                       // some count went down
-    struct list loops;                            // node_loop
-    struct list pools;                            // node_pool
-    struct list listeners;                        // node_listener
+    uint32_t magic;             // NODE_MAGIC
+    struct net_options opts;    // with defaults filled in
+    struct metric_set *metrics; // never NULL
+    struct metrics own_metrics; // registry where the user has none
+    pthread_mutex_t mutex;      // guards the lists and counts of this struct
+    pthread_cond_t changed;     // some count went down
+    struct list loops;          // node_loop
+    struct list pools;          // node_pool
+    struct list listeners;      // node_listener
+    mono_us created;
     struct warned_name warned[NET_WARNED_NAMES];  // see resolver_warn
     _Atomic int64_t frame_bytes;                  // memory in received frames, as the loops have reported it
     _Atomic mono_us tidy_due;                     // when a loop may trim the process's memory again

@@ -27,6 +27,7 @@
 
 #define CHANNEL_MAGIC 0x6368616eu
 #define CHANNEL_ENDPOINTS_MAX 32           // known controllers; more than any quorum has
+#define CHANNEL_GRACE_US 30000000ul        // after the start, in which the controllers may be starting too
 #define CHANNEL_PAUSE_MAX_MS 100           // so that a new leader is found well within a second
 #define CHANNEL_OLD_TERM_LOG_US 60000000ul // between two warnings about old controllers
 #define CHANNEL_STANDBY_MS 10000           // with a standby, until the active controller is tried again
@@ -66,12 +67,13 @@ struct controller_channel {
     struct node_timer timer;                                 // ends PAUSED, and READY with a standby
     uint32_t pause_ms;                                       // next pause
     uint32_t answer_timeout_ms;                              // from the options
-    struct request_list queue, sent;                         // to be sent; waiting for an answer
-    uint32_t connection;                                     // counts those that became READY
-    leader_epoch term_min;                                   // of a controller that may be used
-    struct log_limit old_term_limit;                         // of the warning about one that may not
-    bool held;                                               // see controller_channel_hold
-    bool closing;                                            // nothing goes out any more
+    mono_us opened;
+    struct request_list queue, sent; // to be sent; waiting for an answer
+    uint32_t connection;             // counts those that became READY
+    leader_epoch term_min;           // of a controller that may be used
+    struct log_limit old_term_limit; // of the warning about one that may not
+    bool held;                       // see controller_channel_hold
+    bool closing;                    // nothing goes out any more
 };
 
 static void channel_advance(struct controller_channel *ch);
@@ -413,8 +415,10 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
 {
     struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
     if (err == ERR_TIMEOUT) {
-        log_warn(ch->log, "channel", "controller does not answer, looking for another",
-                 "channel=%s host=%s port=%u", ch->name, ch->at.host, ch->at.port);
+        bool early = !was_ready && node_now(ch->loop) < ch->opened + CHANNEL_GRACE_US;
+        log_write(ch->log, early ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "channel",
+                  "controller does not answer, looking for another", "channel=%s host=%s port=%u", ch->name,
+                  ch->at.host, ch->at.port);
         ch->logged = -1;
     }
     if (ch->state != CH_READY && ch->at.id == ch->sought)
@@ -469,6 +473,7 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->found = opts->found;
     ch->known_epoch = opts->known_epoch;
     ch->data = opts->data;
+    ch->opened = node_now(opts->loop);
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
     ch->active = ch->logged = ch->sought = ch->unreachable = -1;

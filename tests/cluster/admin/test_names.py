@@ -102,6 +102,7 @@ def test_a_node_serves_once_its_own_name_resolves(machine):
     assert machine.brokers("localhost:9092") == ["node1"]
 
 
+@pytest.mark.slow
 def test_pods_form_a_cluster_as_their_names_appear(machine):
     names = [f"pod-{i}.kraft.test" for i in range(3)]
     voters = ",".join(f"{i}@{name}:9093" for i, name in enumerate(names))
@@ -110,6 +111,7 @@ def test_pods_form_a_cluster_as_their_names_appear(machine):
         wait_warning(pods[0], name)
         machine.hosts(f"127.0.2.{i + 1} {name}")
     assert machine.brokers(f"{names[0]}:9092", 3) == names
+    assert "INFO" in next(line for line in pods[0].log_tail(5000).splitlines() if "net: cannot resolve" in line)  # peers may start a little later
 
 
 def test_a_node_that_waits_for_its_listener_name_can_be_stopped(machine):
