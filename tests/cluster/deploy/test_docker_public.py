@@ -138,7 +138,8 @@ def containers_of(stateful_set, mounts, values):
         yield host, {'image': 'kraft', 'pull_policy': 'never', 'hostname': host, 'environment': env, 'read_only': True, 'cap_drop': ['ALL'],
                      'command': pod.get('args'), 'networks': {'default': {'aliases': [f'{host}.{name}', f'{host}.{name}.shop.svc']}},
                      'volumes': [f'{mounts[m["name"]]}:{m["mountPath"]}:ro' for m in pod['volumeMounts'] if m['name'] != 'data'],
-                     'healthcheck': {'test': ['CMD', 'wget', '-qO-', f'http://127.0.0.1:9404{pod["readinessProbe"]["httpGet"]["path"]}']}}
+                     'healthcheck': {'start_period': '5m',
+                                     'test': ['CMD', 'wget', '-qO-', f'http://127.0.0.1:9404{pod["readinessProbe"]["httpGet"]["path"]}']}}
 
 
 def test_the_pods_of_the_secured_chart_form_a_cluster(compose, tmp_path):  # noqa: F811
