@@ -88,4 +88,5 @@ def test_health_asks_for_the_voters_that_a_recovery_left_out(cluster):
     second.start(wait=False)
     kraft.wait_for('the advice', lambda: f'quorum add {second.id}' in kraft.admin(first.address, 'health', check=False).stdout, 30, 0.1)
     kraft.admin(first.address, 'quorum', 'add', str(second.id))
+    kraft.admin(first.address, 'cleanup', 'resume')
     wait_healthy(first)
