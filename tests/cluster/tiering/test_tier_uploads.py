@@ -15,7 +15,7 @@ import remote_wire
 import replicated
 import wire
 from foreign import as_left_by_kafka, contents
-from test_upgrade import THIRD_RELEASE, release_tools
+from releases import THIRD_RELEASE, release_tools
 
 TIERED = {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1024, 'retention.ms': -1}
 KAFKA_STORAGE_ERROR = 56
