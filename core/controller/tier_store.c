@@ -56,7 +56,7 @@ void controller_adopt_store(struct controller *c, const struct kp_adopt_store_re
                                 b->id);
     out->error_code = (int16_t)no.code;
     out->error_message = no.text;
-    if (no.code != KE_NONE)
+    if (!b || no.code != KE_NONE)
         return;
     out->store_id = (int64_t)(1 + controller__random(c, UINT64_MAX));
     set_identity(records, (uint64_t)out->store_id, b->epoch);
