@@ -26,6 +26,11 @@ if get_option('fuzzing') # every room tells the fuzzer where it has been
   add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
+check_locks = get_option('b_sanitize') != 'none'
+if check_locks
+  add_project_arguments('-DKRAFT_CHECK_LOCKS', language: 'c')
+endif
+
 threads_dep = dependency('threads')
 raft_dep = dependency('raft', version: '>= 0.22.1', static: get_option('static_raft'),
   not_found_message: 'libraft 0.22.1 or later is needed (older ones lose committed entries). Debian 13: apt install libraft-dev; Debian 12: it is in bookworm-backports. deploy/setup.sh installs it.')

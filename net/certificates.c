@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "core/base/list.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/config/check.h"
@@ -341,7 +342,7 @@ int certificates_load(const struct server_config *config, struct log_sink *log, 
                                .start.run = start_cb,
                                .timer.fire = timer_cb,
                                .job.work = renew_all};
-    mutex_init(&c->mutex);
+    mutex_init(&c->mutex, LOCK_CERTIFICATES);
     config_values_init(&c->dynamic);
     const char *to_controllers = config->controller_listener_names[0];
     int err = 0;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The LRU of open files.
+#include "core/base/lock_rank.h"
 #include "storage/file_cache.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -16,7 +17,7 @@ struct file_cache {
 struct file_cache *file_cache_new(unsigned files_max)
 {
     struct file_cache *c = mem_zalloc(sizeof(*c));
-    mutex_init(&c->lock);
+    mutex_init(&c->lock, LOCK_FILE_CACHE);
     c->files_max = files_max ? files_max : 1;
     return c;
 }

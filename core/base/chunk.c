@@ -16,6 +16,7 @@
 #include "core/base/assert.h"
 #include "core/base/limits.h"
 #include "core/base/list.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/base/page.h"
@@ -133,7 +134,7 @@ static struct {
 
 static void pool_init(void)
 {
-    mutex_init(&pool.mutex);
+    mutex_init(&pool.mutex, LOCK_CHUNK_POOL);
     list_init(&pool.arenas);
     pool.large_bytes_max = LARGE_KEEP_BYTES;
     pool.ready = true;
@@ -218,7 +219,7 @@ static struct heap *heap_make(unsigned slot)
     struct heap *h = heap_at(slot);
     if (!h) {
         h = descriptor_new(&(struct list_node *){NULL}, sizeof *h);
-        mutex_init(&h->mutex);
+        mutex_init(&h->mutex, LOCK_CHUNK_HEAP);
         for (unsigned i = 0; i < CLASSES; i++)
             list_init(&h->spans[i]);
         atomic_store_explicit(&pool.heaps[slot], h, memory_order_release);

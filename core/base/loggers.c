@@ -2,6 +2,8 @@
 // The logger names and the filter that applies their levels.
 #include "core/base/loggers.h"
 
+#include "core/base/lock_rank.h"
+
 // Names with the same component share a level. A component without a row follows the root.
 static const struct {
     const char *name, *component;
@@ -73,7 +75,7 @@ static void filter(struct log_sink *sink, const struct log_line *line)
 void loggers_init(struct loggers *l, struct log_sink *output)
 {
     *l = (struct loggers){.sink.write = filter, .output = output};
-    mutex_init(&l->mutex);
+    mutex_init(&l->mutex, LOCK_LOGGERS);
     loggers_set(l, LOGGER_ROOT, logger_level_parse(slice_str(log_level_name(atomic_load(&output->level)))));
 }
 

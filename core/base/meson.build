@@ -10,11 +10,13 @@ base_lib = static_library('base', files(
     'err.c',
     'hash.c',
     'hmap.c',
+    'lock_check.c',
     'log_throttle.c',
     'loggers.c',
     'logline.c',
     'mem.c',
     'metrics.c',
+    'mutex.c',
     'page_alloc.c',
     'path.c',
     'pmap.c',
@@ -29,4 +31,8 @@ base_lib = static_library('base', files(
     'uuid.c',
     'uuid_random.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: [xxhash_dep, threads_dep])
-base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc, dependencies: [threads_dep])
+# A program with this dependency checks its locks: the simulator always, and every program of a sanitizer build.
+lock_check_dep = declare_dependency(link_with: base_lib, link_args: '-Wl,--wrap=mutex_init,--wrap=pthread_mutex_lock,' +
+  '--wrap=pthread_mutex_trylock,--wrap=pthread_mutex_timedlock,--wrap=pthread_mutex_unlock')
+base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc,
+  dependencies: [threads_dep] + (check_locks ? [lock_check_dep] : []))

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/thread_slot.h"
 
@@ -14,7 +15,7 @@
 
 void metrics_init(struct metrics *m)
 {
-    mutex_init(&m->mutex);
+    mutex_init(&m->mutex, LOCK_METRICS);
     list_init(&m->sets);
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The monitor's life cycle and the routing of requests.
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/pools.h"
@@ -258,14 +259,14 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
     m->leader = -1;
     m->disks = mem_calloc(m->config->log_dirs_count, sizeof *m->disks);
     for (uint32_t i = 0; i < m->config->log_dirs_count; i++)
-        mutex_init(&m->disks[i].lock);
+        mutex_init(&m->disks[i].lock, LOCK_DISK_STATS);
     list_init(&m->waiting);
     list_init(&m->restart_checks);
     list_init(&m->scrapes);
     list_init(&m->readings);
     list_init(&m->leader_lines);
     m->render.fire = render_cb;
-    mutex_init(&m->probed_lock);
+    mutex_init(&m->probed_lock, LOCK_PROBES);
     probe_publish(m);
     hmap_init(&m->windows, HMAP_U64);
     survey_init(m);

@@ -4,6 +4,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/hash.h"
+#include "core/base/lock_rank.h"
 #include "core/security/audit.h"
 #include "core/security/jwt.h"
 #include "core/security/scan.h"
@@ -51,7 +52,7 @@ int oauth_source_open(const struct sasl_config *c, const char *key, const char *
                                .extract = extract,
                                .retry_ms_min = duration(c, retry_prefix, "retry.backoff.ms"),
                                .retry_ms_max = duration(c, retry_prefix, "retry.backoff.max.ms")};
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_OAUTH_SOURCE);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/list.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/base/strbuf.h"
@@ -46,7 +47,7 @@ struct quota_ledger *quota_ledger_create(int32_t windows, int32_t window_seconds
     struct quota_ledger *ledger = mem_zalloc(sizeof *ledger);
     ledger->windows = windows;
     ledger->window_ms = (int64_t)window_seconds * 1000;
-    mutex_init(&ledger->lock);
+    mutex_init(&ledger->lock, LOCK_QUOTA_LEDGER);
     hmap_init_for_peers(&ledger->by_key, HMAP_SLICE);
     list_init(&ledger->idle);
     return ledger;
@@ -87,7 +88,7 @@ static struct quota_usage *usage_create(struct quota_ledger *ledger, const struc
     u->bytes = key_at + key.len;
     u->limit = quota->limit;
     u->tokens = amount_in(u, ledger->windows);
-    mutex_init(&u->lock);
+    mutex_init(&u->lock, LOCK_QUOTA_USAGE);
     (void)hmap_put(&ledger->by_key, u->key, u);
     return u;
 }

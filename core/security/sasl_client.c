@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/base64.h"
+#include "core/base/lock_rank.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/sasl_authenticate_request.h"
 #include "core/protocol/gen/sasl_authenticate_response.h"
@@ -21,7 +22,7 @@ int sasl_credentials_init(struct sasl_credentials *c, struct sasl_config config,
                           struct errmsg *msg)
 {
     *c = (struct sasl_credentials){0};
-    mutex_init(&c->lock);
+    mutex_init(&c->lock, LOCK_SASL_CLIENT);
     int err = sasl_config_select(&config, key, slice_str(sasl_config_text(&config, key)), msg);
     if (err != 0)
         return err;

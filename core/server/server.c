@@ -5,6 +5,7 @@
 // then each half on its loop. Stop: the broker half hands over its leaderships and leaves while everything
 // still works; then its lines are closed, then the quorum; the owner ends the loops; last the logs are closed
 // and marked clean.
+#include "core/base/lock_rank.h"
 #include "core/config/pools.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
@@ -382,7 +383,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
     s->advertised = mem_calloc(c->advertised_count + 1, sizeof *s->advertised);
     atomic_store(&s->active_controller, -1);
     server_size_budget(c, opts->machine_bytes, &s->budget);
-    mutex_init(&s->mail_lock);
+    mutex_init(&s->mail_lock, LOCK_IMAGE_MAIL);
     s->reach = server_create_reach(s);
     s->watchdog = watchdog_create(s);
     s->opts.fs = watchdog_fs(s->watchdog);

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/config/check.h"
@@ -159,7 +160,7 @@ struct credentials_cache *credentials_cache_new(const struct store_config *confi
 {
     struct credentials_cache *cache = mem_zalloc(sizeof *cache);
     cache->config = config;
-    mutex_init(&cache->lock);
+    mutex_init(&cache->lock, LOCK_S3_CREDENTIALS);
     choose_source(cache);
     return cache;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/base/base64.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "net/s3/s3_request.h"
@@ -298,7 +299,7 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
     s3->credentials = credentials_cache_new(c);
     s3->description = arena_printf(&s3->arena, "%s, region %s, credentials from %s", s3->origin, c->region,
                                    credentials_source(s3->credentials));
-    mutex_init(&s3->sessions_lock);
+    mutex_init(&s3->sessions_lock, LOCK_S3_SESSIONS);
     object_store_init(
         &s3->store, &s3_ops,
         arena_printf(&s3->arena, "s3://%s%s%s", c->bucket, c->prefix ? "/" : "", c->prefix ? c->prefix : ""));

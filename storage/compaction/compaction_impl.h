@@ -101,6 +101,7 @@ void compaction__output_discard(struct compaction *c); // does nothing if there 
 // The log that the pass began on, canceled or not; NULL if it is gone. Under `lock`.
 static inline struct partition_log *compaction__log_locked(const struct compaction *c)
 {
+    MUST_HOLD(c->options.lock);
     struct partition_log *log = *c->options.log;
     return log && log->loaded && log->loaded->compaction == c ? log : NULL;
 }

@@ -3,6 +3,7 @@
 //
 // Start: lock; read the clean-stop mark and delete it; read checkpoints; read the manifest if the stop was
 // clean and delete it. End: checkpoints, manifest, and last of all the mark, each durable before the next.
+#include "core/base/lock_rank.h"
 #include "storage/log/log_dir.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -399,8 +400,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->reserve_bytes = opts->reserve_bytes;
     d->keep_free_bytes = opts->keep_free_bytes;
     d->producers_budget = opts->producers_budget;
-    mutex_init(&d->mutex);
-    mutex_init(&d->writer);
+    mutex_init(&d->mutex, LOCK_LOG_DIR);
+    mutex_init(&d->writer, LOCK_LOG_DIR_WRITER);
     list_init(&d->logs);
     hmap_init(&d->saved, HMAP_SLICE);
     hmap_init(&d->closed, HMAP_SLICE);

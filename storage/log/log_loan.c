@@ -4,6 +4,7 @@
 #include "storage/log/log_loan.h"
 
 #include "core/base/assert.h"
+#include "core/base/lock_rank.h"
 #include "storage/log/log_impl.h"
 
 // The fields that a load can change and that nobody else writes while the log is idle.
@@ -40,7 +41,7 @@ struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, 
                               .lock = lock};
     copy_contents(&loan->copy, log);
     loan->watermark = plog__load(&log->watermark);
-    mutex_init(&loan->in_use);
+    mutex_init(&loan->in_use, LOCK_LOG_LOAN);
     mutex_lock(&loan->in_use);
     log->loan = loan;
     if (lock)

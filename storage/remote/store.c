@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The part that all object stores share: checks of keys and sizes, error context and statistics.
 #include "core/base/assert.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "storage/remote/store_impl.h"
 
@@ -29,7 +30,7 @@ static mono_us now(const struct object_store *s)
 void object_store_init(struct object_store *s, const struct store_ops *ops, const char *location)
 {
     *s = (struct object_store){.ops = ops, .location = mem_strdup(location)};
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_STORE);
 }
 
 void store_close(struct object_store *s)

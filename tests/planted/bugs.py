@@ -15,6 +15,7 @@ class Bug(NamedTuple):
 LOG = 'tests/sim/log/log_model --seeds 20'
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server_broker_flushes'
+BROKER_DAMAGE = 'tests/unit/core/server/test_server_broker_damage'
 FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
@@ -189,8 +190,15 @@ BUGS = [
     Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
     Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
+
+    # Locks
+    Bug('locks-taken-in-reverse', 'core/server/partition/replica_upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
+        'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_DAMAGE),
+    Bug('locked-call-without-lock', 'core/server/partition/partition_damage.c',
+        'mutex_lock(&p->lock); partition_suspect_locked(p, from, bound); mutex_unlock(&p->lock);',
+        'partition_suspect_locked(p, from, bound);', BROKER_DAMAGE),
 ]
 
 # What --quick plants: one row for each cheap kind of finder.
 QUICK = ['flush-skips-segment', 'raft-log-not-synced', 'raft-falling-epoch-loaded', 'dead-broker-fences-successor', 'isr-change-of-old-leader',
-         'diverging-epoch-not-compared']
+         'diverging-epoch-not-compared', 'locks-taken-in-reverse', 'locked-call-without-lock']

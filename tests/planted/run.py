@@ -63,7 +63,9 @@ def plant(build: Path, bug: Bug, scratch: Path) -> Path:
         raise RowError(f'its finder is not built from {bug.file}')
     source, changed, program = scratch / Path(bug.file).name, scratch / 'changed.o', scratch / 'finder'
     source.write_text(changed_source(bug))
-    build_step(build, [*original[:original.index('-MD')], '-w', '-o', str(changed), '-c', str(source)])
+    # A finder that checks the order of locks can check MUST_HOLD in the changed file too.
+    checks = ['-DKRAFT_CHECK_LOCKS'] if any('--wrap=mutex_init' in word for word in link) else []
+    build_step(build, [*original[:original.index('-MD')], *checks, '-w', '-o', str(changed), '-c', str(source)])
     # Ahead of the static libraries, the changed object keeps the linker from taking the original.
     at = link.index('-o')
     build_step(build, [*link[:at], '-o', str(program), str(changed), *link[at + 2:]])

@@ -72,7 +72,9 @@ BANNED_IN_ROOMS = re.compile(CALL % (
     'socket|connect|accept|bind|listen|recv|send|sendto|recvfrom|epoll_\\w+|poll|select|sleep|usleep|nanosleep|fork|system|popen|unlink|'
     'rename|mkdir|rmdir|opendir|stat|fstat|lstat|mmap|munmap|exit|_exit|abort|getenv|setenv'))
 MUTABLE_STATIC = re.compile(r'^(static\s+)(?!const\b|inline\b|_Thread_local\s+const)[\w\s\*]*?\b\w+(\[[^\]]*\])*\s*(=|;)')
-ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c', 'core/base/cpu_yield.c'}
+ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c', 'core/base/cpu_yield.c',
+                        'core/base/lock_check.c'}
+UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
 
 def strip(text):
@@ -138,6 +140,10 @@ class Lint:
             if path not in ALLOWED_STATIC_FILES and MUTABLE_STATIC.match(line) and '(' not in line.split('=')[0]:
                 self.fail(path, number, 'mutable static: all of a node hangs from one struct')
 
+    def locks(self, path, code):
+        for m in UNASSERTED_LOCK.finditer(code):
+            self.fail(path, code.count('\n', 0, m.start()) + 1, f'{m.group(1)}() must begin with MUST_HOLD(its mutex)')
+
     def head(self, path, text):
         lines = text.splitlines()
         mark = '#' if path.endswith(('.py', '.sh', 'meson.build')) or lines[0].startswith('#!') else '//'
@@ -168,6 +174,8 @@ class Lint:
             self.includes(path, text, room)
         code = strip(text)
         self.calls(path, code, room)
+        if room:
+            self.locks(path, code)
 
 
 def tracked():

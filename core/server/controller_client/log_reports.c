@@ -11,6 +11,7 @@
 #include "core/server/controller_client/log_reports.h"
 
 #include "core/base/backoff.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/controller/log_survey.h"
 #include "core/metadata/image.h"
@@ -124,6 +125,7 @@ static int published_version(struct broker *b)
 
 static enum loss_state advance_locked(const struct log_reports *r, struct loss *l, struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (l->state == LOSS_TAKEN)
         partition_loss_taken_locked(p, &l->report);
     int version = l->state == LOSS_REFUSED ? published_version(r->broker) : 0;
@@ -196,6 +198,7 @@ static bool gather_losses(struct gathering *g)
 // `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
 static void describe_locked(struct partition *p, log_description *out)
 {
+    MUST_HOLD(&p->lock);
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
@@ -214,6 +217,7 @@ static void describe_locked(struct partition *p, log_description *out)
 // A log stands still only while the partition has no leader, and the controller must know of a loss first.
 static bool may_answer_locked(struct partition *p, const wanted_log *w)
 {
+    MUST_HOLD(&p->lock);
     return p->log && p->state.epoch == w->leader_epoch && p->state.leader < 0 &&
            !partition_loss_is_due_locked(p);
 }
@@ -394,7 +398,7 @@ static void start_gathering(struct log_reports *r)
     unsigned dirs = replica_manager_dirs(r->broker->replicas);
     struct gathering *g = mem_alloc(sizeof *g + dirs * sizeof(struct log_dir *));
     *g = (struct gathering){.job = {.work = gather, .done = gather_cb, .loop = r->loop}, .owner = r};
-    mutex_init(&g->guard.lock);
+    mutex_init(&g->guard.lock, LOCK_STALL_GUARD);
     LIST_FOR_EACH(node, &r->abandoned)
     {
         g->skipped[g->skipped_count++] = LIST_ENTRY(node, struct gathering, link)->stalled;

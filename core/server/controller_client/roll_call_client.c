@@ -5,6 +5,7 @@
 #include "core/base/arena.h"
 #include "core/base/backoff.h"
 #include "core/base/list.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/controller/roll_call.h"
@@ -244,7 +245,7 @@ struct roll_call_client *roll_call_client_create(const struct roll_call_client_o
     c->opts = *opts;
     c->task.run = match_targets;
     list_init(&c->calls);
-    mutex_init(&c->lock);
+    mutex_init(&c->lock, LOCK_ROLL_CALL);
     return c;
 }
 

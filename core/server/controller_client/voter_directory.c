@@ -2,6 +2,7 @@
 // The last known voters, behind a mutex.
 #include "core/server/controller_client/voter_directory.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 
 struct voter_directory *voter_directory_create(const struct controller_endpoint *places,
@@ -11,7 +12,7 @@ struct voter_directory *voter_directory_create(const struct controller_endpoint 
     d->places = places;
     d->places_count = places_count;
     d->security = security;
-    mutex_init(&d->lock);
+    mutex_init(&d->lock, LOCK_VOTER_DIRECTORY);
     return d;
 }
 

@@ -3,6 +3,7 @@
 #include "core/server/coordinator/shared_deltas.h"
 
 #include "core/base/assert.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 
@@ -27,7 +28,7 @@ struct shared_deltas {
 struct shared_deltas *shared_deltas_create(unsigned loops)
 {
     struct shared_deltas *d = mem_zalloc(sizeof *d + loops * sizeof *d->readers);
-    mutex_init(&d->lock);
+    mutex_init(&d->lock, LOCK_SHARED_DELTAS);
     d->count = loops;
     return d;
 }

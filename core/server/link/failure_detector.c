@@ -8,6 +8,7 @@
 #include "core/server/link/failure_detector.h"
 
 #include "core/base/hmap.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/metadata/release.h"
@@ -504,7 +505,7 @@ struct failure_detector *failure_detector_start(const struct failure_detector_op
 {
     struct failure_detector *d = mem_alloc(sizeof *d);
     *d = (struct failure_detector){.opts = *opts, .tick.fire = tick_cb, .report.run = report_cb};
-    mutex_init(&d->lock);
+    mutex_init(&d->lock, LOCK_FAILURE_DETECTOR);
     list_init(&d->peers);
     hmap_init(&d->by_id, HMAP_U64);
     return d;

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/hmap.h"
+#include "core/base/lock_rank.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
@@ -423,7 +424,7 @@ struct reach *reach_create(node_id self, bool is_controller, bool must_dial, uin
                         .is_controller = is_controller,
                         .must_dial = must_dial,
                         .period = (mono_us)period_ms * 1000};
-    mutex_init(&r->lock);
+    mutex_init(&r->lock, LOCK_REACH);
     hmap_init_for_peers(&r->contacts, HMAP_U64);
     return r;
 }

@@ -2,10 +2,12 @@
 // The table of brokers that may just have died.
 #include "core/server/link/suspects.h"
 
+#include "core/base/lock_rank.h"
+
 void suspects_init(struct suspects *s, uint32_t hold_ms, uint32_t linger_ms)
 {
     *s = (struct suspects){.hold_ms = hold_ms, .linger_ms = linger_ms};
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_SUSPECTS);
 }
 
 void suspects_fini(struct suspects *s)

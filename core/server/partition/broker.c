@@ -3,6 +3,7 @@
 #include "core/server/partition/broker.h"
 
 #include "core/base/assert.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/metadata/delta.h"
@@ -66,7 +67,7 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
     MUST(loops_count > 0);
     b->magic = BROKER_MAGIC;
     atomic_store(&b->epoch, -1);
-    mutex_init(&b->image_lock);
+    mutex_init(&b->image_lock, LOCK_IMAGE);
     b->image = image_empty();
     b->pool_stats = pool_create(b->node, POOL_STATS);
     b->loops_count = loops_count;

@@ -111,6 +111,7 @@ static bool all_in_sync(const struct partition_state *s)
 
 static bool is_due_locked(struct partition *p, time_ms now, struct compaction_plan *plan)
 {
+    MUST_HOLD(&p->lock);
     return p->log != NULL && !p->deleted && p->move == NULL &&
            compaction_is_due(p->log, now, p->state.high_watermark, plan);
 }

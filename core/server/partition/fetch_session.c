@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/base/thread_slot.h"
@@ -77,10 +78,10 @@ static bool search_next(struct fetch_sessions *c, struct search *at, struct cand
 struct fetch_sessions *fetch_sessions_create(int32_t slots)
 {
     struct fetch_sessions *c = memset(mem_aligned(CACHE_LINE_BYTES, sizeof *c), 0, sizeof *c);
-    mutex_init(&c->lock);
+    mutex_init(&c->lock, LOCK_FETCH_SESSIONS);
     c->slots = slots;
     for (unsigned i = 0; i < THREAD_SLOTS; i++) {
-        mutex_init(&c->shards[i].lock);
+        mutex_init(&c->shards[i].lock, LOCK_FETCH_SESSION_SHARD);
         hmap_init(&c->shards[i].by_id, HMAP_U64);
     }
     return c;

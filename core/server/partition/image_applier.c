@@ -2,6 +2,7 @@
 // The ordered executor of metadata images and its watchdog.
 #include "core/server/partition/image_applier.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/replica_manager.h"
@@ -114,7 +115,7 @@ static void start(struct image_applier *a, struct image *to, struct log_dir *sta
                               .from = image_ref(a->applied),
                               .to = to,
                               .stalled = stalled};
-    mutex_init(&job->guard.lock);
+    mutex_init(&job->guard.lock, LOCK_STALL_GUARD);
     arena_init(&job->arena);
     image_diff(job->from, job->to, &job->arena, &job->delta);
     a->running = job;

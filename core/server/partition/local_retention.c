@@ -64,6 +64,7 @@ static bool may_drop_below(const struct partition *p, log_offset offset)
 // `below` is 0 unless segments may go.
 static struct plog_local_expiry expire_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     time_ms now = node_wall(p->manager->broker->node);
     struct plog_local_expiry expiry = {0};
     bool uploads = p->rules->tier.enabled && !p->rules->tier.frozen;
@@ -152,6 +153,7 @@ static int check_cb(void *data, const struct remote_entry *segment)
 // The rules are applied again, because they may have changed while the store was asked.
 static bool drop_locked(struct release *r)
 {
+    MUST_HOLD(&r->p->lock);
     struct partition *p = r->p;
     struct plog_local_expiry expiry = expire_locked(p);
     if (expiry.below == 0 || p->tier->head.branch != r->head.branch ||

@@ -22,6 +22,7 @@ struct piece {
 // Releases the lock if the copy must start behind the remote prefix of a tiered log.
 static int read_piece_locked(struct log_move *move, size_t max_bytes, struct piece *out, struct errmsg *why)
 {
+    MUST_HOLD(&move->partition->lock);
     struct partition *p = move->partition;
     struct partition_log *source = p->log;
     if (plog_has_prefix(source) && plog_end_offset(move->future) < plog_start_offset(source)) {
@@ -54,6 +55,7 @@ static int write_piece(struct log_move *move, struct piece *piece, struct errmsg
 // remove a tombstone whose older values were already copied, so the move waits for it.
 static bool is_steady_locked(const struct log_move *move)
 {
+    MUST_HOLD(&move->partition->lock);
     const struct partition *p = move->partition;
     return p->log != NULL && move->truncated_to == INT64_MAX && move->target == plog_dir(move->future) &&
            !plog_is_being_compacted(p->log);
@@ -119,6 +121,7 @@ static void count_partition(struct replica_manager *m, const struct log_dir *dir
 // then, so the partition goes offline together with its old directory.
 static int replace_log_locked(struct log_move *move, struct wake_list *wl, struct errmsg *why)
 {
+    MUST_HOLD(&move->partition->lock);
     struct partition *p = move->partition;
     struct replica_manager *m = p->manager;
     struct partition_log *old = p->log, *fresh = move->future;
@@ -160,6 +163,7 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
 // Releases the lock for the disk work.
 static int complete_future_locked(struct log_move *move, struct errmsg *why)
 {
+    MUST_HOLD(&move->partition->lock);
     struct partition *p = move->partition;
     int err = 0;
     while (err == 0 && !move->caught_up) {
@@ -184,6 +188,7 @@ static int complete_future_locked(struct log_move *move, struct errmsg *why)
 // Appends wait for the I/O lock meanwhile, and reads go on.
 static int switch_locked(struct log_move *move, struct wake_list *wl, struct errmsg *why)
 {
+    MUST_HOLD(&move->partition->lock);
     struct partition_log *source = move->partition->log;
     if (!is_steady_locked(move) ||
         plog_size_from(source, plog_end_offset(move->future)) > LAST_STEP_BYTES_MAX)

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/log_move.h"
@@ -146,6 +147,7 @@ static struct slice partition_name(char name[NAME_BYTES], struct slice topic, pa
 
 static int take_preference_locked(struct log_mover *mover, struct slice name)
 {
+    MUST_HOLD(&mover->lock);
     struct placement *found = hmap_remove(&mover->preferences_by_name, name);
     if (!found)
         return -1;
@@ -218,7 +220,7 @@ struct log_mover *log_mover_create(struct replica_manager *m)
         .start_task.run = start_cb,
         .pause.fire = pause_cb,
         .round = {.work = round_work, .done = round_done, .loop = m->broker->loops[0].requests.loop}};
-    mutex_init(&mover->lock);
+    mutex_init(&mover->lock, LOCK_LOG_MOVER);
     list_init(&mover->interrupted);
     list_init(&mover->queue);
     list_init(&mover->preferences);

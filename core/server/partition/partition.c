@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/broker_list.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/request/error_map.h"
@@ -21,8 +22,8 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     struct partition *p = mem_zalloc(sizeof *p);
     p->magic = PARTITION_MAGIC;
     atomic_init(&p->refs, 1);
-    mutex_init(&p->lock);
-    mutex_init(&p->io_lock);
+    mutex_init(&p->lock, LOCK_PARTITION);
+    mutex_init(&p->io_lock, LOCK_PARTITION_IO);
     p->manager = m;
     p->traffic = m != NULL ? traffic_acquire(replica_manager_traffic(m), topic_id) : NULL;
     p->topic_id = topic_id;
@@ -73,6 +74,7 @@ void partition_unref(struct partition *p)
 
 int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only)
 {
+    MUST_HOLD(&p->lock);
     if (p->deleted) {
         return p->moved ? KE_NOT_LEADER_OR_FOLLOWER : KE_UNKNOWN_TOPIC_OR_PARTITION;
     }
@@ -95,6 +97,7 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
 
 void partition_wake_watches_locked(struct partition *p, size_t bytes, bool all, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     watches_signal(&p->watches, all ? WATCH_LOG_END | WATCH_HIGH_WATERMARK : WATCH_LOG_END, all ? 0 : bytes,
                    wl);
 }
@@ -108,6 +111,7 @@ static void end_ack(struct partition_ack *ack, int16_t error, struct wake_list *
 
 void partition_wake_acks_locked(struct partition *p, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     for (struct list_node *n; (n = list_first(&p->acks)) != NULL;) {
         struct partition_ack *ack = LIST_ENTRY(n, struct partition_ack, link);
         if (p->state.high_watermark <= ack->last_offset) {
@@ -127,6 +131,7 @@ static void drop_tail(struct partition *p)
 
 void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     plog_set_high_watermark(p->log, p->state.high_watermark);
     if (p->state.high_watermark == p->state.log_end) {
         drop_tail(p);
@@ -137,6 +142,7 @@ void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, st
 
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     drop_tail(p);
     for (struct list_node *n; (n = list_first(&p->acks)) != NULL;) {
         end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
@@ -196,6 +202,7 @@ bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
 
 void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     LIST_FOR_EACH_SAFE(node, &p->held)
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
@@ -286,6 +293,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
 
 int16_t partition_load_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->load_error != KE_NONE && !plog_is_loaded(p->log)) {
         return p->load_error;
     }
@@ -310,6 +318,7 @@ int16_t partition_load(struct partition *p)
 
 int16_t partition_know_end_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return plog_is_loaded(p->log) || plog_end_offset(p->log) == 0 ? KE_NONE : partition_load_locked(p);
 }
 

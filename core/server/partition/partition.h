@@ -234,4 +234,14 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
 // Wakes everybody with an error: deleted, or the directory went offline.
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl);
 
+// Counts appended bytes for write-behind.
+static inline void partition_appended_locked(struct partition *p, size_t bytes)
+{
+    MUST_HOLD(&p->lock);
+    p->behind.unwritten += bytes;
+    if (p->behind.unwritten >=
+        atomic_load_explicit(&p->behind.counted, memory_order_relaxed) + WRITE_BEHIND_STEP_BYTES)
+        write_behind_count_locked(p);
+}
+
 #endif

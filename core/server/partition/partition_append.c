@@ -173,6 +173,7 @@ static void add(struct stretch *s, struct append_entry *e)
 
 struct producer_states *partition_producers_locked(struct partition *p, int16_t *error)
 {
+    MUST_HOLD(&p->lock);
     *error = partition_check_locked(p, -1, true);
     if (*error == KE_NONE) {
         *error = partition_load_locked(p);
@@ -204,6 +205,7 @@ static void mark_acked(struct partition *p, struct append_entry *first, const st
 static int append_locked(struct partition *p, struct append_entry **rest, bool prepared, time_ms now,
                          struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     struct append_entry *first = *rest;
     struct stretch s;
     s.p = p;
@@ -245,7 +247,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
         write_out(&s);
         if (s.written > 0) {
             log_offset end = plog_end_offset(p->log);
-            write_behind_appended_locked(p, &p->behind, s.written);
+            partition_appended_locked(p, s.written);
             traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
             traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
             if (partition_state_appended(&p->state, end, now)) {
@@ -272,6 +274,7 @@ int partition_try_append(struct partition *p, struct append_entry **first, time_
 
 static int prepare_locked(struct partition *p, const uint8_t *header, time_ms now)
 {
+    MUST_HOLD(&p->lock);
     if (partition_check_locked(p, -1, true) != KE_NONE || !plog_is_loaded(p->log)) {
         return 0; // the append reports it
     }

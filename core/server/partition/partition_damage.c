@@ -9,6 +9,7 @@
 // exempt from the rate if it passes.
 #include "core/server/partition/partition_damage.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/partition_tier.h"
@@ -108,6 +109,7 @@ static struct plog_damage *list_damage(const struct partition *p, unsigned *coun
 
 bool partition_next_damage_locked(const struct partition *p, log_offset offset, struct plog_damage *out)
 {
+    MUST_HOLD(&p->lock);
     unsigned count, i = 0;
     struct plog_damage *ranges = list_damage(p, &count);
     while (i < count && ranges[i].to <= offset)
@@ -120,6 +122,7 @@ bool partition_next_damage_locked(const struct partition *p, log_offset offset, 
 
 int64_t partition_damaged_offsets_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     unsigned count;
     struct plog_damage *ranges = list_damage(p, &count);
     int64_t offsets = 0;
@@ -134,6 +137,7 @@ int64_t partition_damaged_offsets_locked(const struct partition *p)
 
 struct repair_source_state partition_source_state_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     struct plog_damage first;
     struct repair_source_state s = {.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
     if (p->log == NULL || !plog_is_loaded(p->log))
@@ -166,6 +170,7 @@ static void skip_missing_locally(struct partition *p, log_offset offset)
 
 void partition_skip_missing_locked(struct partition *p, log_offset offset)
 {
+    MUST_HOLD(&p->lock);
     if (partition_starts_remotely_locked(p)) {
         skip_missing_locally(p, offset);
         return;
@@ -182,11 +187,13 @@ void partition_skip_missing_locked(struct partition *p, log_offset offset)
 
 bool partition_expects_repair_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return p->state.replicas_count > 1 && !p->damage.no_good_copy;
 }
 
 bool partition_ends_lost_range_locked(const struct partition *p, log_offset offset)
 {
+    MUST_HOLD(&p->lock);
     struct plog_damage d;
     return offset > 0 && !partition_expects_repair_locked(p) &&
            partition_next_damage_locked(p, offset - 1, &d) && d.to == offset;
@@ -194,6 +201,7 @@ bool partition_ends_lost_range_locked(const struct partition *p, log_offset offs
 
 int16_t partition_damage_error_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return partition_expects_repair_locked(p) ? KE_KAFKA_STORAGE_ERROR : KE_CORRUPT_MESSAGE;
 }
 
@@ -253,6 +261,7 @@ static void report(struct partition *p, const struct plog_damage *fresh)
 
 void partition_note_damage_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->manager == NULL || p->log == NULL || (p->damage.ranges == 0 && !plog_is_damaged(p->log)))
         return;
     if (p->state.role == REPLICA_LEADER && p->state.replicas_count == 1)
@@ -262,6 +271,7 @@ void partition_note_damage_locked(struct partition *p)
 
 void partition_request_repair_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     mem_free(list_damage(p, &p->damage.ranges));
     if (p->damage.ranges > 0)
         begin_repair(p);
@@ -270,6 +280,7 @@ void partition_request_repair_locked(struct partition *p)
 
 bool partition_end_repair_locked(struct partition *p, bool no_good_copy)
 {
+    MUST_HOLD(&p->lock);
     report(p, NULL);
     bool whole = p->damage.ranges == 0;
     set_no_good_copy(p, no_good_copy && !whole);
@@ -346,6 +357,7 @@ static void suspect(struct partition *p, log_offset from, log_offset bound, bool
 
 void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)
 {
+    MUST_HOLD(&p->lock);
     struct plog_damage known;
     if (p->manager == NULL)
         return;
@@ -365,6 +377,7 @@ void partition_suspect(struct partition *p, log_offset from, log_offset bound)
 
 bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound)
 {
+    MUST_HOLD(&p->lock);
     if (p->manager == NULL)
         return true;
     for (int i = 0; i < DAMAGE_READERS; i++)
@@ -466,7 +479,7 @@ struct damage_tracker *damage_tracker_create(struct replica_manager *m)
     t->pool = pool_create(m->broker->node, POOL_VERIFY);
     t->task.run = task_cb;
     t->timer.fire = timer_cb;
-    mutex_init(&t->lock);
+    mutex_init(&t->lock, LOCK_SUSPICIONS);
     list_init(&t->queue);
     return t;
 }

@@ -87,7 +87,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     plog_purge_inherit(p->log, a->purged_below, a->records);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == 0)
-        write_behind_appended_locked(p, &p->behind, a->records.len);
+        partition_appended_locked(p, a->records.len);
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark, a->stock_leader);
@@ -143,6 +143,7 @@ static bool must_keep(const struct partition_state *s, const struct follower_act
 
 void partition_report_kept_locked(const struct partition *p, const struct plog_keep *keep)
 {
+    MUST_HOLD(&p->lock);
     if (p->manager == NULL)
         return;
     struct log_sink *log = p->manager->broker->log;

@@ -85,6 +85,7 @@ static void reconsider(struct partition *p, time_ms now, struct wake_list *wl)
 int16_t partition_fetched_by_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
                                     struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
     if (partition_state_is_stale_broker(s, args->replica, args->replica_epoch))
         return KE_NOT_LEADER_OR_FOLLOWER;
@@ -151,6 +152,7 @@ void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl
 
 bool partition_may_ack_locked(struct partition *p, time_ms now)
 {
+    MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
     if (s->others_count == 0 || p->manager == NULL)
         return true;
@@ -176,6 +178,7 @@ void partition_review_held(struct partition *p, time_ms now, struct wake_list *w
 // members.
 bool partition_hand_over_locked(struct partition *p, broker_id successor)
 {
+    MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
     if (!leads_others(p) || s->isr_change != ISR_SETTLED || successor == s->self ||
         !partition_state_in_isr(s, successor))

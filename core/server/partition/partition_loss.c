@@ -7,12 +7,14 @@
 
 bool partition_has_successor_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return p->others_in_elr ||
            p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
 }
 
 void partition_report_loss_locked(struct partition *p, log_offset end)
 {
+    MUST_HOLD(&p->lock);
     struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
     if (b == NULL || b->ops == NULL || b->ops->report_loss == NULL || p->log == NULL || end <= 0 ||
         p->state.replicas_count == 1) {
@@ -33,6 +35,7 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
 
 void partition_clear_loss_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     p->lost_end = 0;
     p->loss.unrefilled = false;
 }
@@ -48,6 +51,7 @@ static bool is_readmitted(const struct partition *p)
 
 void partition_loss_rejoined_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (!p->loss.pending && is_readmitted(p)) {
         partition_report_loss_locked(p, p->loss.former_end);
     }
@@ -55,6 +59,7 @@ void partition_loss_rejoined_locked(struct partition *p)
 
 void partition_loss_elected_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (partition_loss_is_due_locked(p)) {
         p->resigned = true;
     } else if (p->lost_end > 0 && !p->resigned && partition_has_successor_locked(p)) {
@@ -66,6 +71,7 @@ void partition_loss_elected_locked(struct partition *p)
 
 bool partition_loss_is_due_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->log == NULL || (p->loss.was_short && p->lost_end == 0 && !p->resigned)) {
         p->loss.pending = false;
     }
@@ -74,6 +80,7 @@ bool partition_loss_is_due_locked(struct partition *p)
 
 struct loss_report partition_loss_report_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     const struct partition_state *s = &p->state;
     return (struct loss_report){.count = p->loss.count,
                                 .partition_epoch = s->partition_epoch,
@@ -83,6 +90,7 @@ struct loss_report partition_loss_report_locked(const struct partition *p)
 // The controller knew of the loss in every election since. The metadata may have overtaken its response.
 void partition_loss_taken_locked(struct partition *p, const struct loss_report *report)
 {
+    MUST_HOLD(&p->lock);
     if (report->count != p->loss.count) {
         return;
     }
@@ -103,6 +111,7 @@ void partition_loss_taken_locked(struct partition *p, const struct loss_report *
 // Any controller removes a replica that is assigned to the LOST directory, and elects another leader.
 void partition_loss_assign_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     struct broker *b = p->manager->broker;
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
     b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
@@ -116,6 +125,7 @@ void partition_loss_assign_locked(struct partition *p)
 
 void partition_loss_abandon_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     p->loss.pending = false;
     partition_clear_loss_locked(p);
     p->resigned = false;
@@ -123,6 +133,7 @@ void partition_loss_abandon_locked(struct partition *p)
 
 void partition_loss_unstore_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     const struct replica_manager *m = p->manager;
     for (unsigned i = 0; i < m->dirs_count && p->log != NULL && !p->loss.pending; i++) {
         if (m->dirs[i].dir != NULL) {

@@ -21,6 +21,7 @@ static void refuse(struct partition_read *out, int16_t error)
 bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
                                    log_offset *end)
 {
+    MUST_HOLD(&p->lock);
     if (epoch < 0 || epoch > plog_last_epoch(p->log)) {
         return false;
     }

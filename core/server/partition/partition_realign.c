@@ -46,6 +46,7 @@ static time_ms now_of(const struct attempt *a)
 
 static int check_locked(const struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     const struct partition *p = a->p;
     if (p->deleted || p->log == NULL || p->resigned || !plog_is_loaded(p->log) || p->state.epoch != a->epoch)
         return err_set(a->why, ERR_AGAIN, "the replica is not ready");
@@ -60,6 +61,7 @@ static int check_locked(const struct attempt *a)
 // The replica keeps the partition's log start, so an election cannot raise it. It also stays in the ISR.
 static int reclaim_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     log_offset start = p->deleted ? -1 : partition_start_to_reclaim_locked(p);
     if (start < 0)
@@ -98,6 +100,7 @@ static bool batch_contradicts(struct partition *p, const struct remote_head *hea
 
 static int begin_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     if (partition_head_locked(p) == NULL)
         return err_set(a->why, ERR_AGAIN, "the leader has a remote tier that this broker does not know");
@@ -196,6 +199,7 @@ static log_offset shared_end(struct partition *p, const struct plog_anchor *anch
 // Releases the partition's lock while it copies and syncs.
 static int set_aside_locked(struct attempt *a, log_offset offset)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     struct plog_keep keep = {.reason = offset < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
                              .now = now_of(a),
@@ -217,6 +221,7 @@ static int set_aside_locked(struct attempt *a, log_offset offset)
 // Also after a failure, which may have left the log shorter or empty.
 static void adopt_log_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     log_offset end = plog_end_offset(p->log);
     if (p->move != NULL)
@@ -233,6 +238,7 @@ static void adopt_log_locked(struct attempt *a)
 
 static int restart_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     log_offset old_end = p->state.log_end;
     struct plog_anchor anchor = anchor_of(a);
@@ -269,6 +275,7 @@ static bool was_aborted(const struct attempt *a, const struct producer_entry *e)
 
 static int write_marker_locked(struct attempt *a, const struct producer_entry *e)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     struct builder_options options = BUILDER_OPTIONS_DEFAULT;
     options.base_offset = p->state.log_end;
@@ -286,7 +293,7 @@ static int write_marker_locked(struct attempt *a, const struct producer_entry *e
     err = plog_append(p->log, &batch, 1, 0, now_of(a), &result, a->why);
     if (err == 0) {
         log_tail_drop(&p->tail);
-        write_behind_appended_locked(p, &p->behind, batch.len);
+        partition_appended_locked(p, batch.len);
         (void)partition_state_appended(&p->state, plog_end_offset(p->log), now_of(a));
         partition_high_watermark_moved_locked(p, 0, &a->wl);
         log_warn(p->manager->broker->log, "tier", "wrote the lost marker of a tiered transaction again",
@@ -299,6 +306,7 @@ static int write_marker_locked(struct attempt *a, const struct producer_entry *e
 
 static int end_transactions_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     const struct producer_states *producers = plog_producers(p->log);
     unsigned count = producers != NULL && !plog_is_damaged(p->log) ? producer_states_count(producers) : 0;
@@ -321,6 +329,7 @@ static int end_transactions_locked(struct attempt *a)
 
 static int finish_locked(struct attempt *a)
 {
+    MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     int err = check_locked(a);
     if (err != 0)
@@ -342,7 +351,7 @@ static int finish_locked(struct attempt *a)
     return err;
 }
 
-static int run_locked(struct attempt *a, int (*step)(struct attempt *a))
+static int lock_and_run(struct attempt *a, int (*step)(struct attempt *a))
 {
     mutex_lock(&a->p->io_lock);
     mutex_lock(&a->p->lock);
@@ -357,15 +366,15 @@ int partition_realign(struct partition *p, leader_epoch follow_epoch, struct err
 {
     struct attempt a = {.p = p, .follow_epoch = follow_epoch, .why = why};
     (void)partition_load(p); // the first steps notice a failure
-    int err = run_locked(&a, reclaim_locked);
+    int err = lock_and_run(&a, reclaim_locked);
     if (err == 0)
-        err = run_locked(&a, begin_locked);
+        err = lock_and_run(&a, begin_locked);
     if (err == 0)
         err = read_footer(&a);
     if (err == 0)
         err = check_objects(&a);
     if (err == 0)
-        err = run_locked(&a, finish_locked);
+        err = lock_and_run(&a, finish_locked);
     remote_footer_fini(&a.footer);
     return err;
 }

@@ -22,6 +22,7 @@ struct view {
 
 static void look_locked(struct partition *p, const struct partition_search *s, struct view *v)
 {
+    MUST_HOLD(&p->lock);
     v->start = p->state.log_start;
     v->local_start = partition_local_start_locked(p);
     v->end = !s->consumer   ? p->state.log_end
@@ -41,6 +42,7 @@ static bool has_remote_from(const struct view *v, log_offset from)
 
 static int16_t search_log_locked(struct partition *p, struct partition_search *s, const struct view *v)
 {
+    MUST_HOLD(&p->lock);
     struct plog_time_search search = {.largest = s->largest,
                                       .timestamp = s->timestamp,
                                       .from = s->from,

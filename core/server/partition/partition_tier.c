@@ -45,6 +45,7 @@ static bool head_is_current(const struct partition *p)
 // A prefix may reach beyond the head's end: the head is outdated, or the records are to be copied back.
 bool partition_starts_remotely_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->tier == NULL || p->log == NULL)
         return false;
     return (has_objects(p) && p->state.log_start < p->tier->head.end) ||
@@ -53,6 +54,7 @@ bool partition_starts_remotely_locked(const struct partition *p)
 
 log_offset partition_start_to_reclaim_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     const struct remote_head *head = partition_head_locked(p);
     if (head == NULL || p->log == NULL || !plog_has_prefix(p->log) ||
         !(remote_head_is_off(head) || head_is_current(p)))
@@ -75,12 +77,14 @@ static struct local_log describe(const struct partition *p, const struct remote_
 
 enum remote_fit partition_fit_locked(const struct partition *p, const struct remote_head *head)
 {
+    MUST_HOLD(&p->lock);
     struct local_log log = describe(p, head);
     return remote_fit_of(&log, head);
 }
 
 enum remote_restart partition_restart_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (!has_objects(p))
         return REMOTE_RESTART_NO;
     struct local_log log = describe(p, &p->tier->head);
@@ -96,6 +100,7 @@ static bool has_gap(const struct partition *p)
 
 log_offset partition_start_to_check_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (!partition_starts_remotely_locked(p))
         return p->state.log_start;
     return has_gap(p) ? plog_start_offset(p->log) : 0;
@@ -103,6 +108,7 @@ log_offset partition_start_to_check_locked(const struct partition *p)
 
 bool partition_lacks_epochs_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return has_objects(p) && plog_is_loaded(p->log) && p->state.log_start < plog_start_offset(p->log) &&
            plog_start_offset(p->log) <= p->tier->head.end && plog_epoch_of(p->log, p->state.log_start) < 0;
 }
@@ -110,6 +116,7 @@ bool partition_lacks_epochs_locked(const struct partition *p)
 // Without the older epochs the leader cannot tell where a follower diverges. One that is at a gap skips it.
 bool partition_sends_to_store_locked(struct partition *p, log_offset offset, leader_epoch last_epoch)
 {
+    MUST_HOLD(&p->lock);
     leader_epoch found;
     log_offset end;
     if (p->tier == NULL)
@@ -123,6 +130,7 @@ bool partition_sends_to_store_locked(struct partition *p, log_offset offset, lea
 // Only records below the last stable offset are uploaded, so such a transaction has lost its marker.
 bool partition_has_lost_marker_locked(const struct partition *p, const struct producer_entry *e)
 {
+    MUST_HOLD(&p->lock);
     log_offset end = p->tier->head.end;
     return e->txn_first_offset >= 0 && e->txn_first_offset < end &&
            (e->batches_count == 0 || e->batches[e->batches_count - 1].last_offset < end);
@@ -147,6 +155,7 @@ static bool is_online(const struct partition *p)
 
 bool partition_needs_realignment_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (!is_online(p))
         return false;
     if (p->realigning || partition_start_to_reclaim_locked(p) >= 0)
@@ -159,6 +168,7 @@ bool partition_needs_realignment_locked(const struct partition *p)
 
 bool partition_needs_realigner_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return partition_needs_realignment_locked(p) || (is_online(p) && p->tier->has_expired);
 }
 
@@ -176,6 +186,7 @@ static void raise_log_start(struct partition *p, log_offset start, struct wake_l
 
 void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     if (p->tier == NULL || p->log == NULL || p->deleted)
         return;
     const struct remote_head *head = partition_head_locked(p);
@@ -195,6 +206,7 @@ void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
 
 void partition_tier_note_damage_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     struct plog_damage first;
     if (!has_objects(p) || partition_expects_repair_locked(p) ||
         !partition_next_damage_locked(p, 0, &first) || first.to > p->tier->head.end)
@@ -206,6 +218,7 @@ void partition_tier_note_damage_locked(struct partition *p)
 // A checkpoint with the new local start, but without the saved log start, would look like lost segments.
 int partition_advance_start_locked(struct partition *p, log_offset start)
 {
+    MUST_HOLD(&p->lock);
     if (p->tier != NULL && start > plog_start_offset(p->log))
         plog_hold_start(p->log);
     return plog_advance_start(p->log, start, NULL);
@@ -213,6 +226,7 @@ int partition_advance_start_locked(struct partition *p, log_offset start)
 
 int partition_save_log_start_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->tier == NULL || p->log == NULL || p->deleted)
         return 0;
     const struct remote_head *head = partition_head_locked(p);
@@ -275,6 +289,7 @@ void partition_tier_open(struct partition *p, const struct remote_head *head)
 
 void partition_tier_reconfigure_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->tier == NULL && is_tiered(p))
         p->tier = mem_zalloc(sizeof *p->tier);
     if (p->tier != NULL)

@@ -27,11 +27,13 @@ struct partition_tier {
 // NULL if the partition has none. Valid while the lock is held.
 static inline const struct remote_head *partition_head_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     return p->tier != NULL && p->tier->head.id.sequence > 0 ? &p->tier->head : NULL;
 }
 // Offsets from the log start up to here can only be read from the store. p->log is not NULL.
 static inline log_offset partition_local_start_locked(const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     log_offset start = plog_start_offset(p->log);
     return start > p->state.log_start ? start : p->state.log_start;
 }
@@ -45,7 +47,7 @@ enum remote_fit partition_fit_locked(const struct partition *p, const struct rem
 enum remote_restart partition_restart_locked(const struct partition *p); // as a follower
 
 // ---- for the thread that applies images -----------------------------------------------------------------
-// Finds the log start of a new partition, which nobody else uses yet. `head` may be NULL. Reads a file.
+// Finds the log start of a new partition, with its lock held. `head` may be NULL. Reads a file.
 void partition_tier_open(struct partition *p, const struct remote_head *head);
 void partition_set_head(struct partition *p, const struct remote_head *head, struct wake_list *wl);
 void partition_tier_reconfigure_locked(struct partition *p); // the topic's rules have changed

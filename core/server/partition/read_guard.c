@@ -33,6 +33,7 @@ static bool is_for_own_replica(const struct partition_read_args *args)
 log_offset read_guard_bound_locked(struct partition *p, const struct partition_read_args *args,
                                    log_offset bound)
 {
+    MUST_HOLD(&p->lock);
     if (!is_for_own_replica(args) || (p->state.epoch_start >= 0 && args->offset >= p->state.epoch_start))
         return bound;
     log_offset end = plog_start_after_epoch(p->log, plog_epoch_of(p->log, args->offset));
@@ -95,6 +96,7 @@ static bool is_surprising(struct partition *p, const struct partition_read_args 
 int read_guard_check_locked(struct partition *p, const struct partition_read_args *args,
                             const struct partition_read *out, time_ms now)
 {
+    MUST_HOLD(&p->lock);
     const struct plog_range *range = &out->range;
     log_offset bound = range->next_offset > args->offset ? range->next_offset : args->offset + 1;
     if (is_stuck(p, args, now))

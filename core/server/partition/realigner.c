@@ -3,6 +3,7 @@
 #include "core/server/partition/realigner.h"
 
 #include "core/base/backoff.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/local_retention.h"
@@ -48,6 +49,7 @@ struct node_pool *realigner_pool(struct replica_manager *m)
 
 static void warn_locked(struct realignment *a, const char *reason)
 {
+    MUST_HOLD(&a->partition->lock);
     struct broker *b = a->realigner->manager->broker;
     struct partition *p = a->partition;
     const char *message = "local segments are kept because their objects cannot be found; retrying";
@@ -130,6 +132,7 @@ static void pause_cb(struct node_timer *timer)
 
 void realigner_add_locked(struct realigner *r, struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     mutex_lock(&r->lock);
     if (!r->stopped) {
         struct realignment *a = mem_alloc(sizeof *a);
@@ -149,7 +152,7 @@ struct realigner *realigner_create(struct replica_manager *m)
     struct realigner *r = mem_zalloc(sizeof *r);
     r->manager = m;
     r->pool = pool_create(m->broker->node, POOL_REALIGN);
-    mutex_init(&r->lock);
+    mutex_init(&r->lock, LOCK_REALIGNER);
     list_init(&r->all);
     return r;
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates and destroys the remote read cache, applies its settings and reports its figures.
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/config/resolve.h"
@@ -28,8 +29,8 @@ struct remote_cache *remote_cache_create(struct replica_manager *m)
         b->settings.open_files_max > 0 ? b->settings.open_files_max / DESCRIPTOR_SHARE : CHUNKS_MAX;
     c->chunks_max = files < CHUNKS_MIN ? CHUNKS_MIN : files < CHUNKS_MAX ? files : CHUNKS_MAX;
     throttle_init(&c->rate);
-    mutex_init(&c->naming);
-    mutex_init(&c->lock);
+    mutex_init(&c->naming, LOCK_REMOTE_CACHE_NAMES);
+    mutex_init(&c->lock, LOCK_REMOTE_CACHE);
     hmap_init(&c->entries, HMAP_SLICE);
     list_init(&c->chunks.held);
     list_init(&c->chunks.loose);

@@ -20,6 +20,7 @@ struct exports {
 static int open_exports_locked(struct partition *p, const struct remote_head *head,
                                const struct remote_entry *segment, struct exports *x, struct errmsg *msg)
 {
+    MUST_HOLD(&p->lock);
     if (p->deleted || p->log == NULL || !plog_is_loaded(p->log) || p->tier->head.branch != head->branch ||
         p->tier->head.start >= segment->end || partition_fit_locked(p, &p->tier->head) != REMOTE_FITS ||
         p->state.high_watermark < segment->end)

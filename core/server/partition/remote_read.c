@@ -72,6 +72,7 @@ static void serve(struct remote_cache *cache, struct remote_query q, const struc
 bool remote_read_locked(struct partition *p, const struct partition_read_args *args,
                         struct partition_read *out)
 {
+    MUST_HOLD(&p->lock);
     struct remote_cache *cache = p->manager->remote;
     if (!cache) { // the store has been taken out of this broker's configuration
         tell_waiting(out, 0, KE_KAFKA_STORAGE_ERROR);

@@ -317,7 +317,9 @@ static struct partition *create(struct applying *a, const struct delta_partition
     }
     struct partition *p = partition_new(m, id, d->index, m->broker->settings.id, log, rules);
     struct remote_head head;
+    mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
+    mutex_unlock(&p->lock);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);

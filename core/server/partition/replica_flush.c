@@ -9,6 +9,7 @@
 // uses it for a large group only while the kernel has hardly any others. The next group collects meanwhile.
 //
 // Sweep. One more job flushes the logs whose flush.ms has passed, and segments that were rolled.
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/request/error_map.h"
@@ -337,7 +338,7 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
     f->manager = m;
     f->dir = dir;
     f->pool = pool_create(m->broker->node, POOL_FLUSH);
-    mutex_init(&f->lock);
+    mutex_init(&f->lock, LOCK_FLUSH_QUEUE);
     list_init(&f->wanted);
     list_init(&f->started);
     for (unsigned i = 0; i < POOL_FLUSH_LANES; i++)

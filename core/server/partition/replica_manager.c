@@ -3,6 +3,7 @@
 #include "core/server/partition/replica_manager.h"
 
 #include "core/base/assert.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/partition_damage.h"
@@ -35,7 +36,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     m->aside = replica_aside_create(b->settings.log_dirs_count);
     m->retention = replica_retention_create(m);
     m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
-    mutex_init(&m->lock);
+    mutex_init(&m->lock, LOCK_REPLICAS);
     hmap_init(&m->topics, HMAP_UUID);
     hmap_init(&m->stored, HMAP_SLICE);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {

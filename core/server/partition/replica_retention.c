@@ -4,6 +4,7 @@
 // starts in the remote tier, the tier applies those limits, and local_retention.c moves the local start.
 #include "core/server/partition/replica_retention.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/server/partition/partition_tier.h"
@@ -30,7 +31,7 @@ static struct clock_reading reading_of(const struct replica_manager *m, time_ms 
 struct replica_retention *replica_retention_create(struct replica_manager *m)
 {
     struct replica_retention *r = mem_zalloc(sizeof *r);
-    mutex_init(&r->lock);
+    mutex_init(&r->lock, LOCK_RETENTION_CLOCK);
     retention_clock_init(&r->clock, reading_of(m, node_wall(m->broker->node)));
     r->wait_ms = config_resolve_long(&(struct config_chain){.file = m->broker->settings.config},
                                      CONFIG_KIND_BROKER, "kraft.log.retention.clock.wait.ms");
@@ -81,6 +82,7 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
 
 time_ms replica_retention_time_locked(struct replica_manager *m, const struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     if (p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
         return agreed_time(m, p->rules->log->retention_ms);
     return node_wall(m->broker->node);
@@ -88,6 +90,7 @@ time_ms replica_retention_time_locked(struct replica_manager *m, const struct pa
 
 void replica_retention_note_kept_locked(struct replica_manager *m, const struct partition *p, time_ms newest)
 {
+    MUST_HOLD(&p->lock);
     struct node *node = m->broker->node;
     time_ms now = node_wall(node);
     if (newest > now + AHEAD_MS_MIN && log_limit_allow(&m->retention->warnings, node_clock(node),
@@ -100,6 +103,7 @@ void replica_retention_note_kept_locked(struct replica_manager *m, const struct 
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
                                   struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     time_ms now = node_wall(m->broker->node), kept_for = -1;
     struct plog_retention rules = {.now = now,
                                    .kept_for = &kept_for,

@@ -21,6 +21,7 @@
 #include "core/server/partition/scrubber.h"
 
 #include <stdlib.h>
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/image_configs.h"
@@ -348,7 +349,7 @@ struct scrubber *scrubber_create(struct replica_manager *m)
     s->at.partition = -1;
     s->stats.progress = 1;
     throttle_init(&s->throttle);
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_SCRUBBER);
     return s;
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 
@@ -14,7 +15,7 @@
 void throttle_init(struct throttle *t)
 {
     *t = (struct throttle){.rate = INT64_MAX};
-    mutex_init(&t->lock);
+    mutex_init(&t->lock, LOCK_THROTTLE);
 }
 
 void throttle_fini(struct throttle *t)

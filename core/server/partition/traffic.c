@@ -2,6 +2,7 @@
 // The table of per-topic counters.
 #include "core/server/partition/traffic.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/produce_response.h"
@@ -22,7 +23,7 @@ struct traffic *traffic_create(unsigned loops)
     t->parts = 1;
     while (t->parts < loops && t->parts < THREAD_SLOTS)
         t->parts *= 2;
-    mutex_init(&t->lock);
+    mutex_init(&t->lock, LOCK_TRAFFIC);
     hmap_init(&t->topics, HMAP_UUID);
     return t;
 }

@@ -2,9 +2,11 @@
 // Watches on partitions and the ready list of a fetch session.
 #include "core/server/partition/watch.h"
 
+#include "core/base/lock_rank.h"
+
 void watch_set_init(struct watch_set *s)
 {
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_WATCH_SET);
     list_init(&s->ready);
     s->parked = NULL;
     s->missing = 0;

@@ -11,6 +11,7 @@
 // the disk as they go.
 #include "core/server/partition/write_behind.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/replica_internal.h"
@@ -143,6 +144,7 @@ static void enqueue(struct write_behind *w, struct partition *p)
 
 void write_behind_count_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     struct write_behind_state *s = &p->behind;
     struct write_behind *w = atomic_load_explicit(&s->queue, memory_order_relaxed);
     bool listed = w != NULL;
@@ -257,7 +259,7 @@ struct write_behind *write_behind_create(struct broker *b, struct log_dir *dir)
     w->backlog_max = b->settings.dir_backlog_bytes > 0 ? b->settings.dir_backlog_bytes : LIMIT_BYTES_MIN;
     w->pool = pool_create(b->node, POOL_WRITE_BEHIND);
     w->job.work = step;
-    mutex_init(&w->lock);
+    mutex_init(&w->lock, LOCK_WRITE_BEHIND);
     list_init(&w->waiting);
     list_init(&w->due);
     return w;

@@ -48,15 +48,7 @@ void write_behind_destroy(struct write_behind *w); // after the pools have stopp
 void write_behind_tick(struct write_behind *w);    // about once a second
 uint64_t write_behind_backlog(const struct write_behind *w);
 
-void write_behind_count_locked(struct partition *p); // for write_behind_appended_locked
-// `s` is the state of `p`.
-static inline void write_behind_appended_locked(struct partition *p, struct write_behind_state *s,
-                                                size_t bytes)
-{
-    s->unwritten += bytes;
-    if (s->unwritten >= atomic_load_explicit(&s->counted, memory_order_relaxed) + WRITE_BEHIND_STEP_BYTES)
-        write_behind_count_locked(p);
-}
+void write_behind_count_locked(struct partition *p); // for partition_appended_locked
 
 // The partition's backlog in bytes if it is congested, else 0. Takes no lock.
 uint64_t write_behind_congestion(const struct partition *p);

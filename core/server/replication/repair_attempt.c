@@ -70,6 +70,7 @@ static mono_us now_of(const struct repair_attempt *a)
 
 static bool follows_locked(const struct repair_attempt *a)
 {
+    MUST_HOLD(&a->partition->lock);
     const struct partition *p = a->partition;
     return partition_check_locked(p, a->epoch, false) == KE_NONE && p->state.role == REPLICA_FOLLOWER &&
            a->leader >= 0;
@@ -79,6 +80,7 @@ static bool follows_locked(const struct repair_attempt *a)
 
 static void log_no_good_copy_locked(struct repair_attempt *a)
 {
+    MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
     struct plog_damage d;
     char dir[LAYOUT_PATH_BYTES];
@@ -97,6 +99,7 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
 
 static void log_failure_locked(struct repair_attempt *a)
 {
+    MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
     mono_us *until = &a->history->wait_until;
     if (a->awaits_source && *until == 0) {
@@ -111,6 +114,7 @@ static void log_failure_locked(struct repair_attempt *a)
 
 static void skip_missing_locked(struct repair_attempt *a)
 {
+    MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
     if (partition_check_locked(p, a->epoch, true) != KE_NONE)
         return;
@@ -151,6 +155,7 @@ static struct repair_command cut(struct repair_attempt *a, struct follower_actio
 // While the follower copies the log it does not count for min.insync.replicas.
 static bool may_start_over_locked(const struct repair_attempt *a)
 {
+    MUST_HOLD(&a->partition->lock);
     const struct partition_state *s = &a->partition->state;
     int32_t needed =
         partition_state_min_isr(s) < s->replicas_count ? partition_state_min_isr(s) : s->replicas_count - 1;
@@ -223,6 +228,7 @@ static struct repair_command survey(struct repair_attempt *a, const struct repai
 
 static void log_patch_locked(struct repair_attempt *a, log_offset end)
 {
+    MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
     if (p->log != NULL && damage_may_log(p->manager))
         log_info(broker_of(a)->log, "repair", "repaired a damaged range from another replica",

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "core/base/address.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/base/strbuf.h"
@@ -61,7 +62,7 @@ struct admission *admission_create(const struct admission_opts *opts)
     struct admission *a = mem_zalloc(sizeof *a);
     a->opts = *opts;
     a->lookups = pool_create(opts->node, POOL_LOOKUP);
-    mutex_init(&a->lock);
+    mutex_init(&a->lock, LOCK_ADMISSION);
     hmap_init_for_peers(&a->peers, HMAP_SLICE);
     list_init(&a->privileged);
     list_init(&a->evictable);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/protocol/codec_table.h"
 #include "core/server/request/request_conn.h"
@@ -11,7 +12,7 @@
 void request_stats_init(struct request_stats *s)
 {
     memset(s, 0, sizeof *s);
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_REQUEST_STATS);
     list_init(&s->software);
 }
 

@@ -2,6 +2,7 @@
 // Creates and ends the tables of share sessions and share partitions.
 #include "core/server/share/share_leader.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/server/share/share_partition_priv.h"
@@ -23,10 +24,10 @@ void share_leader_create(struct broker *b)
     struct share_leader *s = mem_zalloc(sizeof *s + b->loops_count * sizeof *s->loops);
     s->broker = b;
     s->budget = b->budget[BUDGET_SESSIONS];
-    mutex_init(&s->lock);
+    mutex_init(&s->lock, LOCK_SHARE_PARTITIONS);
     hmap_init_for_peers(&s->partitions, HMAP_SLICE);
     for (unsigned i = 0; i < SHARE_SESSION_STRIPES; i++) {
-        mutex_init(&s->stripes[i].lock);
+        mutex_init(&s->stripes[i].lock, LOCK_SHARE_SESSIONS);
         hmap_init_for_peers(&s->stripes[i].sessions, HMAP_SLICE);
     }
     for (unsigned i = 0; i < b->loops_count; i++) {

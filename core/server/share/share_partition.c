@@ -2,6 +2,7 @@
 // A share partition's place in the table, its queue of fetches, its view of the log, and acknowledgements.
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/server/share/share_partition_priv.h"
 
@@ -30,6 +31,7 @@ size_t share_partition_bytes(struct slice group)
 
 static struct share_partition *find_locked(struct share_leader *leader, struct share_key key)
 {
+    MUST_HOLD(&leader->lock);
     uint8_t short_key[SHORT_KEY_BYTES];
     size_t len = KEY_PREFIX_BYTES + key.group.len;
     uint8_t *bytes = len <= sizeof short_key ? short_key : mem_alloc(len);
@@ -42,6 +44,7 @@ static struct share_partition *find_locked(struct share_leader *leader, struct s
 static struct share_partition *create_locked(struct broker_loop *loop, struct share_key key,
                                              struct partition *p)
 {
+    MUST_HOLD(&loop->broker->share_leader->lock);
     struct share_leader *leader = loop->broker->share_leader;
     struct share_partition *sp = mem_zalloc(sizeof *sp + KEY_PREFIX_BYTES + key.group.len);
     sp->leader = leader;
@@ -49,7 +52,7 @@ static struct share_partition *create_locked(struct broker_loop *loop, struct sh
     sp->partition = partition_ref(p);
     sp->key = key;
     sp->key.group.data = sp->table_key + KEY_PREFIX_BYTES;
-    mutex_init(&sp->lock);
+    mutex_init(&sp->lock, LOCK_SHARE_PARTITION);
     sp->epoch = -1;
     sp->stored_start = SHARE_UNSET;
     watch_set_init(&sp->watches);
@@ -276,6 +279,7 @@ static void ignore_change(void *data, struct partition_watch *w) {}
 
 static void follow_log_locked(struct share_partition *sp, bool watch)
 {
+    MUST_HOLD(&sp->partition->lock);
     struct partition *p = sp->partition;
     log_offset end =
         sp->committed ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;

@@ -167,6 +167,7 @@ static struct slice key_of(const struct share_session *s)
 
 static void close_locked(struct share_session *s, bool releases)
 {
+    MUST_HOLD(&s->stripe->lock);
     if (s->closed)
         return;
     (void)hmap_remove(&s->stripe->sessions, key_of(s));
@@ -241,6 +242,7 @@ static bool take_slot(struct request *rq)
 static int16_t begin_locked(struct request *rq, struct slice key, struct share_session_stripe *stripe,
                             int32_t epoch, struct share_session **out)
 {
+    MUST_HOLD(&stripe->lock);
     struct share_session *s = hmap_get(&stripe->sessions, key);
     if (epoch == SHARE_EPOCH_OPEN) {
         if (s)

@@ -5,6 +5,7 @@
 // while every other thread waits for the store.
 #include "core/server/tier/tier_priv.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/pools.h"
@@ -320,7 +321,7 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->tick.fire = tick;
     list_init(&t->waiting);
     list_init(&t->sent);
-    mutex_init(&t->lock);
+    mutex_init(&t->lock, LOCK_TIER);
     hmap_init(&t->tasks, HMAP_SLICE);
     t->presence = tier__presence_create(t, incarnation);
     return t;

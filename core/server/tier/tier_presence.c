@@ -85,6 +85,7 @@ static bool is_peer(const struct image *image, const struct other *o)
 
 static bool is_junior_locked(const struct tier_presence *w, const struct remote_process *process)
 {
+    MUST_HOLD(&w->tier->lock);
     for (uint64_t i = 0; i < w->juniors_count && i < JUNIORS_MAX; i++)
         if (uuid_equal(w->juniors[i], process->incarnation))
             return true;

@@ -215,6 +215,7 @@ void tier__committed(struct tier_task *task)
 // ---- the turn -------------------------------------------------------------------------------------------
 struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end)
 {
+    MUST_HOLD(&p->lock);
     struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
     v.realigning = p->realigning && p->log != NULL && !p->deleted;
     v.leads = (v.realigning || partition_check_locked(p, -1, true) == KE_NONE) &&

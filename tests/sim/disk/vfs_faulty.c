@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The vfs of the faulty disk: every call is counted, may be failed by a rule, and then acts on the disk in
 // memory. Long because the vfs has many calls and each is short: they stand together as in vfs_posix.c.
+#include "core/base/lock_rank.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -548,7 +549,7 @@ struct vfs_faulty *vfs_faulty_new(uint64_t seed)
 {
     struct vfs_faulty *v = mem_zalloc(sizeof(*v));
     v->fs.ops = &faulty_ops;
-    mutex_init(&v->lock);
+    mutex_init(&v->lock, LOCK_LEAF);
     fdisk_init(&v->disk);
     v->rng = seed;
     v->generation = 1;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/base/mutex.h"
 #include "tests/sim/world/world_priv.h"
 
 // ---- random -----------------------------------------------------------------------------------------------
@@ -314,6 +315,7 @@ bool world_in_context(struct world *w, struct node *n, struct node_loop *loop, v
     struct node_loop *was_loop = w->loop;
     struct world_host *h = n->host;
     volatile bool ok = true;
+    unsigned locks = lock_check_depth();
     w->escape = &here;
     w->current = n;
     w->loop = loop;
@@ -323,6 +325,7 @@ bool world_in_context(struct world *w, struct node *n, struct node_loop *loop, v
             world_turn_end(loop);
     } else {
         ok = false;
+        lock_check_unwind(locks);
     }
     w->escape = outer;
     w->current = was;

@@ -2,11 +2,13 @@
 // Drives compaction passes as the cleaner does.
 #include "tests/unit/storage/compaction_fixture.h"
 
+#include "core/base/lock_rank.h"
+
 void owner_init(struct log_owner *o, struct partition_log *log)
 {
     *o = (struct log_owner){.log = log, .map_bytes = 1 << 16};
-    mutex_init(&o->io_lock);
-    mutex_init(&o->lock);
+    mutex_init(&o->io_lock, LOCK_PARTITION_IO);
+    mutex_init(&o->lock, LOCK_PARTITION);
 }
 
 bool owner_begin(struct log_owner *o, time_ms now, log_offset high_watermark)

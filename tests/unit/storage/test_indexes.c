@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
@@ -20,8 +21,8 @@ static const struct plog_owner owner = {&io_lock, &lock, &plog};
 static int setup(void **state)
 {
     store_init(&s, 1);
-    mutex_init(&io_lock);
-    mutex_init(&lock);
+    mutex_init(&io_lock, LOCK_PARTITION_IO);
+    mutex_init(&lock, LOCK_PARTITION);
     s.config.index_interval_bytes = 1;
     plog = store_create(&s, "t");
     for (int i = 0; i < SEGMENTS * SEGMENT_OFFSETS; i++) {

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_damage.h"
@@ -199,6 +200,6 @@ int main(void)
         cmocka_unit_test(a_copy_for_another_directory_begins_with_the_prefix_and_the_producers),
         cmocka_unit_test(krafts_own_tier_is_not_taken_for_kafkas),
     };
-    mutex_init(&lock);
+    mutex_init(&lock, LOCK_PARTITION);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

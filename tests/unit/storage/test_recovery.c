@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 #include <zlib.h>
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_check.h"
@@ -645,8 +646,8 @@ static void a_check_does_not_take_an_old_message_for_damage(void **state)
     struct partition_log *log = store_reopen(&s, "t", false, &rec);
     plant_old_message(&s);
     struct mutex io_lock, lock;
-    mutex_init(&io_lock);
-    mutex_init(&lock);
+    mutex_init(&io_lock, LOCK_PARTITION_IO);
+    mutex_init(&lock, LOCK_PARTITION);
     struct plog_check_args args = {.bound = plog_end_offset(log), .max_bytes = 1};
     for (struct plog_check_result result; args.from < args.bound; args.from = result.next) {
         assert_int_equal(plog_check(&(struct plog_owner){&io_lock, &lock, &log}, &args, &result, NULL), 0);

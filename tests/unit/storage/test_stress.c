@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/record/batch.h"
@@ -116,7 +117,7 @@ static void *flush(void *data)
 static void run_on(struct vfs *fs, const char *path)
 {
     struct stress s = {.writers = 2};
-    mutex_init(&s.lock);
+    mutex_init(&s.lock, LOCK_PARTITION);
     s.files = file_cache_new(4);
     struct log_dir_options opts = {.fs = fs, .path = path, .files = s.files};
     assert_int_equal(log_dir_open(&opts, &s.dir, NULL), 0);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/record/batch.h"
@@ -187,7 +188,7 @@ static void four_threads_share_a_log(void **state)
     memset(args.topic_id.b, 7, sizeof args.topic_id.b);
     assert_int_equal(plog_open(dir, &args, &s.log, NULL), 0);
     log_config_unref(config);
-    mutex_init(&s.lock);
+    mutex_init(&s.lock, LOCK_PARTITION);
 
     void *(*const work[4])(void *) = {append, read_on, flush, trim};
     pthread_t threads[4];

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <stdatomic.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mutex.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
@@ -68,7 +69,7 @@ static void readers_never_see_a_change(void **state)
     history_init(&h, 3);
     assert_int_equal(history_feature(&h, FEATURE_METADATA_VERSION, METADATA_VERSION_MAX), 0);
     struct shared s = {.newest = image_ref(h.img)};
-    mutex_init(&s.lock);
+    mutex_init(&s.lock, LOCK_IMAGE);
     pthread_t threads[READERS];
     for (int i = 0; i < READERS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, reader, &s), 0);

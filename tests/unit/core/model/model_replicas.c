@@ -15,6 +15,7 @@
 
 #include "core/record/builder.h"
 #include "core/server/partition/data_plane.h"
+#include "tests/unit/core/locked.h"
 #include "tests/unit/core/model/replicas.h"
 
 #define STEPS 1500
@@ -97,7 +98,7 @@ static void look_at_epochs(const struct replica *n)
     for (leader_epoch epoch = 0; epoch < n->p->state.epoch + 3; epoch++) {
         leader_epoch found;
         log_offset told;
-        bool known = partition_end_of_epoch_locked(n->p, epoch, &found, &told);
+        bool known = WITH_LOCK(n->p, partition_end_of_epoch_locked(n->p, epoch, &found, &told));
         while (behind < end && epochs[behind] <= epoch)
             behind++;
         LM_CHECK(run, "epochs-end-behind-their-records",

@@ -19,6 +19,7 @@
 #include "core/server/partition/partition_follow.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/replication/repair_attempt.h"
+#include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define TOPIC "copied" // replicas 1 and 2
@@ -643,9 +644,9 @@ static void offsets_below_the_log_start_do_not_count_as_damaged(void **state)
     damage(1);
     damage(2);
     damage(4);
-    assert_int_equal(partition_damaged_offsets_locked(partition()), 3);
+    assert_int_equal(WITH_LOCK(partition(), partition_damaged_offsets_locked(partition())), 3);
     (void)delete_records(2);
-    assert_int_equal(partition_damaged_offsets_locked(partition()), 2);
+    assert_int_equal(WITH_LOCK(partition(), partition_damaged_offsets_locked(partition())), 2);
 }
 
 static void a_lost_range_above_the_high_watermark_can_be_given_up(void **state)

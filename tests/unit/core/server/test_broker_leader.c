@@ -20,6 +20,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
 #include "storage/small_file.h"
+#include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define TOPIC "copied" // replicas 1 and 2
@@ -525,6 +526,13 @@ static void assign_loss(struct broker *b, const struct uuid *topic, partition_id
     partition_unref(p);
 }
 
+static void take_loss(struct partition *p, const struct loss_report *report)
+{
+    mutex_lock(&p->lock);
+    partition_loss_taken_locked(p, report);
+    mutex_unlock(&p->lock);
+}
+
 // Leaves partition 0 unloaded, with its second record cut short.
 static void restart_with_damage(void)
 {
@@ -647,19 +655,19 @@ static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(
         assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
         assert_int_equal(losses_reported, 1);
         struct partition *p = replica_manager_find(f.broker.replicas, &TOPIC_ID, 0);
-        struct loss_report report = partition_loss_report_locked(p);
+        struct loss_report report = WITH_LOCK(p, partition_loss_report_locked(p));
         if (!c->response_is_late)
-            partition_loss_taken_locked(p, &report);
+            take_loss(p, &report);
         fixture_change(&f, c->after);
         if (c->response_is_late)
-            partition_loss_taken_locked(p, &report);
-        assert_int_equal(partition_loss_is_due_locked(p), c->due_again);
+            take_loss(p, &report);
+        assert_int_equal(WITH_LOCK(p, partition_loss_is_due_locked(p)), c->due_again);
         assert_int_equal(try_produce(), c->serves ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER);
         if (c->after == leave_and_rejoin) { // the leader may act on the same old fetch any number of times
-            report = partition_loss_report_locked(p);
-            partition_loss_taken_locked(p, &report);
+            report = WITH_LOCK(p, partition_loss_report_locked(p));
+            take_loss(p, &report);
             fixture_change(&f, leave_and_rejoin);
-            assert_true(partition_loss_is_due_locked(p));
+            assert_true(WITH_LOCK(p, partition_loss_is_due_locked(p)));
         }
         partition_unref(p);
     }

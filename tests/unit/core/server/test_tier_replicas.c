@@ -20,6 +20,7 @@
 #include "core/server/partition/replica_internal.h"
 #include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
 #define SETTLE_MS 15000
@@ -257,7 +258,7 @@ static void a_follower_that_has_seen_no_head_remembers_a_deletion(void **state)
     tier_run(SETTLE_MS);
     bucket.down = true;
     tier_delete_records(3);
-    assert_true(tier_head().end == 8 && partition_head_locked(replica(s)) == NULL);
+    assert_true(tier_head().end == 8 && WITH_LOCK(replica(s), partition_head_locked(replica(s))) == NULL);
     world_heal_links(nodes.world);
     stop(tier_leader());
     tier_run(SETTLE_MS);
@@ -820,7 +821,7 @@ static void a_wrong_epoch_history_costs_a_leader_no_record(void **state)
     struct partition *p = replica(s);
     struct remote_head head = tier_head();
     assert_int_equal(plog_assign_epoch(p->log, head.last_epoch + 1, 3, NULL), 0);
-    assert_int_equal(partition_fit_locked(p, &head), REMOTE_DIVERGED);
+    assert_int_equal(WITH_LOCK(p, partition_fit_locked(p, &head)), REMOTE_DIVERGED);
     tier_delete_records(1); // its commit has the leader compare its log with the head
     tier_run(SETTLE_MS);
     assert_true(tier_leader() == s && p->state.log_end == 5 && tier_local_start() == 1);

@@ -25,6 +25,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/replica_manager.h"
 #include "storage/remote/marker.h"
+#include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
 #define LONG_MS 60000
@@ -179,7 +180,7 @@ static void look_inside(void *data)
     struct look *l = data;
     struct broker *b = &l->leader->server->broker;
     struct partition *p = replica_manager_find(b->replicas, &topic, 0);
-    if (p && partition_check_locked(p, -1, true) == KE_NONE) {
+    if (p && WITH_LOCK(p, partition_check_locked(p, -1, true)) == KE_NONE) {
         l->log_start = p->state.log_start;
         l->local_start = plog_start_offset(p->log);
         tier_figures_of(b, p, &l->figures);
