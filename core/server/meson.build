@@ -18,6 +18,7 @@ server_sources = files(
   'watchdog.c',
 )
 subdir('request')
+subdir('scheduler')
 subdir('partition')
 subdir('link')
 subdir('controller_client')

@@ -45,7 +45,7 @@ ROOMS = {
 ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
-SERVER = core('server/request', 'server/partition', 'server/link', 'server/controller_client', 'server/replication',
+SERVER = core('server/request', 'server/scheduler', 'server/partition', 'server/link', 'server/controller_client', 'server/replication',
               'server/active', 'server/coordinator', 'server/share', 'server/tier', 'server/api')
 APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'share', 'config', 'security', 'cluster')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))

@@ -53,7 +53,6 @@ server_sources += files(
   'stall_guard.c',
   'store_identity.c',
   'topic_needs.c',
-  'throttle.c',
   'topic_rules.c',
   'traffic.c',
   'watch.c',

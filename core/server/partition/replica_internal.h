@@ -10,6 +10,7 @@
 #include "core/server/partition/partition_wake.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_observer.h"
+#include "core/server/scheduler/scheduler.h"
 
 // The partitions of one topic that this broker has.
 struct topic_replicas {
@@ -95,6 +96,7 @@ struct replica_manager {
     bool seen_image;                        // the first image was applied
     _Atomic leader_epoch generation;        // of the metadata (core/recovery/generation.h)
     struct doomed *doomed;                  // to be removed later
+    struct scheduler scheduler;             // of background work, on the first data loop
     bool stopping;                          // no more upkeep
     struct upkeep_job upkeep[UPKEEP_COUNT]; // timers
     struct cleaner *cleaner;                // compaction; NULL until upkeep starts

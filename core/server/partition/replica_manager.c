@@ -42,6 +42,7 @@ int replica_manager_open(struct broker *b, struct replica_manager **out, struct 
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_init(&m->throttles[i]);
     }
+    scheduler_init(&m->scheduler, b->loops[0].requests.loop);
     m->mover = log_mover_create(m);
     m->damage = damage_tracker_create(m);
     m->realigner = realigner_create(m);
@@ -183,6 +184,7 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
 
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
+    scheduler_fini(&m->scheduler);
     cleaner_destroy(m->cleaner);
     scrubber_destroy(m->scrubber);
     log_mover_destroy(m->mover);

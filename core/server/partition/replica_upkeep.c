@@ -316,6 +316,7 @@ void replica_manager_start_upkeep(struct replica_manager *m)
 void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
+    scheduler_stop(&m->scheduler);
     log_mover_stop(m->mover);
     damage_tracker_stop(m->damage);
     realigner_stop(m->realigner);

@@ -7,7 +7,7 @@
 #include "core/base/slice.h"
 #include "core/config/tier_config.h"
 #include "core/record/validate.h"
-#include "core/server/partition/throttle.h"
+#include "core/server/scheduler/throttle.h"
 #include "storage/log/log.h"
 
 struct broker_settings;

@@ -29,6 +29,8 @@ test('server_address', executable('test_server_address', 'test_address.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
 test('server_internal_topics', executable('test_server_internal_topics', 'test_internal_topics.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
+test('server_scheduler', executable('test_server_scheduler', 'test_scheduler.c',
+    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 test('server_throttle', executable('test_server_throttle', 'test_throttle.c',
     dependencies: [server_dep, cmocka_dep]), suite: 'quick')
 test('server_stall_rules', executable('test_server_stall_rules', 'test_stall_rules.c',

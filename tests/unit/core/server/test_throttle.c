@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
-#include "core/server/partition/throttle.h"
+#include "core/server/scheduler/throttle.h"
 
 #define RATE 1000000
 #define SECONDS 60

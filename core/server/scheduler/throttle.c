@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The token bucket of a replication throttle, and lists of throttled replicas.
-#include "core/server/partition/throttle.h"
+#include "core/server/scheduler/throttle.h"
 
 #include <stdlib.h>
 
