@@ -11,8 +11,7 @@ struct partition;
 struct replica_manager;
 
 struct realigner *realigner_create(struct replica_manager *m);
-void realigner_stop(struct realigner *r);    // on the first data loop
-void realigner_destroy(struct realigner *r); // after the pools have ended
+void realigner_destroy(struct realigner *r); // after scheduler_fini
 
 // With the partition's lock held; sets partition_tier.queued. Any thread.
 void realigner_add_locked(struct realigner *r, struct partition *p);

@@ -14,7 +14,6 @@
 #include "core/server/partition/fetch_session.h"
 #include "core/server/partition/local_retention.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/realigner.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
 #include "core/server/partition/scrubber.h"
@@ -319,7 +318,6 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
     scheduler_stop(&m->scheduler);
     log_mover_stop(m->mover);
     damage_tracker_stop(m->damage);
-    realigner_stop(m->realigner);
     cleaner_stop(m->cleaner);
     scrubber_stop(m->scrubber);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
