@@ -30,7 +30,6 @@
     X(LOCK_RETENTION_CLOCK, "the retention clock") \
     X(LOCK_LOG_MOVER, "the log mover") \
     X(LOCK_REALIGNER, "the realigner") \
-    X(LOCK_SUSPICIONS, "the queue of suspected ranges") \
     X(LOCK_SCRUBBER, "the scrubber") \
     X(LOCK_TIER, "the tier's tasks") \
     X(LOCK_SCHEDULER, "a scheduler") \

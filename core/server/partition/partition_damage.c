@@ -9,7 +9,6 @@
 // exempt from the rate if it passes.
 #include "core/server/partition/partition_damage.h"
 
-#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/partition/partition_tier.h"
@@ -29,7 +28,7 @@
 #define LOG_LINES 50
 
 struct suspicion {
-    struct list_node link;        // in the queue, unless its step runs
+    struct task task;
     struct partition *partition;  // one reference
     log_offset from, next, bound; // the range, and how far it is checked
     uint64_t bytes;               // read so far
@@ -38,17 +37,8 @@ struct suspicion {
 };
 
 struct damage_tracker {
-    struct replica_manager *manager;                // whose
     struct damage_listener *listener;               // NULL none
-    struct mutex lock;                              // guards the two below; taken last
-    struct list queue;                              // struct suspicion
-    bool busy;                                      // the task, the job or the timer is under way
-    bool stopped;                                   // on the loop
-    struct node_task task;                          // starts the first step
-    struct node_job job;                            // one step
-    struct node_timer timer;                        // the pause after it
-    struct node_pool *pool;                         // runs the steps
-    uint64_t pause_ms;                              // after the last step
+    struct task_class checks;                       // of suspicions
     struct log_limit log_limit;                     // see damage_may_log
     _Atomic uint64_t found, repairs, bytes_copied;  // see damage_stats
     _Atomic int64_t damaged_replicas, unrepairable; // see damage_stats
@@ -322,25 +312,6 @@ int partition_verify_read(struct partition *p, struct plog_check_args args, stru
 
 // ---- suspicions -----------------------------------------------------------------------------------------
 
-static struct node_loop *loop_of(const struct damage_tracker *t)
-{
-    return t->manager->broker->loops[0].requests.loop;
-}
-
-static void enqueue(struct damage_tracker *t, struct suspicion *s)
-{
-    mutex_lock(&t->lock);
-    if (s->awaited && s->bytes == 0)
-        list_add_head(&t->queue, &s->link);
-    else
-        list_add_tail(&t->queue, &s->link);
-    bool idle = !t->busy;
-    t->busy = true;
-    mutex_unlock(&t->lock);
-    if (idle)
-        node_loop_post(loop_of(t), &t->task);
-}
-
 static void suspect(struct partition *p, log_offset from, log_offset bound, bool awaited)
 {
     if (p->damage.suspected)
@@ -352,7 +323,7 @@ static void suspect(struct partition *p, log_offset from, log_offset bound, bool
                             .next = from,
                             .bound = bound < p->state.log_end ? bound : p->state.log_end,
                             .awaited = awaited};
-    enqueue(p->manager->damage, s);
+    (awaited ? task_wake_first : task_wake)(&p->manager->damage->checks, &s->task);
 }
 
 void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)
@@ -387,8 +358,9 @@ bool partition_confirm_locked(struct partition *p, log_offset from, log_offset b
     return false;
 }
 
-static void suspicion_free(struct suspicion *s)
+static void suspicion_free(struct task *t)
 {
+    struct suspicion *s = LIST_ENTRY(t, struct suspicion, task);
     partition_unref(s->partition);
     mem_free(s);
 }
@@ -411,15 +383,11 @@ static void conclude(struct suspicion *s, int err)
         partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
     wake_list_send(&wl);
-    suspicion_free(s);
 }
 
-static void step_work(struct node_job *job)
+static struct task_next check_step(struct task *t)
 {
-    struct damage_tracker *t = LIST_ENTRY(job, struct damage_tracker, job);
-    mutex_lock(&t->lock);
-    struct suspicion *s = LIST_ENTRY(list_pop(&t->queue), struct suspicion, link);
-    mutex_unlock(&t->lock);
+    struct suspicion *s = LIST_ENTRY(t, struct suspicion, task);
     struct plog_check_args args = {.from = s->next, .bound = s->bound, .max_bytes = STEP_BYTES};
     struct plog_check_result result = {0};
     int err = partition_verify(s->partition, &args, &result, NULL);
@@ -427,75 +395,23 @@ static void step_work(struct node_job *job)
     bool more = err == 0 && result.next > s->next && result.next < s->bound;
     // A pause after a short check that a reader waits for would slow down the copying of compacted logs.
     bool passed = s->awaited && err == 0 && !more && !result.damaged;
-    t->pause_ms = passed ? 0 : PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS;
+    struct task_next next = {.outcome = TASK_DONE,
+                             .rest_ms = passed ? 0 : PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS};
     if (more)
         s->next = result.next;
     if (more || (err == ERR_AGAIN && s->restarts++ < RESTARTS_MAX))
-        enqueue(t, s);
+        next.outcome = s->awaited && s->bytes == 0 ? TASK_AGAIN : TASK_LATER;
     else
         conclude(s, err);
+    return next;
 }
-
-static void next_step(struct damage_tracker *t);
-
-static void step_done(struct node_job *job)
-{
-    struct damage_tracker *t = LIST_ENTRY(job, struct damage_tracker, job);
-    if (t->pause_ms == 0)
-        next_step(t);
-    else if (!t->stopped)
-        node_timer_start(loop_of(t), &t->timer, t->pause_ms);
-}
-
-static void next_step(struct damage_tracker *t)
-{
-    if (t->stopped)
-        return;
-    mutex_lock(&t->lock);
-    bool busy = t->busy = !list_is_empty(&t->queue);
-    mutex_unlock(&t->lock);
-    if (!busy)
-        return;
-    t->job = (struct node_job){.work = step_work, .done = step_done, .loop = loop_of(t)};
-    node_pool_run(t->pool, &t->job);
-}
-
-static void task_cb(struct node_task *task)
-{
-    next_step(LIST_ENTRY(task, struct damage_tracker, task));
-}
-
-static void timer_cb(struct node_timer *timer)
-{
-    next_step(LIST_ENTRY(timer, struct damage_tracker, timer));
-}
-
-// ---- life -----------------------------------------------------------------------------------------------
 
 struct damage_tracker *damage_tracker_create(struct replica_manager *m)
 {
     struct damage_tracker *t = mem_zalloc(sizeof *t);
-    t->manager = m;
-    t->pool = pool_create(m->broker->node, POOL_VERIFY);
-    t->task.run = task_cb;
-    t->timer.fire = timer_cb;
-    mutex_init(&t->lock, LOCK_SUSPICIONS);
-    list_init(&t->queue);
+    task_class_init(&t->checks, &m->scheduler,
+                    (struct task_class){.step = check_step,
+                                        .release = suspicion_free,
+                                        .pool = pool_create(m->broker->node, POOL_VERIFY)});
     return t;
-}
-
-void damage_tracker_stop(struct damage_tracker *t)
-{
-    t->stopped = true;
-    node_timer_stop(loop_of(t), &t->timer);
-}
-
-void damage_tracker_destroy(struct damage_tracker *t)
-{
-    LIST_FOR_EACH_SAFE(node, &t->queue)
-    {
-        suspicion_free(LIST_ENTRY(node, struct suspicion, link));
-    }
-    mutex_fini(&t->lock);
-    mem_free(t);
 }

@@ -73,8 +73,6 @@ bool partition_end_repair_locked(struct partition *p, bool no_good_copy);
 
 // ---- for the replica manager ----------------------------------------------------------------------------
 
-struct damage_tracker *damage_tracker_create(struct replica_manager *m);
-void damage_tracker_stop(struct damage_tracker *t);    // on the first data loop
-void damage_tracker_destroy(struct damage_tracker *t); // after the loops and pools have ended
+struct damage_tracker *damage_tracker_create(struct replica_manager *m); // free it with mem_free
 
 #endif

@@ -188,8 +188,8 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     cleaner_destroy(m->cleaner);
     scrubber_destroy(m->scrubber);
     log_mover_destroy(m->mover);
-    damage_tracker_destroy(m->damage);
     realigner_destroy(m->realigner);
+    mem_free(m->damage);
     remote_cache_destroy(m->remote);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         flusher_destroy(m->dirs[i].flusher);
