@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The queue of moves between log directories.
 //
-// One pool job gives every move one step; the first data loop starts the next round, after a pause if no move
-// could advance.
+// A round gives every move one step. The next one follows at once, or after a pause if no move could advance.
 #include "core/server/partition/log_mover.h"
 
 #include <stdio.h>
@@ -31,17 +30,12 @@ struct placement {
 struct log_mover {
     struct replica_manager *manager; // whose
     struct list interrupted;         // placement; until the first image
-    struct mutex lock;               // guards the next four; taken alone
+    struct mutex lock;               // guards the next three
     struct list queue;               // log_move; those that the running round has not taken
-    bool active;                     // a round or the pause before one is under way
     struct list preferences;         // placement, oldest first
     struct hmap preferences_by_name; // the same
-    struct node_pool *pool;          // runs the rounds
-    struct node_task start_task;     // to the loop
-    struct node_timer pause;         // before the next round
-    struct node_job round;           // on the pool
-    bool advanced;                   // a move did in the last round
-    atomic_bool stopped;             // no more steps
+    struct task_class class;         // of `rounds` alone
+    struct task rounds;
 };
 
 // ---- rounds ---------------------------------------------------------------------------------------------
@@ -53,15 +47,15 @@ static size_t step_bytes(struct replica_manager *m)
 }
 
 // Moves that advanced go last, so that all share the throttle.
-static void round_work(struct node_job *j)
+static struct task_next run_round(struct task *t)
 {
-    struct log_mover *mover = LIST_ENTRY(j, struct log_mover, round);
+    struct log_mover *mover = LIST_ENTRY(t, struct log_mover, rounds);
     struct list waiting;
     struct list advanced;
     list_init(&waiting);
     list_init(&advanced);
     mutex_lock(&mover->lock);
-    while (!list_is_empty(&mover->queue) && !atomic_load(&mover->stopped)) {
+    while (!list_is_empty(&mover->queue) && !scheduler_is_stopped(&mover->manager->scheduler)) {
         struct log_move *move = LIST_ENTRY(list_pop(&mover->queue), struct log_move, link);
         mutex_unlock(&mover->lock);
         enum log_move_status status = log_move_step(move, step_bytes(mover->manager));
@@ -71,51 +65,21 @@ static void round_work(struct node_job *j)
             list_add_tail(status == LOG_MOVE_RUNNING ? &advanced : &waiting, &move->link);
         mutex_lock(&mover->lock);
     }
-    mover->advanced = !list_is_empty(&advanced);
+    struct task_next next = task_next(!list_is_empty(&advanced) ? TASK_AGAIN : TASK_DONE);
+    if (list_is_empty(&advanced) && !list_is_empty(&waiting))
+        next = task_later(IDLE_PAUSE_MS);
     list_splice_tail(&mover->queue, &waiting);
     list_splice_tail(&mover->queue, &advanced);
     mutex_unlock(&mover->lock);
-}
-
-static void start_round(struct log_mover *mover)
-{
-    mutex_lock(&mover->lock);
-    bool active = !list_is_empty(&mover->queue);
-    mover->active = active;
-    mutex_unlock(&mover->lock);
-    if (!active || atomic_load(&mover->stopped))
-        return;
-    node_pool_run(mover->pool, &mover->round);
-}
-
-static void round_done(struct node_job *j)
-{
-    struct log_mover *mover = LIST_ENTRY(j, struct log_mover, round);
-    if (mover->advanced)
-        start_round(mover);
-    else if (!atomic_load(&mover->stopped))
-        node_timer_start(j->loop, &mover->pause, IDLE_PAUSE_MS);
-}
-
-static void pause_cb(struct node_timer *t)
-{
-    start_round(LIST_ENTRY(t, struct log_mover, pause));
-}
-
-static void start_cb(struct node_task *t)
-{
-    start_round(LIST_ENTRY(t, struct log_mover, start_task));
+    return next;
 }
 
 static void enqueue(struct log_mover *mover, struct log_move *move)
 {
     mutex_lock(&mover->lock);
     list_add_tail(&mover->queue, &move->link);
-    bool was_active = mover->active;
-    mover->active = true;
     mutex_unlock(&mover->lock);
-    if (!was_active)
-        node_loop_post(mover->round.loop, &mover->start_task);
+    task_wake(&mover->class, &mover->rounds);
 }
 
 int16_t log_mover_move(struct log_mover *mover, struct partition *p, unsigned dir)
@@ -213,25 +177,17 @@ void log_mover_resume(struct log_mover *mover)
 
 struct log_mover *log_mover_create(struct replica_manager *m)
 {
-    struct log_mover *mover = mem_alloc(sizeof *mover);
-    *mover = (struct log_mover){
-        .manager = m,
-        .pool = pool_create(m->broker->node, POOL_LOG_MOVE),
-        .start_task.run = start_cb,
-        .pause.fire = pause_cb,
-        .round = {.work = round_work, .done = round_done, .loop = m->broker->loops[0].requests.loop}};
+    struct log_mover *mover = mem_zalloc(sizeof *mover);
+    mover->manager = m;
+    task_class_init(
+        &mover->class, &m->scheduler,
+        (struct task_class){.step = run_round, .pool = pool_create(m->broker->node, POOL_LOG_MOVE)});
     mutex_init(&mover->lock, LOCK_LOG_MOVER);
     list_init(&mover->interrupted);
     list_init(&mover->queue);
     list_init(&mover->preferences);
     hmap_init_for_peers(&mover->preferences_by_name, HMAP_SLICE);
     return mover;
-}
-
-void log_mover_stop(struct log_mover *mover)
-{
-    atomic_store(&mover->stopped, true);
-    node_timer_stop(mover->round.loop, &mover->pause);
 }
 
 void log_mover_destroy(struct log_mover *mover)

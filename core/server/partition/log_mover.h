@@ -12,7 +12,6 @@ struct log_mover *log_mover_create(struct replica_manager *m);
 void log_mover_note_interrupted(struct log_mover *mover, unsigned dir, const char *name, struct uuid topic_id,
                                 partition_id index);
 void log_mover_resume(struct log_mover *mover);  // after the first image; starts those moves again. Blocks
-void log_mover_stop(struct log_mover *mover);    // on the first data loop
 void log_mover_destroy(struct log_mover *mover); // after the loops and pools have ended
 
 // The rest on any thread. `dir` is the index of an online directory.

@@ -316,7 +316,6 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
     scheduler_stop(&m->scheduler);
-    log_mover_stop(m->mover);
     cleaner_stop(m->cleaner);
     scrubber_stop(m->scrubber);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
