@@ -2,10 +2,8 @@
 // Schedules the scrubber's passes.
 //
 // A pass begins every kraft.log.scrub.interval.ms and visits the replicas by topic id and partition, so that
-// a checkpoint can name its position. It runs one step per pool job; between two steps the first data loop
-// applies the throttle, reads the settings and notices a shutdown.
-//
-// The state belongs to that loop, or to the job while it is on the pool. Only `lock`'s fields are shared.
+// a checkpoint can name its position. It is one task, which reads the settings before each step.
+// Only the fields under `lock` are shared.
 //
 // The first pass begins 30 seconds after the start, unless the last one began within the interval; a pass
 // that takes longer is followed by the next at once. The position is saved every 30 seconds and at shutdown.
@@ -39,13 +37,10 @@
 
 struct scrubber {
     struct replica_manager *manager;
-    struct node_loop *loop;
-    struct node_pool *pool;
-    struct node_timer timer; // starts the next step
-    struct node_job job;     // one step
+    struct task_class class; // of `task` alone
+    struct task task;
     struct throttle throttle;
-    mono_us started; // of the timer
-    bool stopped;
+    mono_us started;     // of the task
     int64_t interval_ms; // kraft.log.scrub.interval.ms
     uint64_t step_bytes; // for the next step
 
@@ -63,7 +58,7 @@ struct scrubber {
     uint64_t size, size_checked;     // its bytes
     unsigned stalled_steps;          // in a row
 
-    struct mutex lock;           // guards the rest; taken last but for the pool's own
+    struct mutex lock;           // guards the rest
     unsigned requests;           // of scrubber_submit
     struct scrubber_stats stats; // for metrics
 };
@@ -269,9 +264,9 @@ static void publish(struct scrubber *s, const struct scrubber_stats *gained)
     mutex_unlock(&s->lock);
 }
 
-static void step_work(struct node_job *job)
+static struct task_next step(struct task *t)
 {
-    struct scrubber *s = LIST_ENTRY(job, struct scrubber, job);
+    struct scrubber *s = LIST_ENTRY(t, struct scrubber, task);
     struct scrubber_stats gained = {0};
     if (!s->restored)
         restore(s);
@@ -287,6 +282,9 @@ static void step_work(struct node_job *job)
         s->saved = now;
     }
     publish(s, &gained);
+    struct task_next next = {.outcome = TASK_AGAIN, .rest_ms = 1, .cost = s->check.cost};
+    s->check.cost = 0;
+    return next;
 }
 
 // ---- on the loop ----------------------------------------------------------------------------------------
@@ -315,27 +313,13 @@ static bool has_work(struct scrubber *s)
     mutex_lock(&s->manager->lock);
     bool any = hmap_count(&s->manager->topics) > 0;
     mutex_unlock(&s->manager->lock);
-    return any && node_now(s->loop) >= s->started + (mono_us)delay_ms * 1000;
+    return any && node_now(s->manager->scheduler.loop) >= s->started + (mono_us)delay_ms * 1000;
 }
 
-static void next_step(struct node_timer *timer)
+static struct task_next prepare(struct task *t)
 {
-    struct scrubber *s = LIST_ENTRY(timer, struct scrubber, timer);
-    bool busy = read_settings(s) && has_work(s);
-    int32_t wait_ms = busy ? throttle_ask(&s->throttle, node_now(s->loop)).wait_ms : IDLE_CHECK_MS;
-    if (wait_ms > 0)
-        node_timer_start(s->loop, &s->timer, (uint64_t)wait_ms);
-    else
-        node_pool_run(s->pool, &s->job);
-}
-
-static void step_done(struct node_job *job)
-{
-    struct scrubber *s = LIST_ENTRY(job, struct scrubber, job);
-    throttle_charge(&s->throttle, (int64_t)s->check.cost);
-    s->check.cost = 0;
-    if (!s->stopped)
-        node_timer_start(s->loop, &s->timer, 1);
+    struct scrubber *s = LIST_ENTRY(t, struct scrubber, task);
+    return read_settings(s) && has_work(s) ? task_next(TASK_AGAIN) : task_later(IDLE_CHECK_MS);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
@@ -344,8 +328,11 @@ struct scrubber *scrubber_create(struct replica_manager *m)
 {
     struct scrubber *s = mem_zalloc(sizeof *s);
     s->manager = m;
-    s->pool = pool_create(m->broker->node, POOL_SCRUBBER);
-    s->timer.fire = next_step;
+    task_class_init(&s->class, &m->scheduler,
+                    (struct task_class){.prepare = prepare,
+                                        .step = step,
+                                        .pool = pool_create(m->broker->node, POOL_SCRUBBER),
+                                        .throttle = &s->throttle});
     s->at.partition = -1;
     s->stats.progress = 1;
     throttle_init(&s->throttle);
@@ -355,17 +342,8 @@ struct scrubber *scrubber_create(struct replica_manager *m)
 
 void scrubber_start(struct scrubber *s)
 {
-    s->loop = s->manager->broker->loops[0].requests.loop;
-    s->job = (struct node_job){.work = step_work, .done = step_done, .loop = s->loop};
-    s->started = s->saved = node_now(s->loop);
-    node_timer_start(s->loop, &s->timer, IDLE_CHECK_MS);
-}
-
-void scrubber_stop(struct scrubber *s)
-{
-    s->stopped = true;
-    if (s->loop != NULL)
-        node_timer_stop(s->loop, &s->timer);
+    s->started = s->saved = node_now(s->manager->scheduler.loop);
+    task_wake_after(&s->class, &s->task, IDLE_CHECK_MS);
 }
 
 void scrubber_destroy(struct scrubber *s)
@@ -398,7 +376,7 @@ bool scrubber_submit(struct scrubber *s, struct node_job *job)
     s->requests += accepted;
     mutex_unlock(&s->lock);
     if (accepted)
-        node_pool_run(s->pool, job);
+        node_pool_run(s->class.pool, job);
     return accepted;
 }
 

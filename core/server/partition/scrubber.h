@@ -21,9 +21,8 @@ struct scrubber_stats {
 };
 
 struct scrubber *scrubber_create(struct replica_manager *m);
-// Start and stop run on the first data loop. No thread starts until the broker has a replica.
+// On the first data loop. No thread starts until the broker has a replica.
 void scrubber_start(struct scrubber *s);
-void scrubber_stop(struct scrubber *s);
 // Saves the position. After the loops and pools have ended, before the logs close.
 void scrubber_destroy(struct scrubber *s);
 
