@@ -2,11 +2,9 @@
 // Schedules compaction passes.
 //
 // Every log.cleaner.backoff.ms, and whenever a pass completes, a survey refills the queue of partitions that
-// are due if it is empty. Up to log.cleaner.threads workers take partitions from it. A worker runs one step
-// of its pass per pool job; between two steps the first data loop applies the throttle and notices a
-// shutdown.
-//
-// All state here belongs to that loop, except a worker or the queue while its job is on a pool.
+// are due if it is empty. Each is a task, of which log.cleaner.threads run at a time.
+// Collecting the candidates needs no I/O and runs on the short pool; rating them may load logs and runs on
+// the cleaner's.
 #include "core/server/partition/cleaner.h"
 
 #include <stdlib.h>
@@ -38,36 +36,25 @@ struct candidate {
 
 struct worker {
     struct cleaner *cleaner;
-    struct list_node link;       // in cleaner.workers
-    struct node_job job;         // one step
-    struct node_timer timer;     // ends a throttled wait
+    struct task task;
     struct partition *partition; // one reference
     struct compaction_options options;
     struct compaction *pass; // NULL before the first step and after the last
     char *topic;             // for log lines; owned
     mono_us started;         // when the pass began
-    uint64_t step_bytes;     // to do, and after the step: done
+    uint64_t step_bytes;     // of the next step
     int result;              // of the last step
 };
 
 struct cleaner {
     struct replica_manager *manager;
-    struct node_loop *loop;
-    struct node_pool *pool;
     struct cleaner_settings settings;
-    struct node_timer timer;    // starts a survey
-    struct node_job survey_job; // fills `queue`
-    bool surveying;             // that job is under way
-    bool stopped;
-    struct candidate *queue; // dirtiest last
-    size_t queued, queue_cap;
-    struct list workers; // those with a pass
-    int64_t workers_count;
+    struct task_class collecting, rating, passes;
+    struct task collect, rate;    // the two halves of a survey
+    struct candidate *candidates; // belong to the half that runs; dirtiest last
+    size_t count, cap;
     struct throttle throttle; // of all workers together
 };
-
-static void dispatch(struct cleaner *c);
-static void survey(struct cleaner *c);
 
 static int64_t setting(const struct config_chain *chain, const char *name, int64_t low, int64_t high)
 {
@@ -90,6 +77,7 @@ static void read_settings(struct cleaner *c)
     rate = rate >= 1 ? rate : 1;
     s->bytes_per_second = rate < (double)INT64_MAX ? (int64_t)rate : INT64_MAX;
     throttle_set_rate(&c->throttle, s->bytes_per_second);
+    task_class_set_slots(&c->passes, (unsigned)s->workers);
     int64_t shares = s->workers > 0 ? s->workers : 1;
     int64_t buffers = 2 * shares; // each worker reads into one and writes from one
     int64_t buffer_bytes =
@@ -161,82 +149,57 @@ static void end_pass(struct worker *w, struct broker *b, const char *reason)
     replica_retain(w->cleaner->manager, w->partition); // retention has skipped the log meanwhile
 }
 
-static void step_work(struct node_job *job)
+static struct task_next pass_step(struct task *t)
 {
-    struct worker *w = LIST_ENTRY(job, struct worker, job);
+    struct worker *w = LIST_ENTRY(t, struct worker, task);
     struct replica_manager *m = w->cleaner->manager;
     struct compaction_step step = {0};
     struct errmsg why = {""};
     bool begun = w->pass != NULL || begin_pass(w, m->broker->node);
     w->result = begun ? compaction_step(w->pass, w->step_bytes, &step, &why) : ERR_CANCELED;
-    w->step_bytes = step.io_bytes;
     if (step.replaced.count > 0) {
         replica_doom_segments(m, &step.replaced);
     }
     if (begun && w->result != ERR_AGAIN) {
         end_pass(w, m->broker, why.text);
     }
+    return (struct task_next){.outcome = w->result == ERR_AGAIN ? TASK_AGAIN : TASK_DONE,
+                              .cost = step.io_bytes};
 }
 
 // ---- workers, on the loop -------------------------------------------------------------------------------
 
-static void worker_free(struct worker *w)
+static struct task_next pass_prepare(struct task *t)
 {
-    list_remove(&w->link);
-    w->cleaner->workers_count--;
-    partition_unref(w->partition);
-    mem_free(w->topic);
-    mem_free(w);
-}
-
-static void next_step(struct node_timer *timer)
-{
-    struct worker *w = LIST_ENTRY(timer, struct worker, timer);
+    struct worker *w = LIST_ENTRY(t, struct worker, task);
     struct cleaner *c = w->cleaner;
     read_settings(c);
-    int32_t wait_ms = throttle_ask(&c->throttle, node_now(c->loop)).wait_ms;
-    if (wait_ms > 0) {
-        node_timer_start(c->loop, &w->timer, (uint64_t)wait_ms);
-        return;
+    if (w->pass == NULL) {
+        w->options = c->settings.pass;
     }
     int64_t bytes = c->settings.bytes_per_second / STEPS_PER_SECOND;
     w->step_bytes = bytes < STEP_BYTES_MAX ? (uint64_t)bytes + 1 : STEP_BYTES_MAX;
-    node_pool_run(c->pool, &w->job);
+    return task_next(TASK_AGAIN);
 }
 
-static void step_done(struct node_job *job)
+static struct task_next pass_finish(struct task *t, struct task_next next)
 {
-    struct worker *w = LIST_ENTRY(job, struct worker, job);
-    struct cleaner *c = w->cleaner;
-    if (c->stopped) {
-        return;
+    struct worker *w = LIST_ENTRY(t, struct worker, task);
+    if (w->result == 0) { // a full offset map leaves work for another pass
+        task_wake(&w->cleaner->collecting, &w->cleaner->collect);
     }
-    throttle_charge(&c->throttle, (int64_t)w->step_bytes);
-    if (w->result == ERR_AGAIN) {
-        next_step(&w->timer);
-        return;
-    }
-    bool completed = w->result == 0;
-    worker_free(w);
-    dispatch(c);
-    if (completed) { // a full offset map leaves work for another pass
-        survey(c);
-    }
+    return next;
 }
 
-static void dispatch(struct cleaner *c)
+static void pass_release(struct task *t)
 {
-    while (!c->stopped && !c->surveying && c->queued > 0 && c->workers_count < c->settings.workers) {
-        struct worker *w = mem_alloc(sizeof *w);
-        *w = (struct worker){.cleaner = c,
-                             .job = {.work = step_work, .done = step_done, .loop = c->loop},
-                             .timer = {.fire = next_step},
-                             .partition = c->queue[--c->queued].partition,
-                             .options = c->settings.pass};
-        list_add_tail(&c->workers, &w->link);
-        c->workers_count++;
-        next_step(&w->timer);
+    struct worker *w = LIST_ENTRY(t, struct worker, task);
+    if (w->pass != NULL) { // at shutdown
+        (void)compaction_end(w->pass, 0);
     }
+    partition_unref(w->partition);
+    mem_free(w->topic);
+    mem_free(w);
 }
 
 // ---- the survey -----------------------------------------------------------------------------------------
@@ -268,27 +231,32 @@ static int by_dirty_ratio(const void *a, const void *b)
     return (x->dirty_ratio > y->dirty_ratio) - (x->dirty_ratio < y->dirty_ratio);
 }
 
-static void rate_work(struct node_job *job)
+static struct task_next rate_step(struct task *t)
 {
-    struct cleaner *c = LIST_ENTRY(job, struct cleaner, survey_job);
+    struct cleaner *c = LIST_ENTRY(t, struct cleaner, rate);
     time_ms now = node_wall(c->manager->broker->node);
     size_t due = 0;
-    for (size_t i = 0; i < c->queued; i++) {
-        if (rate_candidate(&c->queue[i], now)) {
-            c->queue[due++] = c->queue[i];
+    for (size_t i = 0; i < c->count; i++) {
+        if (rate_candidate(&c->candidates[i], now)) {
+            c->candidates[due++] = c->candidates[i];
         } else {
-            partition_unref(c->queue[i].partition);
+            partition_unref(c->candidates[i].partition);
         }
     }
-    c->queued = due;
-    qsort(c->queue, due, sizeof *c->queue, by_dirty_ratio);
+    c->count = due;
+    qsort(c->candidates, due, sizeof *c->candidates, by_dirty_ratio);
+    return task_next(TASK_DONE);
 }
 
-static void rate_done(struct node_job *job)
+static struct task_next rate_finish(struct task *t, struct task_next next)
 {
-    struct cleaner *c = LIST_ENTRY(job, struct cleaner, survey_job);
-    c->surveying = false;
-    dispatch(c);
+    struct cleaner *c = LIST_ENTRY(t, struct cleaner, rate);
+    while (c->count > 0) {
+        struct worker *w = mem_alloc(sizeof *w);
+        *w = (struct worker){.cleaner = c, .partition = c->candidates[--c->count].partition};
+        task_wake(&c->passes, &w->task);
+    }
+    return next;
 }
 
 static void collect(void *data, struct partition *p)
@@ -301,48 +269,34 @@ static void collect(void *data, struct partition *p)
     if (!dirty) {
         return;
     }
-    if (c->queued == c->queue_cap) {
-        c->queue_cap = c->queue_cap ? 2 * c->queue_cap : 16;
-        c->queue = mem_realloc(c->queue, c->queue_cap * sizeof *c->queue);
+    if (c->count == c->cap) {
+        c->cap = c->cap ? 2 * c->cap : 16;
+        c->candidates = mem_realloc(c->candidates, c->cap * sizeof *c->candidates);
     }
-    c->queue[c->queued++] = (struct candidate){.partition = partition_ref(p)};
+    c->candidates[c->count++] = (struct candidate){.partition = partition_ref(p)};
 }
 
-static void collect_work(struct node_job *job)
+static struct task_next collect_prepare(struct task *t)
 {
-    struct cleaner *c = LIST_ENTRY(job, struct cleaner, survey_job);
-    replica_manager_each(c->manager, collect, c);
-}
-
-static void collect_done(struct node_job *job)
-{
-    struct cleaner *c = LIST_ENTRY(job, struct cleaner, survey_job);
-    if (c->stopped || c->queued == 0) {
-        c->surveying = false;
-        return;
-    }
-    *job = (struct node_job){.work = rate_work, .done = rate_done, .loop = c->loop};
-    node_pool_run(c->pool, job);
-}
-
-// Collecting needs no I/O and runs on the short pool; rating may load logs and runs on the cleaner's.
-static void survey(struct cleaner *c)
-{
-    if (c->surveying || c->queued > 0 || c->workers_count >= c->settings.workers) {
-        return;
-    }
-    c->surveying = true;
-    c->survey_job = (struct node_job){.work = collect_work, .done = collect_done, .loop = c->loop};
-    node_pool_run(c->manager->broker->pool_short, &c->survey_job);
-}
-
-static void tick(struct node_timer *timer)
-{
-    struct cleaner *c = LIST_ENTRY(timer, struct cleaner, timer);
+    struct cleaner *c = LIST_ENTRY(t, struct cleaner, collect);
     read_settings(c);
-    node_timer_start(c->loop, &c->timer, (uint64_t)c->settings.backoff_ms);
-    dispatch(c);
-    survey(c);
+    bool wanted = task_state(&c->rate) == TASK_IDLE && task_class_has_room(&c->passes);
+    return wanted ? task_next(TASK_AGAIN) : task_later((uint64_t)c->settings.backoff_ms);
+}
+
+static struct task_next collect_step(struct task *t)
+{
+    struct cleaner *c = LIST_ENTRY(t, struct cleaner, collect);
+    replica_manager_each(c->manager, collect, c);
+    if (c->count > 0) {
+        task_wake(&c->rating, &c->rate);
+    }
+    return task_next(TASK_DONE);
+}
+
+static struct task_next collect_finish(struct task *t, struct task_next next)
+{
+    return task_later((uint64_t)LIST_ENTRY(t, struct cleaner, collect)->settings.backoff_ms);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
@@ -351,27 +305,25 @@ struct cleaner *cleaner_start(struct replica_manager *m)
 {
     struct cleaner *c = mem_zalloc(sizeof *c);
     c->manager = m;
-    c->loop = m->broker->loops[0].requests.loop;
-    c->pool = pool_create(m->broker->node, POOL_CLEANER);
-    c->timer.fire = tick;
-    list_init(&c->workers);
+    struct node_pool *pool = pool_create(m->broker->node, POOL_CLEANER);
+    task_class_init(&c->collecting, &m->scheduler,
+                    (struct task_class){.prepare = collect_prepare,
+                                        .step = collect_step,
+                                        .finish = collect_finish,
+                                        .pool = m->broker->pool_short});
+    task_class_init(&c->rating, &m->scheduler,
+                    (struct task_class){.step = rate_step, .finish = rate_finish, .pool = pool});
+    task_class_init(&c->passes, &m->scheduler,
+                    (struct task_class){.prepare = pass_prepare,
+                                        .step = pass_step,
+                                        .finish = pass_finish,
+                                        .release = pass_release,
+                                        .pool = pool,
+                                        .throttle = &c->throttle});
     throttle_init(&c->throttle);
     read_settings(c);
-    node_timer_start(c->loop, &c->timer, (uint64_t)c->settings.backoff_ms);
+    task_wake_after(&c->collecting, &c->collect, (uint64_t)c->settings.backoff_ms);
     return c;
-}
-
-void cleaner_stop(struct cleaner *c)
-{
-    if (c == NULL) {
-        return;
-    }
-    c->stopped = true;
-    node_timer_stop(c->loop, &c->timer);
-    LIST_FOR_EACH(node, &c->workers)
-    {
-        node_timer_stop(c->loop, &LIST_ENTRY(node, struct worker, link)->timer);
-    }
 }
 
 void cleaner_destroy(struct cleaner *c)
@@ -379,18 +331,10 @@ void cleaner_destroy(struct cleaner *c)
     if (c == NULL) {
         return;
     }
-    LIST_FOR_EACH_SAFE(node, &c->workers)
-    {
-        struct worker *w = LIST_ENTRY(node, struct worker, link);
-        if (w->pass != NULL) {
-            (void)compaction_end(w->pass, 0);
-        }
-        worker_free(w);
+    for (size_t i = 0; i < c->count; i++) {
+        partition_unref(c->candidates[i].partition);
     }
-    for (size_t i = 0; i < c->queued; i++) {
-        partition_unref(c->queue[i].partition);
-    }
-    mem_free(c->queue);
+    mem_free(c->candidates);
     throttle_fini(&c->throttle);
     mem_free(c);
 }

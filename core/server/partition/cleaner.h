@@ -6,10 +6,9 @@
 struct cleaner;
 struct replica_manager;
 
-// Start and stop run on the first data loop. No thread starts until a compacted partition has records.
+// On the first data loop. No thread starts until a compacted partition has records.
 struct cleaner *cleaner_start(struct replica_manager *m);
-void cleaner_stop(struct cleaner *c); // NULL allowed
-// Abandons unfinished passes. After the loops and pools have ended, before the logs close. NULL allowed.
+// After scheduler_fini, which abandons unfinished passes. NULL allowed.
 void cleaner_destroy(struct cleaner *c);
 
 #endif

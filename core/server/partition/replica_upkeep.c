@@ -316,7 +316,6 @@ void replica_manager_stop_upkeep(struct replica_manager *m)
 {
     m->stopping = true;
     scheduler_stop(&m->scheduler);
-    cleaner_stop(m->cleaner);
     for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
         node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);
     }
