@@ -39,30 +39,6 @@ struct replica_dir {
     struct node_pool *files_pool;      // creates the files that appends wait for
 };
 
-struct upkeep_job {
-    struct node_job job;                     // on a pool
-    struct replica_manager *m;               // whose
-    struct node_timer timer;                 // starts it again
-    uint64_t every_ms;                       // pause between two runs
-    struct node_pool *pool;                  // where; NULL: on the loop
-    void (*work)(struct replica_manager *m); // what; on the pool
-    bool (*due)(struct replica_manager *m);  // is there anything to do? NULL: always. On the loop
-    bool running;                            // on the pool now
-};
-enum upkeep {
-    UPKEEP_HIGH_WATERMARKS, // replication-offset-checkpoint
-    UPKEEP_CHECKPOINTS,     // recovery points and log starts
-    UPKEEP_RETENTION,       // retention, rolling
-    UPKEEP_PRODUCERS,       // producer expiry
-    UPKEEP_SESSIONS,        // idle fetch sessions
-    UPKEEP_FLUSH,           // flush.ms, rolled segments, write-behind
-    UPKEEP_REMOVAL,         // files of deleted segments and partitions
-    UPKEEP_ASIDE,           // the bound on cutoff files
-    UPKEEP_REMOTE_CACHE,    // idle chunks, and those on a filling disk
-    UPKEEP_SPACE,           // whether full directories have room again
-    UPKEEP_COUNT
-};
-
 // Something that was taken out of a log and is removed from the disk once its delay is over.
 struct doomed {
     struct doomed *next;      // list
@@ -81,27 +57,25 @@ struct stranded {
 };
 
 struct replica_manager {
-    struct broker *broker;                  // whose
-    struct file_cache *files;               // descriptors of all logs
-    struct replica_dir *dirs;               // as in settings.log_dirs
-    unsigned dirs_count;                    // number of them
-    struct mutex lock;                      // guards `topics` and `doomed`
-    struct hmap topics;                     // topic id -> topic_replicas
-    struct hmap stored;                     // name -> stored_log; used by the applying thread only
-    struct replica_observer *observers;     // constant from the first image on
-    struct log_tail_counts tails;           // partitions whose log_tail holds memory
-    atomic_uint removals;                   // partitions that left `topics` so far; written under `lock`
-    struct removed_replica *removed;        // the latest of them, for the loops' caches; under `lock`
-    struct stranded *stranded;              // closed with the manager
-    bool seen_image;                        // the first image was applied
-    _Atomic leader_epoch generation;        // of the metadata (core/recovery/generation.h)
-    struct doomed *doomed;                  // to be removed later
-    struct scheduler scheduler;             // of background work, on the first data loop
-    bool stopping;                          // no more upkeep
-    struct upkeep_job upkeep[UPKEEP_COUNT]; // timers
-    struct cleaner *cleaner;                // compaction; NULL until upkeep starts
-    atomic_bool timed_flush;                // some topic has flush.ms: look every second
-    unsigned flush_looks;                   // times that the flush upkeep ran
+    struct broker *broker;              // whose
+    struct file_cache *files;           // descriptors of all logs
+    struct replica_dir *dirs;           // as in settings.log_dirs
+    unsigned dirs_count;                // number of them
+    struct mutex lock;                  // guards `topics` and `doomed`
+    struct hmap topics;                 // topic id -> topic_replicas
+    struct hmap stored;                 // name -> stored_log; used by the applying thread only
+    struct replica_observer *observers; // constant from the first image on
+    struct log_tail_counts tails;       // partitions whose log_tail holds memory
+    atomic_uint removals;               // partitions that left `topics` so far; written under `lock`
+    struct removed_replica *removed;    // the latest of them, for the loops' caches; under `lock`
+    struct stranded *stranded;          // closed with the manager
+    bool seen_image;                    // the first image was applied
+    _Atomic leader_epoch generation;    // of the metadata (core/recovery/generation.h)
+    struct doomed *doomed;              // to be removed later
+    struct scheduler scheduler;         // of background work, on the first data loop
+    struct cleaner *cleaner;            // compaction; NULL until upkeep starts
+    atomic_bool timed_flush;            // some topic has flush.ms: look every second
+    unsigned flush_looks;               // times that the flush upkeep ran
 
     struct replica_aside *aside;         // sums of what is set aside
     struct replica_retention *retention; // the clocks that retention goes by

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is done from time to time: checkpoints, retention, rolling, flush.ms, removal of files.
 //
-// Each kind has a timer on the first data loop; when it fires, a job runs on a pool, and when that is done
-// the timer starts again.
+// Each kind is a task that pauses for its interval after every run.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
@@ -226,42 +225,53 @@ static void work_flush(struct replica_manager *m)
     }
 }
 
-// ---- timers ---------------------------------------------------------------------------------------------
+// ---- tasks ----------------------------------------------------------------------------------------------
 
-static struct node_loop *upkeep_loop(struct replica_manager *m)
+struct upkeep_kind {
+    int64_t every_ms;       // pause between two runs
+    struct node_pool *pool; // NULL: on the loop
+    void (*work)(struct replica_manager *m);
+    bool (*due)(struct replica_manager *m); // is there anything to do? NULL: always. On the loop
+};
+
+struct upkeep {
+    struct task_class class;
+    struct task task;
+    struct replica_manager *manager;
+    struct upkeep_kind kind;
+};
+
+static struct task_next upkeep_step(struct task *t)
 {
-    return m->broker->loops[0].requests.loop;
+    struct upkeep *u = LIST_ENTRY(t, struct upkeep, task);
+    u->kind.work(u->manager);
+    return task_later((uint64_t)u->kind.every_ms);
 }
 
-static void run_upkeep(struct node_job *j)
+static struct task_next upkeep_prepare(struct task *t)
 {
-    struct upkeep_job *u = (struct upkeep_job *)(void *)((char *)j - offsetof(struct upkeep_job, job));
-    u->work(u->m);
+    struct upkeep *u = LIST_ENTRY(t, struct upkeep, task);
+    if (u->kind.due != NULL && !u->kind.due(u->manager)) {
+        return task_later((uint64_t)u->kind.every_ms);
+    }
+    return u->kind.pool != NULL ? task_next(TASK_AGAIN) : upkeep_step(t);
 }
 
-static void upkeep_done(struct node_job *j)
+static void upkeep_release(struct task *t)
 {
-    struct upkeep_job *u = (struct upkeep_job *)(void *)((char *)j - offsetof(struct upkeep_job, job));
-    u->running = false;
-    if (!u->m->stopping) {
-        node_timer_start(upkeep_loop(u->m), &u->timer, u->every_ms);
-    }
+    mem_free(LIST_ENTRY(t, struct upkeep, task));
 }
 
-static void upkeep_due(struct node_timer *t)
+static void upkeep_start(struct replica_manager *m, struct upkeep_kind kind)
 {
-    struct upkeep_job *u = (struct upkeep_job *)(void *)((char *)t - offsetof(struct upkeep_job, timer));
-    if (u->due != NULL && !u->due(u->m)) {
-        node_timer_start(upkeep_loop(u->m), &u->timer, u->every_ms);
-        return;
-    }
-    if (u->pool == NULL) {
-        u->work(u->m);
-        upkeep_done(&u->job);
-        return;
-    }
-    u->running = true;
-    node_pool_run(u->pool, &u->job);
+    struct upkeep *u = mem_alloc(sizeof *u);
+    kind.every_ms = kind.every_ms > 0 ? kind.every_ms : 1;
+    *u = (struct upkeep){.manager = m, .kind = kind};
+    task_class_init(
+        &u->class, &m->scheduler,
+        (struct task_class){
+            .prepare = upkeep_prepare, .step = upkeep_step, .release = upkeep_release, .pool = kind.pool});
+    task_wake_after(&u->class, &u->task, (uint64_t)kind.every_ms);
 }
 
 void replica_manager_start_upkeep(struct replica_manager *m)
@@ -275,48 +285,28 @@ void replica_manager_start_upkeep(struct replica_manager *m)
                                 : s->recovery_point_checkpoint_ms;
     int64_t producers_ms = config_resolve_long(&(struct config_chain){.file = s->config}, CONFIG_KIND_BROKER,
                                                "producer.id.expiration.check.interval.ms");
-    const struct {
-        int64_t every_ms;
-        struct node_pool *pool;
-        void (*work)(struct replica_manager *m);
-        bool (*due)(struct replica_manager *m);
-    } kinds[UPKEEP_COUNT] = {
-        [UPKEEP_HIGH_WATERMARKS] = {s->high_watermark_checkpoint_ms, m->broker->pool_short,
-                                    work_high_watermarks, NULL},
-        [UPKEEP_CHECKPOINTS] = {checkpoint_ms, m->broker->pool_short, work_checkpoints, NULL},
-        [UPKEEP_RETENTION] = {s->log_retention_check_ms, m->broker->pool_long, work_retention, NULL},
-        [UPKEEP_PRODUCERS] = {producers_ms, m->broker->pool_long, work_producers, NULL},
-        [UPKEEP_SESSIONS] = {FETCH_SESSION_IDLE_US / 2000, m->broker->pool_long, work_sessions, NULL},
-        [UPKEEP_FLUSH] = {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms
-                                                                                    : 1000,
-                          NULL, work_flush, NULL},
-        [UPKEEP_REMOVAL] = {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
-        [UPKEEP_ASIDE] = {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review,
-                          replica_aside_review_due},
-        [UPKEEP_REMOTE_CACHE] = {REMOTE_CACHE_REVIEW_MS, m->broker->pool_short, remote_cache_review,
-                                 remote_cache_review_due},
-        [UPKEEP_SPACE] = {SPACE_EVERY_MS, m->broker->pool_short, work_space, space_due},
+    const struct upkeep_kind kinds[] = {
+        {s->high_watermark_checkpoint_ms, m->broker->pool_short, work_high_watermarks, NULL},
+        {checkpoint_ms, m->broker->pool_short, work_checkpoints, NULL},
+        {s->log_retention_check_ms, m->broker->pool_long, work_retention, NULL},
+        {producers_ms, m->broker->pool_long, work_producers, NULL},
+        {FETCH_SESSION_IDLE_US / 2000, m->broker->pool_long, work_sessions, NULL},
+        {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms : 1000, NULL,
+         work_flush, NULL},
+        {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
+        {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review, replica_aside_review_due},
+        {SPACE_EVERY_MS, m->broker->pool_short, work_space, space_due},
     };
-    for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
-        struct upkeep_job *u = &m->upkeep[i];
-        u->m = m;
-        u->every_ms = (uint64_t)(kinds[i].every_ms > 0 ? kinds[i].every_ms : 1);
-        u->pool = kinds[i].pool;
-        u->work = kinds[i].work;
-        u->due = kinds[i].due;
-        u->job = (struct node_job){.work = run_upkeep, .done = upkeep_done, .loop = upkeep_loop(m)};
-        u->timer.fire = upkeep_due;
-        if (i != UPKEEP_REMOTE_CACHE || m->remote != NULL) {
-            node_timer_start(upkeep_loop(m), &u->timer, u->every_ms);
-        }
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        upkeep_start(m, kinds[i]);
+    }
+    if (m->remote != NULL) {
+        upkeep_start(m, (struct upkeep_kind){REMOTE_CACHE_REVIEW_MS, m->broker->pool_short,
+                                             remote_cache_review, remote_cache_review_due});
     }
 }
 
 void replica_manager_stop_upkeep(struct replica_manager *m)
 {
-    m->stopping = true;
     scheduler_stop(&m->scheduler);
-    for (unsigned i = 0; i < UPKEEP_COUNT; i++) {
-        node_timer_stop(upkeep_loop(m), &m->upkeep[i].timer);
-    }
 }
