@@ -29,6 +29,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replication/repair_attempt.h"
 #include "core/server/replication/replica_fetchers.h"
+#include "core/server/scheduler/scheduler.h"
 
 #define FETCH_VERSION_MIN 13 // topic ids
 #define FETCH_WAIT_MS 500    // lets the source verify a range before it sends it
@@ -38,9 +39,9 @@
 
 // An attempt that is under way.
 struct running {
+    struct list_node link;           // in the repairer's `attempts`
     struct repair *repair;           // whose
     struct repair_attempt *attempt;  // its state
-    struct node_job job;             // a step
     struct repair_command command;   // of the last step
     struct peer_line line;           // to `peer`
     broker_id peer;                  // -1 none
@@ -54,10 +55,8 @@ struct running {
 struct repair {
     struct repairer *owner;        // whose
     struct partition *partition;   // one reference
-    struct list_node all_link;     // in owner->repairs
+    struct task task;              // has a slot during an attempt
     struct node_task arrival;      // brings it to the loop
-    struct list_node link;         // in owner->queue
-    struct node_timer pause;       // before the next attempt
     struct repair_history history; // belongs to the attempt while there is one
     struct running *running;       // NULL none
     bool again;                    // damage was found during the attempt
@@ -67,21 +66,15 @@ struct repairer {
     struct damage_listener listener;   // of the replica manager
     struct broker *broker;             // whose
     struct replica_fetchers *fetchers; // cut logs
-    struct node_loop *loop;            // the first data loop
-    struct node_pool *pool;            // one attempt for each thread
     char client_id[32];                // for request headers
-    struct list repairs;               // one for each damaged replica
-    struct list queue;                 // repairs that wait for a slot
-    unsigned running;                  // attempts under way
-    bool stopped;                      // nothing is started any more
+    struct scheduler scheduler; // on the first data loop; stops with the fetchers, before the manager's
+    struct task_class class;
+    struct list attempts; // struct running
 };
-
-static void dispatch(struct repairer *r);
 
 static void run_step(struct running *run)
 {
-    run->version = -1;
-    node_pool_run(run->repair->owner->pool, &run->job);
+    task_resume(&run->repair->task, task_next(TASK_AGAIN));
 }
 
 // ---- fetching -------------------------------------------------------------------------------------------
@@ -190,8 +183,9 @@ static bool dial(struct running *run)
     return endpoint != NULL;
 }
 
-static void fetch(struct running *run)
+static void fetch(struct task *t)
 {
+    struct running *run = LIST_ENTRY(t, struct repair, task)->running;
     if (run->peer == run->command.source && run->line.state == PEER_LINE_READY) {
         send_fetch(&run->line);
         return;
@@ -207,73 +201,53 @@ static void fetch(struct running *run)
 static void running_free(struct running *run)
 {
     run->repair->running = NULL;
-    run->repair->owner->running--;
+    list_remove(&run->link);
     repair_attempt_free(run->attempt);
     mem_free(run->records);
     mem_free(run);
 }
 
-static void repair_free(struct repair *repair)
+static void repair_free(struct task *t)
 {
+    struct repair *repair = LIST_ENTRY(t, struct repair, task);
+    if (repair->running != NULL) // at shutdown
+        running_free(repair->running);
+    if (repair->partition->damage.repair == repair)
+        repair->partition->damage.repair = NULL;
     partition_unref(repair->partition);
     mem_free(repair);
 }
 
-static void enqueue(struct repair *repair)
-{
-    node_timer_stop(repair->owner->loop, &repair->pause);
-    repair->again = false;
-    if (!list_is_linked(&repair->link))
-        list_add_tail(&repair->owner->queue, &repair->link);
-}
-
-static void pause_cb(struct node_timer *timer)
-{
-    struct repair *repair = LIST_ENTRY(timer, struct repair, pause);
-    enqueue(repair);
-    dispatch(repair->owner);
-}
-
-static void end_attempt(struct running *run)
+static struct task_next end_attempt(struct running *run)
 {
     struct repair *repair = run->repair;
-    struct repairer *r = repair->owner;
     struct repair_command c = run->command;
     peer_line_close(&run->line);
     running_free(run);
-    if (c.kind == REPAIR_CUT)
-        replica_fetchers_cut(r->fetchers, repair->partition, c.source, c.epoch, &c.cut);
-    if (c.kind != REPAIR_CUT && repair->again) {
-        enqueue(repair);
-    } else if (c.kind == REPAIR_DONE) {
-        list_remove(&repair->all_link);
-        repair->partition->damage.repair = NULL;
-        repair_free(repair);
-    } else {
-        node_timer_start(r->loop, &repair->pause,
-                         repair_backoff_ms(c.kind == REPAIR_CUT ? 1 : repair->history.failures));
+    if (c.kind == REPAIR_CUT) {
+        replica_fetchers_cut(repair->owner->fetchers, repair->partition, c.source, c.epoch, &c.cut);
+        return task_later(repair_backoff_ms(1)); // new damage waits for the cut too
     }
-    dispatch(r);
+    if (repair->again)
+        return task_later(0);
+    return c.kind == REPAIR_DONE ? task_next(TASK_DONE)
+                                 : task_later(repair_backoff_ms(repair->history.failures));
 }
 
-static void step_work(struct node_job *job)
+static struct task_next step(struct task *t)
 {
-    struct running *run = LIST_ENTRY(job, struct running, job);
+    struct running *run = LIST_ENTRY(t, struct repair, task)->running;
     run->command = repair_attempt_step(run->attempt, run->answered ? &run->response : NULL);
+    return task_next(TASK_WAIT);
 }
 
-static void step_done(struct node_job *job)
+static struct task_next finish(struct task *t, struct task_next next)
 {
-    struct running *run = LIST_ENTRY(job, struct running, job);
+    struct running *run = LIST_ENTRY(t, struct repair, task)->running;
     run->answered = false;
     mem_free(run->records);
     run->records = NULL;
-    if (run->repair->owner->stopped)
-        return;
-    if (run->command.kind == REPAIR_FETCH)
-        fetch(run);
-    else
-        end_attempt(run);
+    return run->command.kind == REPAIR_FETCH ? next : end_attempt(run);
 }
 
 static void begin_attempt(struct repair *repair)
@@ -282,11 +256,11 @@ static void begin_attempt(struct repair *repair)
     struct running *run = mem_alloc(sizeof *run);
     *run = (struct running){.repair = repair,
                             .attempt = repair_attempt_new(repair->partition, &repair->history),
-                            .job = {.work = step_work, .done = step_done, .loop = r->loop},
+
                             .peer = -1};
     uint64_t frame_bytes =
         (uint64_t)r->broker->config->request_bytes_max + REPAIR_FETCH_BYTES_MAX + HEADERS_BYTES_MAX;
-    struct peer_line_opts opts = {.loop = r->loop,
+    struct peer_line_opts opts = {.loop = r->scheduler.loop,
                                   .ops = &line_ops,
                                   .security = r->broker->peer_security,
                                   .client_id = r->client_id,
@@ -296,14 +270,17 @@ static void begin_attempt(struct repair *repair)
                                       frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
     peer_line_init(&run->line, &opts);
     repair->running = run;
-    r->running++;
-    run_step(run);
+    repair->again = false;
+    list_add_tail(&r->attempts, &run->link);
 }
 
-static void dispatch(struct repairer *r)
+static struct task_next prepare(struct task *t)
 {
-    while (!r->stopped && r->running < pool_specs[POOL_REPAIR].threads && !list_is_empty(&r->queue))
-        begin_attempt(LIST_ENTRY(list_pop(&r->queue), struct repair, link));
+    struct repair *repair = LIST_ENTRY(t, struct repair, task);
+    if (repair->running == NULL)
+        begin_attempt(repair);
+    repair->running->version = -1;
+    return task_next(TASK_AGAIN);
 }
 
 // ---- new damage -----------------------------------------------------------------------------------------
@@ -313,26 +290,22 @@ static void arrive_cb(struct node_task *task)
     struct repair *fresh = LIST_ENTRY(task, struct repair, arrival);
     struct repairer *r = fresh->owner;
     struct repair *repair = fresh->partition->damage.repair;
-    if (repair != NULL) {
-        repair_free(fresh);
-    } else {
+    if (repair != NULL)
+        repair_free(&fresh->task);
+    else
         repair = fresh->partition->damage.repair = fresh;
-        list_add_tail(&r->repairs, &repair->all_link);
-    }
     if (repair->running != NULL)
         repair->again = true;
     else
-        enqueue(repair);
-    dispatch(r);
+        task_wake(&r->class, &repair->task);
 }
 
 static void found_cb(struct damage_listener *listener, struct partition *p)
 {
     struct repairer *r = LIST_ENTRY(listener, struct repairer, listener);
     struct repair *repair = mem_alloc(sizeof *repair);
-    *repair = (struct repair){
-        .owner = r, .partition = partition_ref(p), .arrival.run = arrive_cb, .pause.fire = pause_cb};
-    node_loop_post(r->loop, &repair->arrival);
+    *repair = (struct repair){.owner = r, .partition = partition_ref(p), .arrival.run = arrive_cb};
+    node_loop_post(r->scheduler.loop, &repair->arrival);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
@@ -340,36 +313,33 @@ static void found_cb(struct damage_listener *listener, struct partition *p)
 struct repairer *repairer_create(struct broker *b, struct replica_fetchers *fetchers)
 {
     struct repairer *r = mem_alloc(sizeof *r);
-    *r = (struct repairer){
-        .listener.found = found_cb, .broker = b, .fetchers = fetchers, .loop = b->loops[0].requests.loop};
+    *r = (struct repairer){.listener.found = found_cb, .broker = b, .fetchers = fetchers};
     (void)snprintf(r->client_id, sizeof r->client_id, "broker-%d-repair", b->settings.id);
-    r->pool = pool_create(b->node, POOL_REPAIR);
-    list_init(&r->repairs);
-    list_init(&r->queue);
+    scheduler_init(&r->scheduler, b->loops[0].requests.loop);
+    task_class_init(&r->class, &r->scheduler,
+                    (struct task_class){.prepare = prepare,
+                                        .step = step,
+                                        .finish = finish,
+                                        .wait = fetch,
+                                        .release = repair_free,
+                                        .pool = pool_create(b->node, POOL_REPAIR),
+                                        .slots = pool_specs[POOL_REPAIR].threads});
+    list_init(&r->attempts);
     damage_listen(b->replicas, &r->listener);
     return r;
 }
 
 void repairer_stop(struct repairer *r)
 {
-    r->stopped = true;
-    LIST_FOR_EACH(node, &r->repairs)
+    scheduler_stop(&r->scheduler);
+    LIST_FOR_EACH(node, &r->attempts)
     {
-        struct repair *repair = LIST_ENTRY(node, struct repair, all_link);
-        node_timer_stop(r->loop, &repair->pause);
-        if (repair->running != NULL)
-            peer_line_close(&repair->running->line);
+        peer_line_close(&LIST_ENTRY(node, struct running, link)->line);
     }
 }
 
 void repairer_free(struct repairer *r)
 {
-    LIST_FOR_EACH_SAFE(node, &r->repairs)
-    {
-        struct repair *repair = LIST_ENTRY(node, struct repair, all_link);
-        if (repair->running != NULL)
-            running_free(repair->running);
-        repair_free(repair);
-    }
+    scheduler_fini(&r->scheduler);
     mem_free(r);
 }
