@@ -16,7 +16,7 @@
 #define THREADS_MAX 256 // of the pool, whatever the configuration says
 
 struct tier_scan {
-    struct node_job job; // first, so that pointers convert
+    struct task scheduled;
     struct tier *tier;
     size_t count;
     struct scan_item {
@@ -58,55 +58,65 @@ static void free_task(struct tier_task *task)
     mem_free(task);
 }
 
-static bool is_busy(const struct tier_task *task)
+static bool is_idle(struct tier_task *task)
 {
-    return task->running || list_is_linked(&task->link);
+    return task_state(&task->scheduled) == TASK_IDLE;
 }
 
-static void start_if_due(struct tier_task *task)
+static bool is_due(const struct tier_task *task)
 {
-    struct tier *t = task->tier;
-    mono_us now = tier_now(t);
-    if (t->stopped || is_busy(task))
-        return;
+    return !task->finished && tier_now(task->tier) >= task->wake_at;
+}
+
+static uint64_t tick_ms(const struct tier *t)
+{
+    return (uint64_t)(t->interval_ms < TIER_TICK_MS ? t->interval_ms : TIER_TICK_MS);
+}
+
+// A pending proposal is committed instead of a turn.
+static struct task_next turn_prepare(struct task *scheduled)
+{
+    struct tier_task *task = LIST_ENTRY(scheduled, struct tier_task, scheduled);
     if (task->reconfigured)
         task->work.at = 0;
     task->reconfigured = false;
-    if (task->proposal.pending) {
-        if (now >= task->work.at)
-            tier__commit(task);
-    } else if (task->woken || (!task->finished && now >= task->wake_at)) {
-        task->woken = false;
-        task->running = true;
+    if (!task->proposal.pending) {
         atomic_store(&task->canceled, false);
-        node_pool_run(t->pool, &task->job);
+        return task_next(TASK_AGAIN);
     }
+    if (tier_now(task->tier) < task->work.at)
+        return (struct task_next){.outcome = TASK_AGAIN, .rest_ms = tick_ms(task->tier)};
+    return task_next(TASK_WAIT);
 }
 
-void tier__settle(struct tier_task *task)
+static void turn_wait(struct task *scheduled)
+{
+    tier__commit(LIST_ENTRY(scheduled, struct tier_task, scheduled));
+}
+
+static struct task_next turn_step(struct task *scheduled)
+{
+    tier__take_turn(LIST_ENTRY(scheduled, struct tier_task, scheduled));
+    return task_next(TASK_DONE);
+}
+
+struct task_next tier__settle(struct tier_task *task)
 {
     task->upload_from = task->head.end;
     task->start = task->head.objects > 0 ? task->head.start : INT64_MAX;
     report_backlog(task, task->garbage.count + (uint32_t)task->key.burial);
-    start_if_due(task);
+    return task_next(task->proposal.pending ? TASK_AGAIN : is_due(task) ? TASK_LATER : TASK_DONE);
 }
 
-static void turn_work(struct node_job *j)
+static struct task_next turn_finish(struct task *scheduled, struct task_next next)
 {
-    tier__take_turn(LIST_ENTRY(j, struct tier_task, job));
-}
-
-static void turn_done(struct node_job *j)
-{
-    struct tier_task *task = LIST_ENTRY(j, struct tier_task, job);
-    task->running = false;
-    tier__settle(task);
+    return tier__settle(LIST_ENTRY(scheduled, struct tier_task, scheduled));
 }
 
 // ---- the scan -------------------------------------------------------------------------------------------
-static void scan_work(struct node_job *j)
+static struct task_next scan_step(struct task *scheduled)
 {
-    struct tier_scan *scan = (struct tier_scan *)j;
+    struct tier_scan *scan = LIST_ENTRY(scheduled, struct tier_scan, scheduled);
     for (struct scan_item *item = scan->items; item < scan->items + scan->count; item++) {
         const struct tier_key *key = &item->task->key;
         struct partition *p = replica_manager_find(scan->tier->broker->replicas, &key->topic, key->index);
@@ -119,30 +129,34 @@ static void scan_work(struct node_job *j)
         item->backlog = v.backlog;
         item->has_work = v.leads && (v.uploadable || v.roll_due || v.log_start > item->start);
     }
+    return task_next(TASK_DONE);
 }
 
-static void scan_done(struct node_job *j)
+static void scan_release(struct task *scheduled)
 {
-    struct tier_scan *scan = (struct tier_scan *)j;
+    struct tier_scan *scan = LIST_ENTRY(scheduled, struct tier_scan, scheduled);
+    scan->tier->scan = NULL;
+    mem_free(scan);
+}
+
+static struct task_next scan_finish(struct task *scheduled, struct task_next next)
+{
+    struct tier_scan *scan = LIST_ENTRY(scheduled, struct tier_scan, scheduled);
     struct tier *t = scan->tier;
     for (const struct scan_item *item = scan->items; item < scan->items + scan->count; item++) {
         struct tier_task *task = item->task;
         mutex_lock(&t->lock);
         task->backlog = item->backlog;
         mutex_unlock(&t->lock);
-        if (item->has_work && !is_busy(task)) {
-            task->woken = true;
-            start_if_due(task);
-        }
+        if (item->has_work && is_idle(task))
+            task_wake(&t->turns, &task->scheduled);
     }
-    t->scan = NULL;
-    mem_free(scan);
+    return next;
 }
 
 static void start_scan(struct tier *t)
 {
     struct tier_scan *scan = mem_zalloc(sizeof *scan + hmap_count(&t->tasks) * sizeof *scan->items);
-    scan->job = (struct node_job){.work = scan_work, .done = scan_done, .loop = t->loop};
     scan->tier = t;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
@@ -152,23 +166,18 @@ static void start_scan(struct tier *t)
                 (struct scan_item){task, task->upload_from, task->start, {.due_since = PLOG_NOT_DUE}, false};
     }
     t->scan = scan;
-    node_pool_run(t->scan_pool, &scan->job);
+    task_wake(&t->scans, &scan->scheduled);
 }
 
-static void arm_tick(struct tier *t)
+static struct task_next tick(struct task *scheduled)
 {
-    node_timer_start(t->loop, &t->tick,
-                     (uint64_t)(t->interval_ms < TIER_TICK_MS ? t->interval_ms : TIER_TICK_MS));
-}
-
-static void tick(struct node_timer *timer)
-{
-    struct tier *t = LIST_ENTRY(timer, struct tier, tick);
+    struct tier *t = LIST_ENTRY(scheduled, struct tier, tick);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
         struct tier_task *task = slot->value;
-        start_if_due(task);
-        if (is_busy(task) || !task->finished || task->proposal.pending || t->scan)
+        if (is_idle(task) && is_due(task))
+            task_wake(&t->turns, &task->scheduled);
+        if (!is_idle(task) || !task->finished || t->scan)
             continue;
         mutex_lock(&t->lock);
         (void)hmap_remove(&t->tasks, key_bytes(&task->key));
@@ -176,10 +185,10 @@ static void tick(struct node_timer *timer)
         free_task(task);
     }
     if (hmap_count(&t->tasks) == 0)
-        return;
+        return task_next(TASK_DONE);
     if (!t->scan)
         start_scan(t);
-    arm_tick(t);
+    return task_later(tick_ms(t));
 }
 
 // ---- images ---------------------------------------------------------------------------------------------
@@ -188,15 +197,14 @@ static struct tier_task *add_task(struct tier *t, const struct tier_key *key)
     struct tier_task *task = mem_zalloc(sizeof *task);
     task->key = *key;
     task->tier = t;
-    task->job = (struct node_job){.work = turn_work, .done = turn_done, .loop = t->loop};
     task->start = INT64_MAX;
     task->backlog.due_since = PLOG_NOT_DUE;
     task->created = tier_now(t);
     mutex_lock(&t->lock);
     (void)hmap_put(&t->tasks, key_bytes(&task->key), task);
     mutex_unlock(&t->lock);
-    if (!node_timer_running(&t->tick))
-        arm_tick(t);
+    if (task_state(&t->tick) == TASK_IDLE)
+        task_wake_after(&t->ticks, &t->tick, tick_ms(t));
     return task;
 }
 
@@ -205,10 +213,8 @@ static struct tier_task *wake(struct tier *t, const struct tier_key *key, bool c
     struct tier_task *task = hmap_get(&t->tasks, key_bytes(key));
     if (!task && create)
         task = add_task(t, key);
-    if (task) {
-        task->woken = true;
-        start_if_due(task);
-    }
+    if (task)
+        task_wake(&t->turns, &task->scheduled);
     return task;
 }
 
@@ -282,7 +288,7 @@ static void follow_config(struct tier *t, const struct image *image, const struc
 
 void tier_follow(struct tier *t, const struct image_delta *delta)
 {
-    if (!t || t->stopped)
+    if (!t || scheduler_is_stopped(&t->scheduler))
         return;
     broker_id self = t->broker->settings.id;
     tier__presence_follow(t->presence, delta);
@@ -316,9 +322,23 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->burial_delay_ms = b->settings.file_delete_delay_ms;
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
     int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
-    t->pool = pool_create_sized(b->node, POOL_TIER, threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
-    t->scan_pool = pool_create(b->node, POOL_TIER_SCAN);
-    t->tick.fire = tick;
+    struct node_pool *pool =
+        pool_create_sized(b->node, POOL_TIER, threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
+    scheduler_init(&t->scheduler, loop);
+    // Only the pool limits the turns, so that commits that wait for the controller hold up none.
+    task_class_init(&t->turns, &t->scheduler,
+                    (struct task_class){.prepare = turn_prepare,
+                                        .step = turn_step,
+                                        .finish = turn_finish,
+                                        .wait = turn_wait,
+                                        .pool = pool,
+                                        .slots = UINT32_MAX});
+    task_class_init(&t->scans, &t->scheduler,
+                    (struct task_class){.step = scan_step,
+                                        .finish = scan_finish,
+                                        .release = scan_release,
+                                        .pool = pool_create(b->node, POOL_TIER_SCAN)});
+    task_class_init(&t->ticks, &t->scheduler, (struct task_class){.prepare = tick});
     list_init(&t->waiting);
     list_init(&t->sent);
     mutex_init(&t->lock, LOCK_TIER);
@@ -331,8 +351,7 @@ void tier_stop(struct tier *t)
 {
     if (!t)
         return;
-    t->stopped = true;
-    node_timer_stop(t->loop, &t->tick);
+    scheduler_stop(&t->scheduler);
     tier__presence_stop(t->presence);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
@@ -343,12 +362,12 @@ void tier_free(struct tier *t)
 {
     if (!t)
         return;
+    scheduler_fini(&t->scheduler);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
         free_task(slot->value);
     hmap_fini(&t->tasks);
     tier__presence_free(t->presence);
-    mem_free(t->scan);
     mutex_fini(&t->lock);
     mem_free(t);
 }

@@ -77,7 +77,7 @@ static void send_waiting(struct tier *t);
 static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
 {
     struct tier *t = LIST_ENTRY(r, struct tier, request);
-    if (t->stopped)
+    if (scheduler_is_stopped(&t->scheduler))
         return CHANNEL_DONE;
     struct arena arena;
     struct kp_reader reader;
@@ -103,7 +103,7 @@ static enum channel_verdict answer(struct channel_request *r, int err, int16_t v
             take_result(task, &a.results[i]);
         else
             take_silence(task, why);
-        tier__settle(task);
+        task_resume(&task->scheduled, tier__settle(task));
     }
     arena_fini(&arena);
     send_waiting(t);

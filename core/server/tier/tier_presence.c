@@ -366,7 +366,7 @@ static void round_done(struct node_job *j)
     int64_t pause_ms =
         w->unchecked && RECHECK_MS < t->presence_interval_ms ? RECHECK_MS : t->presence_interval_ms;
     bool repeats = w->present || w->unchecked;
-    if (!t->stopped && (repeats || w->woken))
+    if (!scheduler_is_stopped(&t->scheduler) && (repeats || w->woken))
         node_timer_start(t->loop, &w->timer, repeats && !w->store_changed ? (uint64_t)pause_ms : 0);
 }
 

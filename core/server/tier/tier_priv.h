@@ -16,6 +16,7 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition.h"
+#include "core/server/scheduler/scheduler.h"
 #include "core/server/tier/tier.h"
 #include "storage/log/log_export.h"
 #include "storage/remote/manifest.h"
@@ -64,14 +65,12 @@ struct tier_proposal {
 struct tier_task {
     struct tier_key key;   // constant
     struct tier *tier;     // constant
-    struct node_job job;   // a turn
+    struct task scheduled; // has a slot from a turn until its commit is answered
     struct list_node link; // in the queue of commits, or the request
     atomic_bool canceled;  // ends the turn's calls to the store
 
     // The loop's own.
-    bool running;                // a turn is under way
-    bool woken;                  // there is news since the last turn began
-    bool reconfigured;           // the topic's configs are among that news
+    bool reconfigured;           // the topic's configs have changed since the last turn began
     bool leads;                  // as of the newest image
     log_offset upload_from;      // copy of head.end, for the scan
     log_offset start;            // copy of head.start; INT64_MAX without objects
@@ -121,12 +120,12 @@ struct tier {
     int64_t burial_delay_ms;      // log.segment.delete.delay.ms
 
     // The loop's own.
-    struct node_pool *pool, *scan_pool;
-    struct node_timer tick;         // runs while there are tasks
+    struct scheduler scheduler;
+    struct task_class turns, ticks, scans;
+    struct task tick;               // repeats while there are tasks
     struct tier_scan *scan;         // under way, or NULL; tasks are not freed meanwhile
     struct list waiting, sent;      // tasks with a proposal
     struct channel_request request; // for `sent`
-    bool stopped;
 
     struct mutex lock;    // taken last; guards the next three and what the tasks and the presence say
     struct hmap tasks;    // by key; only the loop changes it
@@ -180,7 +179,7 @@ static inline mono_us tier_now(const struct tier *t)
 mono_us tier_after(const struct tier *t, int64_t delay_ms); // saturates
 
 // ---- tier.c, on the loop ----
-void tier__settle(struct tier_task *task); // after a turn or an answer: starts what comes next
+struct task_next tier__settle(struct tier_task *task); // after a turn or an answer: what comes next
 
 // ---- tier_commits.c, on the loop ----
 void tier__commit(struct tier_task *task);
