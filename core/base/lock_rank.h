@@ -3,6 +3,9 @@
 //
 // A thread may wait for a mutex only if it stands below all that the thread holds, so never for a second one
 // of the same kind. A mutex that is only zeroed, or a plain pthread mutex, is a LOCK_LEAF.
+//
+// The exception is LOCK_PARTITION_IO. A group commit takes that of each of its partitions; this cannot
+// deadlock, because a partition is in one group at a time and every other thread takes only one.
 #ifndef KRAFT_BASE_LOCK_RANK_H
 #define KRAFT_BASE_LOCK_RANK_H
 
