@@ -64,7 +64,7 @@ apply:
   acls: [] # [{principal: "User:alice", topic: orders, operations: [read, write]}]
   quotas: []
   secretName: "" # a Secret whose keys are the users' password files
-  prune: [] # kinds to delete if they are not listed, such as [acls, quotas]
+  prune: [] # kinds to delete if they are not listed, such as [acls, quotas]; all skips the empty lists
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients and between nodes.

@@ -65,6 +65,7 @@ def test_lint(name, tmp_path):
     ({'brokers': {'replicas': 0}}, 'replicas'),
     ({'config': {'log.message.timestamp.after.max.ms': 2 ** 63 - 1}}, 'after.max.ms is too large'),
     ({'apply': {'topics': [{'name': 't', 'configs': {'retention.bytes': 2 ** 53 + 1}}]}}, 'retention.bytes is too large'),
+    ({'apply': {'prune': ['topics']}}, 'apply.topics is empty'),
     ({'image': {'tag': 20261226}}, 'image.tag was read as a number'),
     ({'config': {'broker.rack': 1.10}}, 'broker.rack is text'),
     ({'config': {'kraft.http.console': False}}, 'kraft.http.console is text'),
@@ -111,6 +112,19 @@ def test_account_labels_volumes_and_the_file_to_apply():
         assert pod['spec']['volumes'][-1]['name'] == pod['spec']['containers'][0]['volumeMounts'][-1]['name'] == 'ca'
     assert '"retention.ms": 604800000' in found['ConfigMap', 'kraft-apply']['data']['apply.json']
     assert 'post-install' in found['Job', 'kraft-after-change']['metadata']['annotations']['helm.sh/hook']
+
+
+@pytest.mark.parametrize('prune, sections', [(['all'], {'users'}), (['all', 'acls'], {'users', 'acls'})])
+def test_lists_that_are_empty_by_default_are_pruned_only_by_name(prune, sections):
+    found = chart.objects(chart.template({'apply': {'users': [{'name': 'alice'}], 'prune': prune}}))
+    assert set(json.loads(found['ConfigMap', 'kraft-apply']['data']['apply.json'])) == sections
+
+
+def test_a_rollback_does_not_apply_the_older_file():
+    found = chart.objects(chart.template({'apply': {'topics': [{'name': 'orders'}], 'prune': ['topics']}}))
+    applies = {event: any(variable['name'] == 'APPLY_FILE' for variable in pod_of(found, name)['spec']['containers'][0]['env'])
+               for (kind, name), job in found.items() if kind == 'Job' for event in job['metadata']['annotations']['helm.sh/hook'].split(',')}
+    assert applies == {'pre-upgrade': False, 'pre-rollback': False, 'post-install': True, 'post-upgrade': True, 'post-rollback': False}
 
 
 @pytest.fixture

@@ -101,11 +101,11 @@ super.users=User:kraft-node{{ with index .Values.config "super.users" }};{{ . }}
 {{- end }}
 {{ end }}
 
-{{/* The file for kraft-admin apply; {} if there is nothing to apply. */}}
+{{/* The file for kraft-admin apply; {} if there is nothing to apply. An empty list is the default, so `all` does not prune it. */}}
 {{- define "kraft.applyFile" -}}
 {{- $file := dict }}
 {{- range $section, $entries := pick (.Values.apply | default dict) "topics" "users" "acls" "quotas" }}
-{{- if or $entries $.Values.apply.prune }}{{ $_ := set $file $section $entries }}{{ end }}
+{{- if or $entries (has $section ($.Values.apply.prune | default list)) }}{{ $_ := set $file $section $entries }}{{ end }}
 {{- end }}
 {{- toPrettyJson $file }}
 {{- end }}

@@ -13,6 +13,12 @@
 {{- if and .serviceAccount .serviceAccount.annotations (not .serviceAccount.create) }}
 {{- fail "serviceAccount.annotations need serviceAccount.create=true" }}
 {{- end }}
+{{- with .apply }}
+{{- $prune := .prune | default list }}
+{{- if and (not .topics) (or (has "topics" $prune) (has "configs" $prune)) }}
+{{- fail "apply.prune names topics or configs, but apply.topics is empty: list the topics that are to stay" }}
+{{- end }}
+{{- end }}
 
 {{/* YAML reads 1.10 as 1.1, 010 as 8 and off as false, which matters where text is meant. */}}
 {{- if kindIs "float64" .image.tag }}

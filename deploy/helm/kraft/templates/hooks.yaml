@@ -1,11 +1,13 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The Jobs that check and drain before a change, and unregister brokers and apply the file after it. */}}
+{{/* A rollback applies nothing: the older file would prune newer topics, shorten retention, and fail on added partitions. */}}
 {{- $app := include "kraft.name" . }}
 {{- $apply := .Values.apply | default dict }}
 {{- $applies := include "kraft.applyFile" . | ne "{}" }}
-{{- $hooks := dict "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback" "after-change" (print ($applies | ternary "post-install," "") "post-upgrade,post-rollback") }}
+{{- $hooks := dict "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback" "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
 {{- range $name, $events := $hooks }}
-{{- $after := eq $name "after-change" }}
+{{- $after := hasPrefix "after-" $name }}
+{{- $withFile := and $applies (eq $name "after-change") }}
 {{- $pod := dict "root" $ "role" "broker" "values" $.Values.brokers }}
 {{- if or $after (not (dig "create" false ($.Values.serviceAccount | default dict))) }}{{/* else it may not exist yet */}}
 {{- $_ := set $pod "account" (include "kraft.serviceAccount" $) }}
@@ -46,20 +48,20 @@ spec:
             {{- if and (eq $name "before-upgrade") (dig "requireHealthy" true ($.Values.update | default dict)) }}
             - {name: REQUIRE_HEALTHY, value: "yes"}
             {{- end }}
-            {{- if and $after $applies }}
+            {{- if $withFile }}
             - {name: APPLY_FILE, value: /etc/kraft/apply.json}
             - {name: APPLY_PRUNE, value: {{ join "," $apply.prune | quote }}}
             {{- end }}
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {cpu: 1, memory: 512Mi}}
           volumeMounts:
-            {{- if and $after $applies }}
+            {{- if $withFile }}
             - {name: apply, mountPath: /etc/kraft}
             {{- end }}
             {{- include "kraft.volumeMounts" $pod | trim | nindent 12 }}
       volumes:
         - {name: config, configMap: {name: {{ $app }}, optional: true}} # some tools run these hooks at the installation too
-        {{- if and $after $applies }}
+        {{- if $withFile }}
         - name: apply
           projected:
             sources:
