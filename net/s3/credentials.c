@@ -174,6 +174,11 @@ void credentials_cache_free(struct credentials_cache *cache)
     mem_free(cache);
 }
 
+bool credentials_are_from_profile(const struct credentials_cache *cache)
+{
+    return cache->source == SOURCE_PROFILE;
+}
+
 const char *credentials_source(const struct credentials_cache *cache)
 {
     return cache->description.data;

@@ -24,7 +24,8 @@ struct credentials_cache;
 // Reads nothing yet. `config` has a region and outlives the cache.
 struct credentials_cache *credentials_cache_new(const struct store_config *config);
 void credentials_cache_free(struct credentials_cache *cache);
-const char *credentials_source(const struct credentials_cache *cache); // for messages
+const char *credentials_source(const struct credentials_cache *cache);    // for messages
+bool credentials_are_from_profile(const struct credentials_cache *cache); // the user's AWS profile files
 
 // Any thread; may block. If a refresh fails, the old credentials serve. Only S3 decides that they have
 // expired: this machine's clock may be wrong, and AWS extends an instance's credentials while it cannot renew

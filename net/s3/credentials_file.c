@@ -41,7 +41,10 @@ int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *
 
 int credentials__from_json(struct slice text, struct credentials *out, struct errmsg *msg)
 {
-    json_t *root = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_error_t error;
+    json_t *root = json_loadb((const char *)text.data, text.len, 0, &error);
+    if (!root) // the parser's own message could quote a secret
+        return err_set(msg, ERR_LOGIN, "line %d is not valid JSON", error.line);
     const json_t *inner = json_object_get(root, "Credentials"), *o = inner ? inner : root;
     const json_t *token = json_object_get(o, json_object_get(o, "Token") ? "Token" : "SessionToken");
     int err = credentials__set(out, slice_str(json_string_value(json_object_get(o, "AccessKeyId"))),

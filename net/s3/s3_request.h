@@ -17,7 +17,9 @@ struct s3_store {
     const char *bucket_path;    // "/bucket" in path style, after any path of the endpoint; may be empty
     const char *prefix;         // empty, or ends with '/'
     const char *description;    // see s3_store_description
+    const char *ignored;        // see s3_store_ignored
     struct credentials_cache *credentials;
+    atomic_bool encrypts;         // the last put was encrypted as configured
     _Atomic int64_t clock_offset; // seconds by which the store's clock is ahead, once a refusal has shown it
     struct mutex sessions_lock;   // guards the next two
     struct http_session *idle[S3_IDLE_SESSIONS_MAX];

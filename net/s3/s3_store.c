@@ -19,6 +19,7 @@
 #define REPLY_BYTES_MAX ((size_t)64 << 10) // to a put or a delete
 #define PAGE_BYTES_MAX ((size_t)16 << 20)  // of a listing; 1,000 entries need far less
 #define MD5_BYTES 16
+#define PROBE_KEY "kraft-check/encryption"
 #define NOT_S3 "the response is not that of an S3 server: check rsm.config.storage.s3.endpoint.url"
 
 static struct s3_store *from_store(struct object_store *s)
@@ -69,8 +70,14 @@ static int add_checksum(struct s3_request *r, char text[SIGV4_HASH_BYTES], struc
     return 0;
 }
 
-static int put(struct object_store *s, const char *key, const struct rope *body,
-               const struct store_call *call, struct errmsg *msg)
+// Whether the response to a put names the encryption that was asked for. KMS also serves for AES256.
+static bool confirms_encryption(const char *asked, const char *answer)
+{
+    return strcmp(asked, "AES256") == 0 ? *answer != '\0' : strncmp(answer, asked, strlen(asked)) == 0;
+}
+
+static int send_object(struct object_store *s, const char *key, const struct rope *body,
+                       const struct store_call *call, struct errmsg *msg)
 {
     struct s3_request r = {
         .s3 = from_store(s), .call = call, .operation = STORE_PUT, .key = key, .body = body};
@@ -85,10 +92,16 @@ static int put(struct object_store *s, const char *key, const struct rope *body,
     // Some web servers say 200 to anything, and the caller would go on to delete its own copy.
     if (err == ERR_NOTFOUND || (err == 0 && (response.etag[0] == '\0' || response.len > 0)))
         return err_set(msg, ERR_STATE, NOT_S3);
-    if (err == 0 && r.s3->config.sse_algorithm && response.encryption[0] == '\0')
-        return err_set(msg, ERR_STATE,
-                       "the store ignores kraft.store.sse.algorithm: its response confirms no encryption");
-    return err;
+    const char *algorithm = r.s3->config.sse_algorithm;
+    if (err != 0 || !algorithm)
+        return err;
+    bool confirmed = confirms_encryption(algorithm, response.encryption);
+    r.s3->encrypts = confirmed;
+    return confirmed ? 0
+                     : err_set(msg, ERR_STATE,
+                               "the store ignores kraft.store.sse.algorithm: its response confirms no "
+                               "encryption with %s",
+                               algorithm);
 }
 
 static int get_range(struct object_store *s, const char *key, uint64_t pos, size_t len, void *buf,
@@ -131,6 +144,29 @@ static int remove_object(struct object_store *s, const char *key, const struct s
     int err = s3_request_run(&r, &(struct http_response){.text = &text, .bytes_max = REPLY_BYTES_MAX}, msg);
     strbuf_fini(&text);
     return err == ERR_NOTFOUND ? 0 : err;
+}
+
+// A store that ignores the request for encryption keeps the object all the same, so it first gets one without
+// data. Deleting the real one afterwards would be too late, and might take away an earlier version.
+static int probe_encryption(struct object_store *s, const struct store_call *call, struct errmsg *msg)
+{
+    struct rope body;
+    struct errmsg ignored;
+    rope_init(&body);
+    rope_add_static(&body, SLICE_LIT("probe"));
+    int err = send_object(s, PROBE_KEY, &body, call, msg);
+    rope_clear(&body);
+    if (err == 0 || err == ERR_STATE)
+        (void)remove_object(s, PROBE_KEY, call, &ignored);
+    return err;
+}
+
+static int put(struct object_store *s, const char *key, const struct rope *body,
+               const struct store_call *call, struct errmsg *msg)
+{
+    const struct s3_store *s3 = from_store(s);
+    int err = s3->config.sse_algorithm && !s3->encrypts ? probe_encryption(s, call, msg) : 0;
+    return err != 0 ? err : send_object(s, key, body, call, msg);
 }
 
 // One page of a listing. It is read whole before the caller sees any of it.
@@ -283,6 +319,31 @@ static void choose_address(struct s3_store *s3)
     s3->bucket_path = c->path_style ? arena_printf(arena, "%s/%s", path, c->bucket) : path;
 }
 
+// Following these would move an existing cluster's objects or change its signatures, so they are only named.
+static const char *name_ignored(struct s3_store *s3, bool has_region)
+{
+    const struct store_config *c = &s3->config;
+    const struct {
+        const char *variable, *in_use, *key;
+    } rows[] = {{"AWS_ENDPOINT_URL_S3", c->endpoint, "rsm.config.storage.s3.endpoint.url"},
+                {"AWS_ENDPOINT_URL", c->endpoint, "rsm.config.storage.s3.endpoint.url"},
+                {"AWS_DEFAULT_REGION", c->region, "rsm.config.storage.s3.region"},
+                {"AWS_CA_BUNDLE", c->ca_file, "kraft.store.ca.file"}};
+    const char *text = "";
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const char *value = credentials__variable(rows[i].variable);
+        if (value && (!rows[i].in_use || strcmp(value, rows[i].in_use) != 0))
+            text = arena_printf(&s3->arena, "%s; %s has no effect: only %s counts", text, rows[i].variable,
+                                rows[i].key);
+    }
+    if (!has_region && credentials_are_from_profile(s3->credentials))
+        text = arena_printf(&s3->arena,
+                            "%s; a profile's region and endpoint_url have no effect: the region is %s unless "
+                            "rsm.config.storage.s3.region is set",
+                            text, c->region);
+    return *text ? text + strlen("; ") : NULL;
+}
+
 struct object_store *s3_store_open(const struct store_config *config, struct arena *arena)
 {
     struct s3_store *s3 = mem_zalloc(sizeof *s3);
@@ -292,13 +353,15 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
     *c = *config;
     if (!c->region)
         c->region = credentials__variable("AWS_REGION");
-    if (!c->region)
+    bool has_region = c->region != NULL;
+    if (!has_region)
         c->region = "us-east-1";
     choose_address(s3);
     s3->prefix = c->prefix ? arena_printf(&s3->arena, "%s/", c->prefix) : "";
     s3->credentials = credentials_cache_new(c);
     s3->description = arena_printf(&s3->arena, "%s, region %s, credentials from %s", s3->origin, c->region,
                                    credentials_source(s3->credentials));
+    s3->ignored = name_ignored(s3, has_region);
     mutex_init(&s3->sessions_lock, LOCK_S3_SESSIONS);
     object_store_init(
         &s3->store, &s3_ops,
@@ -309,6 +372,11 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
 const char *s3_store_description(const struct object_store *store)
 {
     return store->ops == &s3_ops ? ((const struct s3_store *)store)->description : NULL;
+}
+
+const char *s3_store_ignored(const struct object_store *store)
+{
+    return store->ops == &s3_ops ? ((const struct s3_store *)store)->ignored : NULL;
 }
 
 int64_t s3_store_clock_offset(const struct object_store *store)

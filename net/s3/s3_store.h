@@ -11,6 +11,8 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
 
 // "http://minio:9000, region us-east-1, credentials from the environment"; NULL for another kind of store.
 const char *s3_store_description(const struct object_store *store);
+// Names the settings of AWS's tools that are present but not followed; NULL if there are none.
+const char *s3_store_ignored(const struct object_store *store);
 // Seconds by which the store's clock is ahead of this machine's; 0 unless that made it refuse a request.
 int64_t s3_store_clock_offset(const struct object_store *store);
 

@@ -44,6 +44,8 @@ static int open_store(struct admin *a, struct object_store **out)
         server_config_warn_of_store(&values, &(struct config_warn){.warn = warn_cb, .data = a});
         err = store_open(&values, STORE_OWNER_TOOL, out, &a->err);
     }
+    if (err == 0 && s3_store_ignored(*out))
+        warn_cb(a, s3_store_ignored(*out));
     if (err == 0 && args_flag(&a->args, "config") && !store_config_is_enabled(&values))
         (void)admin_refused(
             a, "warning: a broker uses the store only with remote.log.storage.system.enable=true");

@@ -3,6 +3,7 @@
 #include "tools/kraft-server/tiering.h"
 
 #include "core/config/store_config.h"
+#include "net/s3/s3_store.h"
 #include "net/store_open.h"
 
 int tiering_open_store(const struct server_config *config, struct log_sink *log, struct object_store **out,
@@ -16,6 +17,9 @@ int tiering_open_store(const struct server_config *config, struct log_sink *log,
         log_warn(log, "tier", "all records stay on the local disks", "reason=%s", msg->text);
     else if (err == 0)
         log_info(log, "tier", "using an object store", "location=%s", store_location(*out));
+    if (err == 0 && s3_store_ignored(*out))
+        log_warn(log, "tier", "settings of AWS's tools are not followed", "reason=%s",
+                 s3_store_ignored(*out));
     return err == ERR_NOTFOUND ? 0 : err;
 }
 

@@ -195,8 +195,31 @@ def test_a_bucket_that_demands_encryption_gets_the_headers(check, s3):
         assert all((headers[header], headers[f'{header}-aws-kms-key-id']) == (sent if method == 'PUT' else (None, None))
                    for method, _, headers in s3.requests)
     policy.release()
-    s3.intercept(lambda handler: (200, b'', {'ETag': '"1"'}), 'PUT')
-    assert 'confirms no encryption' in check(s3.settings() | {KMS_KEY: key})['write']
+    assert not s3.keys()
+
+
+@pytest.mark.parametrize('confirmation', [{}, {'x-amz-server-side-encryption': 'AES256'}], ids=['none', 'another'])
+def test_a_store_that_ignores_the_kms_key_gets_no_data(check, s3, confirmation):
+    def keep(handler):
+        s3.objects[urllib.parse.unquote(handler.path).split('/', 2)[2]] = handler.body
+        bodies.append(handler.body)
+        return 200, b'', {'ETag': '"1"', **confirmation}
+    bodies = []
+    s3.intercept(keep, 'PUT')
+    assert 'confirms no encryption' in check(s3.settings() | {KMS_KEY: 'alias/a'})['write']
+    assert set(bodies) == {b'probe'} and not s3.keys()
+
+
+def test_settings_of_aws_tools_that_are_not_followed_are_named(run_check, s3, tmp_path):
+    settings = s3.settings()
+    endpoint = settings['rsm.config.storage.s3.endpoint.url']
+    assert 'no effect' not in run_check(settings, AWS_ENDPOINT_URL=endpoint).stderr
+    variables = {'AWS_ENDPOINT_URL': f'{endpoint}/a', 'AWS_ENDPOINT_URL_S3': f'{endpoint}/b', 'AWS_DEFAULT_REGION': 'eu-north-1', 'AWS_CA_BUNDLE': 'ca.pem'}
+    done = run_check(settings, **variables)
+    assert done.returncode == 0 and all(f'{name} has no effect' in done.stderr for name in variables)
+    (tmp_path / '.aws').mkdir()
+    (tmp_path / '.aws/config').write_text(f'[default]\nregion=eu-north-1\naws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY}\n')
+    assert "a profile's region" in run_check(settings | NO_KEYS | {'rsm.config.storage.s3.region': None}).stderr
 
 
 @pytest.mark.parametrize('ahead, refusal, warning', [(7200, error(403, 'RequestTimeTooSkewed'), "behind the store's"),
@@ -277,6 +300,11 @@ def test_a_rotated_credentials_file_is_read_again(check, s3, tmp_path):
     path.write_text(f'{KEY_ID}={ACCESS_KEY}\n{SECRET}={SECRET_KEY}\n')
     s3.intercept(rotate, 'DELETE', times=1)
     assert not check(s3.settings() | NO_KEYS | {'rsm.config.storage.aws.credentials.file': path}, AWS_ACCESS_KEY_ID='ignored')
+
+
+def test_broken_json_is_named_without_its_secret(check, s3, tmp_path):
+    (tmp_path / 'keys').write_text(f'{{"AccessKeyId": "{ACCESS_KEY}",\n"SecretAccessKey" "{SECRET_KEY}"}}')
+    assert 'line 2 is not valid JSON' in check(s3.settings() | NO_KEYS | {'rsm.config.storage.aws.credentials.file': tmp_path / 'keys'})['write']
 
 
 class Issuer(LoopbackServer):
