@@ -118,6 +118,16 @@ static int acls_list(struct admin *a)
     return status ? status : print_matches(a, &filters);
 }
 
+void acls_warn_if_void(struct admin *a, const struct image_acl *acl)
+{
+    const char *name = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(acl->resource));
+    if (acl->resource_type == ACL_TOPIC && strcmp(name, "*") != 0 && strpbrk(name, "*?[, "))
+        (void)admin_refused(a,
+                            "warning: no topic can be named '%s', so this ACL has no effect. Name each "
+                            "topic, or give the start of their names with the pattern type prefixed",
+                            name);
+}
+
 // Turns a filter into an ACL by filling in the defaults.
 static int complete(struct admin *a, struct image_acl *acl)
 {
@@ -131,6 +141,7 @@ static int complete(struct admin *a, struct image_acl *acl)
         acl->pattern_type = ACL_LITERAL;
     if (acl->permission == ACL_PERMISSION_ANY)
         acl->permission = ACL_ALLOW;
+    acls_warn_if_void(a, acl);
     return ADMIN_OK;
 }
 

@@ -30,6 +30,8 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
 int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed);
 void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl); // starts as {0}
 json_t *acls_row(const struct image_acl *acl);
+// Warns if the name of the topic is written as a pattern or a list, which an ACL takes literally.
+void acls_warn_if_void(struct admin *a, const struct image_acl *acl);
 
 int acls_explain(struct admin *a);
 

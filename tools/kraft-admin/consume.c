@@ -43,6 +43,8 @@ static void announce(const struct consume *c)
     const char *group = args_value(&a->args, args_flag(&a->args, "group") ? "group" : "share-group");
     bool only_new =
         c->range.place == OFFSET_LATEST && c->range.offset < 0 && c->range.since_ms < 0 && c->range.last == 0;
+    if (!consumer->exit_eof && names_has_pattern(a, NAMES_TOPIC))
+        (void)admin_refused(a, "the pattern is matched only now: topics that are created later are not read");
     if (!consumer->exit_eof && isatty(STDERR_FILENO) && isatty(STDOUT_FILENO))
         (void)admin_refused(a, "waiting for records of %s%s%s%s%s; Ctrl-C ends it", consumer->topics->name,
                             consumer->topics_count > 1 ? " and the other topics" : "",

@@ -2,6 +2,7 @@
 // Matches names and patterns against the topics and groups of the cluster.
 #include "tools/kraft-admin/names.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 #include <regex.h>
 
@@ -83,6 +84,15 @@ static bool is_pattern(const struct admin *a, enum names_kind kind, const char *
     return args_flag(&a->args, "regex") || (!literal && strpbrk(text, "*?["));
 }
 
+bool names_has_pattern(const struct admin *a, enum names_kind kind)
+{
+    int next = 0;
+    for (const char *text = NULL; (text = args_each(&a->args, options[kind], &next));)
+        if (is_pattern(a, kind, text))
+            return true;
+    return false;
+}
+
 bool names_is_single(const struct admin *a, enum names_kind kind)
 {
     int next = 0;
@@ -110,13 +120,36 @@ static bool matches(const char *pattern, const regex_t *regex, const char *name)
     return regexec(regex, name, 1, &part, 0) == 0 && part.rm_so == 0 && !name[part.rm_eo];
 }
 
+// Whether Java and Go would read the expression differently. POSIX takes [^\w] for "neither \ nor w".
+static bool is_other_dialect(const char *pattern)
+{
+    const char *set = NULL; // the first member of the brackets that are open
+    for (const char *at = pattern; *at; at++) {
+        if (set && at[0] == '[' && at[1] == ':' && strstr(at, ":]")) {
+            at = strstr(at, ":]") + 1;
+        } else if (set) {
+            if (strchr("\\[", *at) || strncmp(at, "&&", 2) == 0)
+                return true;
+            set = *at == ']' && at > set ? NULL : set;
+        } else if (*at == '[') {
+            set = at + 1 + (at[1] == '^');
+        } else if (*at == '\\' && at[1]) {
+            if (isalpha((unsigned char)*++at) && !strchr("wWsSbB", *at))
+                return true;
+        } else if (strchr("+}", *at) && at[1] == '?') {
+            return true;
+        }
+    }
+    return false;
+}
+
 // Adds the matches as keys to `chosen`, and counts them.
 static int expand(struct admin *a, enum names_kind kind, const char *pattern, const json_t *all,
                   json_t *chosen, size_t *count)
 {
     regex_t compiled;
     regex_t *regex = args_flag(&a->args, "regex") ? &compiled : NULL;
-    if (regex && (strstr(pattern, "\\d") || regcomp(regex, pattern, REG_EXTENDED) != 0))
+    if (regex && (is_other_dialect(pattern) || regcomp(regex, pattern, REG_EXTENDED) != 0))
         return admin_usage(a, "%s is not a POSIX extended regular expression, such as 'tmp-[0-9]+-.*'",
                            pattern);
     bool exists = false; // a group has this very name

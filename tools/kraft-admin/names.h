@@ -22,6 +22,7 @@ const char *names_suggest(struct admin *a, enum names_kind kind, struct slice ty
 // matches an internal topic, unless the command has --internal. One that matches nothing is an error if
 // `must_match` is set. ADMIN_OK or an exit code.
 int names_select(struct admin *a, enum names_kind kind, bool must_match, json_t **out);
+bool names_has_pattern(const struct admin *a, enum names_kind kind); // on the command line
 // After names_select: whether the command line has exactly one name, and no pattern.
 bool names_is_single(const struct admin *a, enum names_kind kind);
 

@@ -117,7 +117,10 @@ def test_lists_are_sorted_and_take_patterns(node):
     lines = run(node, "consume ord-a ord-b -g ord-readers --from-beginning -e -f json").stdout.splitlines()
     assert sorted(json.loads(line)["topic"] for line in lines) == ["ord-a", "ord-b"]
     assert "__consumer_offsets" not in topics(node, "*")
-    run(node, "topics delete --regex (", status=2)
+    assert "created later are not read" in run(node, "consume ord-[a] --from-beginning -n 1").stderr
+    for foreign in "(", r"[^\w]+", r"ord-\d+", r"ord-\D", "ord-a.+?", "ord-[a-c&&b]", r"ord[+\-z]a":
+        assert "not a POSIX" in run(node, "topics delete --regex", foreign, status=2).stderr
+    assert topics(node, "--regex", r"ord\-[[:digit:]]\w|ord-[]a]") == ["ord-10", "ord-a"]
     run(node, "topics delete ord-a nothing*", status=1)
     assert [t["topic"] for t in answer(node, "topics delete --regex ord-[a-c]")] == ["ord-a", "ord-b", "ord-c"]
 

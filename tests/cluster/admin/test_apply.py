@@ -163,5 +163,12 @@ def test_a_mistake_is_named_with_its_line_and_changes_nothing(apply):
     assert apply.export() == before
 
 
+def test_an_acl_whose_topic_is_written_as_a_pattern_is_named(apply):
+    rule = 'acls: [{principal: User:a, topic: "%s", operations: read, permission: deny}]'
+    assert "cluster.yaml:1: warning: no topic can be named 'pay*'" in apply.run(rule % 'pay*').stderr
+    assert not apply.run(rule % '*').stderr
+    assert 'has no effect' in kraft.admin(apply.node.address, 'acls', 'add', '--principal', 'User:a', '--operation', 'read', '--topic', 'a,b').stderr
+
+
 def test_an_export_works_without_an_authorizer(shared_node):
     assert 'acls' not in json.loads(kraft.admin(shared_node.address, 'export', '-o', 'json').stdout)

@@ -225,9 +225,12 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
             if (now.count > 0 && bsearch(acl, now.items, (size_t)now.count, sizeof *acl, compare))
                 continue;
             check_host(p, r->line, acl->host);
+            apply_locate(p, r->line);
+            acls_warn_if_void(p->a, acl);
             acls_append(p->a, &missing, acl);
         }
     }
+    apply_locate(p, 0);
     for (int32_t i = 0; p->prune[APPLY_ACLS] && i < now.count; i++)
         if (!apply_is_declared(p, "ACL", name_of(p->a, &now.items[i])))
             acls_append(p->a, &extra, &now.items[i]);
